@@ -1,5 +1,5 @@
-# The program with all transports, and curl for health checks. This file has not been run.
-#   docker build --build-arg DHLRS_COMMIT="$(git rev-parse HEAD)" -t dhlrs .
+# The program with all transports, and curl for health checks. No container engine has run this file.
+#   docker build --build-arg DHLRS_COMMIT="$(git rev-parse HEAD)" -t dhlrs:0.1.2 .
 
 FROM rust:1.95-bookworm AS build
 ARG DHLRS_COMMIT
@@ -15,11 +15,13 @@ FROM debian:bookworm-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates curl libssl3 \
     && rm -rf /var/lib/apt/lists/* \
-    && useradd --uid 10001 --user-group --create-home dhlrs \
+    && groupadd --gid 10001 dhlrs \
+    && useradd --uid 10001 --gid 10001 --create-home dhlrs \
     && install -d -o dhlrs -g dhlrs /data
 COPY --from=build /out/dhlrs /usr/local/bin/
 COPY --from=build /out/LICENSE-* /usr/share/doc/dhlrs/
-USER 10001
+USER 10001:10001
 WORKDIR /data
 VOLUME /data
+# This command listens only on loopback, because any other address needs tokens. See docs/guides/containers.md.
 CMD ["dhlrs", "serve", "--data", "/data"]

@@ -48,7 +48,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let restored = Restore::new(&field, "wells", &saved).run().await?;
     println!("restored {} bag nodes", restored.inserted);
     assert_eq!(Some(restored.from), imported.revision);
-    // Later writes beside the branch stay.
+    // Later writes outside the restored branch are preserved.
     assert_eq!(field.get_as("visits").await?, Some(1_i64));
 
     let mut exported = Vec::new();

@@ -6,7 +6,7 @@
 use dhlrs::{Bag, Edit, Pattern, Value};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // A path makes the bags that are missing on its way. `?priority` is an attribute.
+    // A write creates any missing parent bags. `?priority` is an attribute.
     let mut bag = Bag::new();
     bag.set("orders.o1.status", "new")?;
     bag.set("orders.o1?priority", 3)?;
@@ -27,7 +27,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!(before.get("orders.o1.status"), Some(&Value::from("new")));
     assert_eq!(bag.get("orders.o1.status"), Some(&Value::from("paid")));
 
-    // A draft is a copy to try things on. What is not committed has never happened.
+    // A draft is a scratch copy. Its changes have no effect unless they are committed.
     let mut draft = bag.begin();
     draft.set("orders.o3.status", "new")?;
     assert!(

@@ -1,4 +1,4 @@
-//! Who may write what: a store with a root, and a team that writes below a path of its own.
+//! Write permissions: a store with a root key, and a team that may write only below its own path.
 //!
 //! `cargo run -p dhlrs --example capabilities`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -14,7 +14,8 @@ use dhlrs::{
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let bus = MemoryBus::new();
-    // Whoever has this key decides. The office keeps it in a file: `dhlrs key --identity root.key` makes one.
+    // The holder of this key grants write access. A real office keeps it in a file, created by
+    // `dhlrs key --identity root.key`.
     let root_key = Identity::ephemeral()?;
     let root = root_key.key();
     let office = Node::builder("office/main".parse()?)
@@ -33,7 +34,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (at_office, at_team) = (office.store("field").await?, team.store("field").await?);
     at_office.set("plan", "begin in the valley").await?;
 
-    // Nothing was granted to the team yet, so it reads alone.
+    // The team has no grant yet, so it can only read.
     until(&at_team, AuthorStanding::NotGranted).await?;
     let refused = at_team.set("teams.north.wells", 3).await;
     assert_eq!(
@@ -50,7 +51,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     at_office.grant(team.key(), capability).await?;
     until(&at_team, AuthorStanding::Granted).await?;
     at_team.set("teams.north.wells", 3).await?;
-    // Neither elsewhere, nor in another way. And were it to write so all the same, nobody would take it.
+    // Other paths and other operations are refused. If the team bypassed this check, the other replicas would reject its
+    // writes.
     assert!(at_team.set("plan", "begin on the hill").await.is_err());
     assert!(at_team.remove("teams.north.wells").await.is_err());
 
@@ -61,7 +63,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     at_office.revoke(team.key()).await?;
     until(&at_team, AuthorStanding::Revoked).await?;
     assert!(at_team.set("teams.north.wells", 4).await.is_err());
-    // What it has written stays.
+    // The team's earlier writes remain.
     let wells = at_office.get("teams.north.wells").await?.ok_or("missing")?;
     println!("the north has told of {:?} wells", wells.value());
 

@@ -1,4 +1,4 @@
-//! A counter that three members raise at the same time, and that outlives one of them.
+//! Three members increment a counter concurrently, and it survives the loss of one member.
 //!
 //! `cargo run -p dhlrs --features cluster --example counter`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]

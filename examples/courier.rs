@@ -1,4 +1,4 @@
-//! Two teams that never meet, and a courier who goes from one to the other with what each has written.
+//! Two teams never meet, and a courier carries their writes between them.
 //!
 //! `cargo run -p dhlrs --example courier`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -22,7 +22,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     at_hill.set("patients.p1.name", "Amara").await?;
     at_coast.set("patients.p2.name", "Bilal").await?;
 
-    // The courier's process is a copy like the others. It meets the hill, and is switched off for the way.
+    // The courier is an ordinary replica. It synchronises with the hill, and is switched off for the journey.
     let courier = copy("courier", dir.path())?
         .connect(&hill.listen_urls()[0])
         .start()
@@ -31,8 +31,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     arrives(&bag, "patients.p1.name", "Amara").await?;
     courier.shutdown().await;
 
-    // At the coast it hands over what the hill has written, and takes what the coast has. What an author wrote
-    // is signed: who carries it can neither change it nor leave something out in the middle.
+    // At the coast, the courier delivers the hill's writes and collects the coast's. Authors sign their writes, so the
+    // courier can neither alter them nor omit one from the middle.
     let courier = copy("courier", dir.path())?
         .connect(&coast.listen_urls()[0])
         .start()
@@ -40,9 +40,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let bag = courier.store("field").await?;
     arrives(&at_coast, "patients.p1.name", "Amara").await?;
     arrives(&bag, "patients.p2.name", "Bilal").await?;
-    // Both teams write on meanwhile, the same field of the same patient.
+    // Meanwhile, both teams write the same field of the same patient.
     at_hill.set("patients.p1.visit", "Monday").await?;
-    // Which one is later is told by clocks, in milliseconds.
+    // Last-writer-wins compares timestamps in milliseconds, so let the clock advance.
     tokio::time::sleep(Duration::from_millis(5)).await;
     at_coast.set("patients.p1.visit", "Tuesday").await?;
     arrives(&bag, "patients.p1.visit", "Tuesday").await?;
@@ -54,7 +54,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .start()
         .await?;
     arrives(&at_hill, "patients.p2.name", "Bilal").await?;
-    // Neither had seen the other's visit. The later one holds, here and there.
+    // The two writes were concurrent. The last writer wins on both replicas.
     arrives(&at_hill, "patients.p1.visit", "Tuesday").await?;
     let visit = at_coast.get("patients.p1.visit").await?.ok_or("missing")?;
     assert_eq!(visit.value(), Some(&"Tuesday".into()));
@@ -81,7 +81,7 @@ async fn arrives(
     value: impl Into<Value>,
 ) -> Result<(), Box<dyn std::error::Error>> {
     let value = value.into();
-    // Watched first, so that nothing can happen between the look and the wait.
+    // Start the watch before reading, so that no change is missed in between.
     let mut watch = store.watch(path).await?;
     loop {
         let reading = store.get(path).await?;

@@ -1,4 +1,4 @@
-//! Values that are computed from others, and again in the same change in which one of them changes.
+//! Derived values are computed from other values, and updated in the same revision as their inputs.
 //!
 //! `cargo run -p dhlrs --example derived_values`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -42,8 +42,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let from_desk = desk.remote(&"shop/main/till".parse()?);
     let mut watch = from_desk.watch("today.*").await?;
 
-    // One write, one batch of changes with all that follows from it: nobody ever sees a net price
-    // beside the tax of another.
+    // A write and the values derived from it arrive as one batch, so no reader sees a new net price with the old tax.
     till.set("orders.o1.price", 200).await?;
     let Some(WatchEvent::Changes(told)) = watch.next().await else {
         return Err("the watch ended".into());
@@ -57,13 +56,13 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let gross = from_desk.get("today.gross").await?.ok_or("missing")?;
     assert_eq!(gross.value(), Some(&Value::from(238)));
 
-    // They are computed, not written; and what would be computed from itself is refused.
+    // Derived values are read-only, and a cyclic definition is refused.
     assert!(till.set("today.net", 1).await.is_err());
     let circle = till.derive("rate", ["today.tax"], |_| Ok(7)).await;
     let circle = circle.err().ok_or("a circle")?.to_string();
     assert!(circle.contains("rate -> today.tax -> rate"), "{circle}");
 
-    // One more, later. Nothing of any of them is stored.
+    // A derived value can also be added at run time. Derived values are never stored.
     till.derive("today.orders", ["orders.*.price"], |inputs| {
         Ok(inputs.values().count() as i64)
     })

@@ -43,14 +43,14 @@ async fn day(radio: Radio) -> Result<(), Box<dyn Error>> {
         .await?;
     let (at_north, at_south) = (north.store("wells").await?, south.store("wells").await?);
 
-    // The teams never link to each other. The base passes on what it gets.
+    // The teams never link to each other. The base relays their writes.
     at_north.set("w1.depth_m", 31).await?;
     println!(
         "the south has w1 after {:.0?}",
         arrival(&at_south, "w1").await?
     );
 
-    // In the valley, the south works on without a link.
+    // In the valley, the south keeps working without a link.
     valley.set_in_range(false);
     at_south.set("w2.state", "dry").await?;
     at_south.add("visits", 2).await?;

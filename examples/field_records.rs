@@ -1,7 +1,7 @@
-//! Records that many fill in, as events of kinds of their own, beside the tree.
+//! Records that many users fill in, stored as custom events alongside the tree.
 //!
-//! The tree of a replicated store is one thing that its events come to. A program can send events of other kinds with
-//! them, and say what these come to: here the field records, which many fill in and each reads alike.
+//! The tree of a replicated store is one view of its events. A program can emit events of other kinds, and build its own view
+//! with a reducer. Here the view contains field records, which converge on all replicas.
 //!
 //! `cargo run -p dhlrs --example field_records`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -28,13 +28,13 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .await?;
     until(&in_tent, |p1| p1.form.as_str() == "patient").await?;
 
-    // Both fill in the same record while they are apart: notes add up, of one field the later value counts.
+    // Both edit the same record while disconnected. Notes accumulate, and for each field the last writer wins.
     line.cut();
     for (field, at) in [(&at_clinic, "clinic"), (&in_tent, "tent")] {
         let note = format!(r#"{{"record_id":"p1","text":"seen at the {at}"}}"#);
         let set = format!(r#"{{"record_id":"p1","field":"last_seen","value":"{at}"}}"#);
         field.emit("note.add", note).and("field.set", set).await?;
-        // Which one is later is told by clocks, in milliseconds.
+        // Last-writer-wins compares timestamps in milliseconds, so let the clock advance.
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     line.heal();
@@ -44,7 +44,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!(here, there);
     assert_eq!(here.fields.get("last_seen"), Some(&Value::from("tent")));
     assert_eq!(here.created_by, Some(clinic.key()));
-    // The tree has taken no notice.
+    // Custom events do not affect the tree.
     assert!(at_clinic.get("p1").await?.is_none());
 
     println!("p1: {:?}", here.notes);
@@ -60,7 +60,7 @@ fn node(bus: &MemoryBus, name: &str) -> Result<NodeBuilder, Box<dyn std::error::
         .store(StoreOptions::replicated("field")))
 }
 
-/// A record as its store's events so far have it. Another process could ask the same.
+/// Reads a record, based on the events that its store has so far. This also works from another process.
 async fn record(
     field: &StoreHandle,
     id: &str,

@@ -1,4 +1,4 @@
-//! A store that sends its changes on to another one, each exactly once, whoever is down meanwhile.
+//! A store forwards each change to another store exactly once, even if either side is down for a while.
 //!
 //! `cargo run -p dhlrs --example forward`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -11,8 +11,8 @@ use dhlrs::prelude::*;
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let dir = tempfile::tempdir()?;
 
-    // Every change below `done` goes to the archive: `done.o1` arrives as `2026.o1`. Where the shop
-    // stands is in its log, so a restart neither loses a change nor sends one twice.
+    // Every change below `done` goes to the archive: `done.o1` arrives as `2026.o1`. The forward's cursor is in the shop's
+    // log, so a restart neither loses a change nor applies one twice.
     let shop = Node::builder("shop/main".parse()?)
         .data_dir(dir.path().join("shop"))
         .store(StoreOptions::owned("orders").forward("done.**", "archive/main/orders/2026"))
@@ -30,7 +30,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         Value::from("sent")
     );
 
-    // The archive is away for a while. The shop does not wait for it.
+    // The archive is offline for a while. The shop does not wait for it.
     archive.shutdown().await;
     orders.set("done.o3.status", "sent").await?;
     orders.remove("done.o1").await?;
@@ -40,7 +40,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         Value::from("sent")
     );
 
-    // Order is kept, removals travel too, and what does not match stays at home.
+    // Order is preserved, and removals are forwarded too. Changes outside the pattern are not forwarded.
     orders.set("done.end", true).await?;
     arrives(&archive, "2026.end").await?;
     let there = archive.store("orders").await?.snapshot().await?;
@@ -72,7 +72,7 @@ async fn start_archive(dir: &Path, url: &str) -> Result<Node, Box<dyn std::error
 /// Waits until the node has a value.
 async fn arrives(archive: &Node, path: &str) -> Result<Value, Box<dyn std::error::Error>> {
     let orders = archive.store("orders").await?;
-    // Watched first, so that nothing can happen between the look and the wait.
+    // Start the watch before reading, so that no change is missed in between.
     let mut watch = orders.watch(path).await?;
     loop {
         let reading = orders.get(path).await?;

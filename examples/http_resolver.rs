@@ -1,4 +1,4 @@
-//! Nodes whose values come from a web server and from files, read when somebody asks for them.
+//! Values that are fetched on demand from a web server and from files.
 //!
 //! `cargo run -p dhlrs --features resolver-io --example http_resolver`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -12,21 +12,21 @@ use tokio::net::TcpListener;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // A weather service, which is on this machine here.
+    // A local stand-in for a weather service.
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port();
     let service = tokio::spawn(serve(listener));
 
-    // `{city}` is an attribute of the node, put in as one segment whatever it holds. Private
-    // addresses are refused unless they are named.
+    // `{city}` is an attribute of the bag node, and is always inserted as a single URL segment. Private addresses are refused
+    // unless they are explicitly allowed.
     let mut weather = HttpConfig::new(format!("http://127.0.0.1:{port}/weather/{{city}}"));
     weather.addresses.insert(IpAddr::from([127, 0, 0, 1]));
     let files = tempfile::tempdir()?;
     std::fs::write(files.path().join("notice.txt"), "closed on Sunday")?;
     std::fs::write(files.path().join("prices.csv"), "item,price\ntea,3\n")?;
 
-    // What does IO is for bindings of this configuration only: nobody who writes to the tree can
-    // make this process ask or read anything.
+    // Resolvers that do IO are limited to the bindings of this configuration, so a client cannot make this process fetch a
+    // URL or file of its choice by writing a resolver into the tree.
     let bound = || ResolverOptions {
         cache_time_ms: 60_000,
         bindings_only: true,
@@ -56,7 +56,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!(weather.value(), Some(&Value::from(expected)));
     let notice = town.get("files.notice").await?.ok_or("missing")?;
     assert_eq!(notice.value(), Some(&Value::from("closed on Sunday")));
-    // A table is a branch, and a path goes on inside it.
+    // A table is a branch, and a path can continue inside it.
     let price = town.get("files.prices.0.price").await?.ok_or("missing")?;
     assert_eq!(price.value(), Some(&Value::from("3")));
     let refused = town.get("files.passwords").await;

@@ -1,4 +1,4 @@
-//! A node whose value is fetched when somebody reads it.
+//! A bag node whose value is fetched when it is read.
 //!
 //! `cargo run -p dhlrs --example lazy_resolver`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -10,7 +10,7 @@ use dhlrs::prelude::*;
 
 static CALLS: AtomicI64 = AtomicI64::new(0);
 
-// A real one would ask a device. The room is an attribute of the node.
+// A real resolver would query a device. The room is an attribute of the node.
 async fn measure(call: Call) -> Result<Content, ResolveError> {
     assert_eq!(call.parameters.get("room"), Some(&Value::from("kitchen")));
     Ok(Content::from(20 + CALLS.fetch_add(1, Ordering::Relaxed)))
@@ -18,7 +18,7 @@ async fn measure(call: Call) -> Result<Content, ResolveError> {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // The code has a name. Trees hold the name and parameters, never code.
+    // A resolver is registered under a name. Trees hold the name and parameters, never code.
     let options = ResolverOptions {
         cache_time_ms: 60_000,
         ..ResolverOptions::default()
@@ -32,7 +32,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     rooms.set("kitchen.temperature?room", "kitchen").await?;
     assert_eq!(CALLS.load(Ordering::Relaxed), 0, "nobody has read it yet");
 
-    // Many readers at once are one call.
+    // Concurrent readers share one resolver call (single-flight).
     let read = || async {
         let reading = rooms.get("kitchen.temperature").await?;
         Ok::<_, dhlrs::Error>(reading.and_then(|reading| reading.value().cloned()))
@@ -41,13 +41,13 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!((&one, &two, &three), (&Some(Value::from(20)), &one, &one));
     assert_eq!(CALLS.load(Ordering::Relaxed), 1);
 
-    // From now on the cache answers, for a minute or until somebody invalidates it.
+    // The value is now cached for a minute, or until it is invalidated.
     assert_eq!(read().await?, Some(Value::from(20)));
     rooms.invalidate("kitchen.temperature").await?;
     assert_eq!(read().await?, Some(Value::from(21)));
     assert_eq!(CALLS.load(Ordering::Relaxed), 2);
 
-    // A static read never fetches: it shows what is stored, and a resolved value is not.
+    // A read of the stored view never runs the resolver, and resolved values are not stored.
     let stored = rooms.get("kitchen.temperature").view(View::Stored).await?;
     assert_eq!(
         stored.and_then(|reading| reading.value().cloned()),

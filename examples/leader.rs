@@ -1,4 +1,4 @@
-//! One member at a time does a job. It holds a lock, and the fence refuses its writes once the lock has passed on.
+//! Leader election: one member at a time holds a lock and does a job. Fencing refuses its writes once it has lost the lock.
 //!
 //! `cargo run -p dhlrs --features cluster --example leader`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]

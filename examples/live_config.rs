@@ -47,7 +47,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("now: {now:?}");
     assert_eq!(now.blocked.len(), 2);
 
-    // A mistake is an error item. The service keeps its last good value, and the stream goes on.
+    // An invalid value arrives as an error item. The service keeps its last good value, and the stream continues.
     let rate = ["api.example.org", "limits", "requests_per_s"];
     config.set(rate, "plenty").await?;
     let mistake = limits.next().await.ok_or("ended")?.err().ok_or("taken")?;

@@ -1,4 +1,4 @@
-//! All subscribers get the messages of a topic in one order. One that was away resumes at any member.
+//! All subscribers get the messages of a topic in one order. One that was offline resumes at any member.
 //!
 //! `cargo run -p dhlrs --features cluster --example news`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]

@@ -1,4 +1,4 @@
-//! Two copies of one store are written while they are apart. They meet, and are one again.
+//! Two replicas of one store are written while disconnected, and converge when they reconnect.
 //!
 //! `cargo run -p dhlrs --example offline_merge`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -11,7 +11,7 @@ use dhlrs::{NodeBuilder, prelude::*};
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let dir = tempfile::tempdir()?;
 
-    // A replicated store has no owner: whoever opens it by its name has a copy of it.
+    // A replicated store has no owner: every node that opens it by name holds a replica.
     let office = copy("office", dir.path())?
         .listen("ws://127.0.0.1:0")
         .start()
@@ -21,7 +21,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     at_office.set("w1.place", "upper valley").await?;
     at_office.set("w1.state", "not seen yet").await?;
 
-    // The van is connected to nobody, and writes all the same: below the very same path.
+    // The van is offline, but can still write, even below the same path.
     let van = copy("van", dir.path())?.start().await?;
     let in_van = van.store("wells").await?;
     in_van.set("w1.depth_m", 31).await?;
@@ -29,19 +29,19 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert!(in_van.get("w1.place").await?.is_none());
     van.shutdown().await;
 
-    // In the evening it is back, and this time it is told where the office is.
+    // In the evening the van returns, and this time it connects to the office.
     let mut told = at_office.watch("w1").await?;
     let van = copy("van", dir.path())?.connect(url).start().await?;
     let in_van = van.store("wells").await?;
     arrives(&at_office, "w1.depth_m", 31).await?;
     arrives(&in_van, "w1.place", "upper valley").await?;
 
-    // There is one well, with both children. Both had said what state it is in: the later word holds.
+    // The merged well has the children from both replicas. Both had set its state, and the last writer wins.
     arrives(&at_office, "w1.state", "dry").await?;
     arrives(&in_van, "w1.state", "dry").await?;
     assert_eq!(at_office.snapshot().await?, in_van.snapshot().await?);
 
-    // What comes from another copy is told like what is written here.
+    // A watch reports changes from other replicas just like local writes.
     let Some(WatchEvent::Changes(changes)) = told.next().await else {
         return Err("the watch has ended".into());
     };
@@ -68,7 +68,7 @@ async fn arrives(
     value: impl Into<Value>,
 ) -> Result<(), Box<dyn std::error::Error>> {
     let value = value.into();
-    // Watched first, so that nothing can happen between the look and the wait.
+    // Start the watch before reading, so that no change is missed in between.
     let mut watch = store.watch(path).await?;
     loop {
         let reading = store.get(path).await?;

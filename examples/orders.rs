@@ -1,4 +1,4 @@
-//! Rules over orders: facts that belong together, sums over groups, and what is written when they hold.
+//! Rules over orders: joins, sums over groups, and reactions that write.
 //!
 //! `cargo run -p dhlrs --example orders`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -62,7 +62,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         shop.transaction(edits).await?;
     }
 
-    // Who owes more than the limit is blocked, and nobody had to ask.
+    // The rules automatically block customers who owe more than the limit.
     let mut blocked = Vec::new();
     while blocked.is_empty() {
         let Some(WatchEvent::Changes(told)) = watch.next().await else {

@@ -1,4 +1,4 @@
-//! A test of your own: what does a program do when the network falls apart, and when it is whole again?
+//! Test how your program behaves during a network partition, and after it heals.
 //!
 //! The nodes are real ones; only the network between them is in memory, where it can be cut.
 //!
@@ -13,7 +13,7 @@ use dhlrs::{
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let bus = MemoryBus::new();
-    // Three shops in a line: what the ends say to each other goes through the one in the middle.
+    // Three shops in a chain: the middle one relays between the other two.
     let north = shop(&bus, "north", &[]).await?;
     let middle = shop(&bus, "middle", &["north"]).await?;
     let south = shop(&bus, "south", &["middle"]).await?;
@@ -23,7 +23,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     at_north.set("tea.name", "Assam").await?;
     arrives(&at_south, "tea.name", "Assam").await?;
 
-    // The north is cut off. Nobody waits for it, and it waits for nobody.
+    // The north is cut off. Neither side of the partition waits for the other.
     cut.cut();
     at_north.set("tea.shelf", 4).await?;
     at_north.rename("tea", "black_tea").await?;
@@ -31,13 +31,13 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     at_south.set("coffee.price", 9).await?;
     assert!(at_south.get("tea.shelf").await?.is_none());
     assert!(at_north.get("coffee").await?.is_none());
-    // What the south has written is in the middle by now, which is no less alone.
+    // The south's write reaches the middle node, which is also cut off from the north.
     let in_middle = middle.store("stock").await?;
     arrives(&in_middle, "coffee.price", 9).await?;
     let seen_from_north = at_north.snapshot().await?;
     assert_ne!(seen_from_north, at_south.snapshot().await?);
 
-    // Whole again. The rename has met a price that was set under the old label: both are kept.
+    // The partition heals. The rename was concurrent with a price set under the old label, and both take effect.
     cut.heal();
     arrives(&at_north, "coffee.price", 9).await?;
     arrives(&at_south, "black_tea.shelf", 4).await?;
@@ -48,7 +48,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let tree = at_north.snapshot().await?;
     assert_eq!(tree, at_south.snapshot().await?);
     assert_eq!(tree, in_middle.snapshot().await?);
-    // A snapshot stays what it was.
+    // A snapshot is immutable.
     assert!(seen_from_north.get("coffee").is_none());
 
     println!("{} bag nodes in each of three shops", tree.len());
@@ -80,7 +80,7 @@ async fn arrives(
     value: impl Into<Value>,
 ) -> Result<(), Box<dyn std::error::Error>> {
     let value = value.into();
-    // Watched first, so that nothing can happen between the look and the wait.
+    // Start the watch before reading, so that no change is missed in between.
     let mut watch = store.watch(path).await?;
     loop {
         let reading = store.get(path).await?;

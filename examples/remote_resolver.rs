@@ -16,9 +16,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let people = crm.store("people").await?;
     people.set("p7.name", "Ada").await?;
 
-    // Whoever reads `customers.X` here reads `people` there. `{id}` is an attribute of the node; the
-    // answer is kept for a minute. This is configuration of the shop: nobody can write it from
-    // outside.
+    // A read of `customers.X` is resolved from the remote store `people`. `{id}` is an attribute of the bag node, and the
+    // result is cached for a minute. The binding is part of the shop's configuration, so clients cannot change it.
     let shop = Node::builder("shop/main".parse()?)
         .store(StoreOptions::owned("orders").resolve(
             "customers.*",
@@ -38,13 +37,13 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     assert_eq!(customer().await?, Some(Value::from("Ada")));
 
-    // The copy is a cache, not a replica: it is old until it is refreshed or its minute is over.
+    // The resolved value is cached, not replicated: it stays stale until it is refreshed or its minute expires.
     people.set("p7.name", "Ada Lovelace").await?;
     assert_eq!(customer().await?, Some(Value::from("Ada")));
     orders.refresh("customers.c1").await?;
     assert_eq!(customer().await?, Some(Value::from("Ada Lovelace")));
 
-    // A failure is the reader's, with its reason, and nobody else's.
+    // A failed lookup returns its reason to the reader, and does not affect other reads.
     orders.set("customers.c2?id", "nobody").await?;
     let failed = orders.get("customers.c2").await.err().ok_or("resolved")?;
     assert_eq!(failed.kind(), ErrorKind::Refused(RefusalKind::Resolver));

@@ -1,5 +1,5 @@
-//! Two regions run the same rules over one replicated store. A dashboard mirrors the east, and reads on in the west when the
-//! east fails.
+//! Two regions run the same rules over one replicated store. A dashboard mirrors the east, and fails over to the west when
+//! the east fails.
 //!
 //! `cargo run -p dhlrs --example rules_backup`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]

@@ -53,7 +53,7 @@ async fn main() -> Result<(), Wrong> {
     until(&prices, "Discount.o2.amount", Some(10.into())).await?;
     assert!(prices.get("Discount.o1").await?.is_none());
 
-    // A conclusion goes when a fact at the other engine does.
+    // A conclusion is withdrawn when its supporting fact at the other engine no longer holds.
     customers.set("all.amara.spent", 900).await?;
     until(&prices, "Discount.o2.amount", None).await?;
     println!("the discount came and went with the customer's rank");

@@ -19,7 +19,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (url, books) = (office.listen_urls().remove(0), office.store("shop").await?);
     books.add("stock.apples", 70).await?;
 
-    // In the morning, each device fetches the stock. A token tells when it has all that the office had.
+    // In the morning, each device fetches the stock. A replica token lets it wait until it has caught up with the office.
     let devices = ["ana", "ben", "till"];
     let morning = books.token().await?;
     for name in devices {

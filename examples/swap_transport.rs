@@ -29,7 +29,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 async fn meet(url: &str) -> Result<(), Box<dyn std::error::Error>> {
-    // Features bring their transports by themselves. Any other one is registered for its scheme.
+    // The transports of enabled features are registered automatically. Register any other transport for its scheme.
     let in_memory = MemoryPubSub::new();
     let desk_identity = Identity::ephemeral()?;
 

@@ -13,8 +13,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .await?;
     let orders = node.store("orders").await?;
 
-    // A trigger must not block. It never writes by itself: what it answers is written after the
-    // dispatch, as any other change is, with everything that follows from it.
+    // A trigger must not block. It does not write directly: its edits are applied after the dispatch like any other write,
+    // and can cause further changes.
     let audit: Path<'static> = "audit.last".parse()?;
     let note = move |event: &dhlrs::Event<'_>, then: &mut Reactions| {
         if let Shown::Scalar(status) = event.new() {
@@ -25,7 +25,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     orders.on("open.*.status", note).await?;
 
-    // A watch tells the same to whoever waits for it, here or in another process.
+    // A watch delivers the same changes as a stream, in this process or in another one.
     let mut watch = orders.watch("audit").await?;
     orders.set("open.o1.status", "paid").await?;
     let Some(WatchEvent::Changes(changes)) = watch.next().await else {
@@ -34,11 +34,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let last = changes.changes.last().ok_or("no change")?;
     assert_eq!(last.path.as_str(), "audit.last");
 
-    // Only what really changes something is told: this set is none.
+    // Only real changes are reported, and this set changes nothing.
     let revision = orders.set("open.o1.status", "paid").await?.revision;
     assert_eq!(revision, changes.revision);
 
-    // What matches no pattern runs nothing.
+    // A change that matches no pattern runs no trigger.
     orders.set("closed.o0.status", "paid").await?;
     let reading = orders.get("audit.last").await?.ok_or("missing")?;
     let note = reading.value().and_then(Value::as_text);

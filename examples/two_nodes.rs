@@ -1,6 +1,6 @@
 //! One process has a store, another one reads, writes and watches it.
 //!
-//! Both run in this program here, but nothing in it would change if they were machines apart.
+//! Both nodes run in this program, but the calls are the same across machines.
 //!
 //! `cargo run -p dhlrs --example two_nodes`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -10,8 +10,8 @@ use dhlrs::prelude::*;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // Port 0 takes any that is free. On this machine's own address anybody may connect; beyond it,
-    // keys have to be allowed. With `.data_dir("DIR")` the store would survive the process.
+    // Port 0 selects a free port. On loopback any client may connect; on other addresses, its key must be allowed.
+    // `.data_dir("DIR")` would make the store durable.
     let shop = Node::builder("shop/main".parse()?)
         .store(StoreOptions::owned("orders"))
         .listen("ws://127.0.0.1:0")
@@ -19,7 +19,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .await?;
     let url = &shop.listen_urls()[0];
 
-    // Nodes tell each other which names they reach, so that an address is all one needs.
+    // Nodes exchange routes, so an address is enough to reach a store.
     let desk = Node::builder("desk/main".parse()?)
         .connect(url)
         .start()
@@ -27,10 +27,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     desk.connected(Duration::from_secs(10)).await?;
     let orders = desk.remote(&"shop/main/orders".parse()?);
 
-    // A watch goes on by itself after a lost connection, and never leaves a change out in silence.
+    // A watch resumes automatically after a lost connection, and never drops a change silently.
     let mut watch = orders.watch("o1").await?;
 
-    // An answer means that it is done: in order, once, and on disk if the store is durable.
+    // An acknowledged write was applied in order and exactly once, and is on disk if the store is durable.
     let written = orders.set("o1.status", "new").reason("till 3").await?;
     let reading = orders.get("o1.status").await?.ok_or("missing")?;
     assert_eq!(reading.value(), Some(&Value::from("new")));
@@ -42,7 +42,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!(changes.meta.reason.as_deref(), Some("till 3"));
     assert_eq!(changes.meta.origin.as_ref(), Some(desk.name()));
 
-    // Two tills, one order: a precondition is judged where the store is, so only one of them wins.
+    // Two tills compete for one order. The store checks the precondition (compare-and-swap), so only one of them wins.
     let first = orders
         .set("o1.status", "paid")
         .if_revision(reading.revision)
@@ -55,7 +55,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let refused = ErrorKind::Refused(RefusalKind::PreconditionFailed);
     assert_eq!(second.err().map(|error| error.kind()), Some(refused));
 
-    // The owner has the very same handle.
+    // The owner uses the same API for its local store.
     let local = shop.store("orders").await?;
     let reading = local.get("o1.status").await?.ok_or("missing")?;
     assert_eq!(reading.value(), Some(&Value::from("paid")));
@@ -63,7 +63,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("o1.status at revision {}", reading.revision.number);
     desk.shutdown().await;
 
-    // The watch still tells what has arrived, and ends.
+    // The watch delivers the events that it has already received, and then ends.
     while let Some(event) = watch.next().await {
         match event {
             WatchEvent::Changes(told) => println!("{}: {:?}", told.revision, told.changes),

@@ -1,4 +1,4 @@
-//! A URL shortener that outlives any one of its processes. Start it three times, in one folder:
+//! A URL shortener that outlives any one of its processes. Start it three times, in one directory:
 //!
 //! `cargo run -p dhlrs --features cluster --example url_shortener`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -28,7 +28,7 @@ async fn shorten(State(urls): State<DHashMap>, long: String) -> Result<String, F
     if !long.starts_with("http") || HeaderValue::from_str(&long).is_err() {
         return Err((StatusCode::BAD_REQUEST, "that is no URL\n".into()));
     }
-    // The same URL gets the same link, so a client can repeat a request that has failed.
+    // The same URL gets the same link, so a client can retry a request that has failed.
     let short = blake3::hash(long.as_bytes()).to_hex()[..16].to_owned();
     urls.insert(&short, long).await.map_err(unavailable)?;
     Ok(short + "\n")

@@ -1,4 +1,4 @@
-//! A topic in a directory: two computers without a network meet on a stick that somebody carries.
+//! A topic in a directory: two computers without a network synchronise through a USB stick.
 //!
 //! `cargo run -p dhlrs --example usb_stick`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -40,7 +40,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// Waits until the stick has all that the node has, and the other way round.
+/// Waits until the stick and the node have the same events.
 async fn even(node: &Node) -> Result<(), Box<dyn std::error::Error>> {
     loop {
         let topics = node.topics_of(None).await?;
@@ -52,7 +52,7 @@ async fn even(node: &Node) -> Result<(), Box<dyn std::error::Error>> {
     }
 }
 
-/// A folder in which each record is a file, named by its number and time.
+/// A directory in which each record is a file, named by its number and time.
 #[derive(Clone)]
 struct Stick(PathBuf);
 
@@ -107,7 +107,7 @@ impl Folder {
             .join(format!("{:010}-{}", place.offset, place.time_ms))
     }
 
-    /// The headers stand in the first line, the body behind it. Replicas write neither keys nor records without a body.
+    /// The first line contains the headers, and the rest is the body. Replicas write neither keys nor records without a body.
     fn record(&self, place: &Place) -> Result<Record, TransportError> {
         let path = self.path(place);
         let bytes = std::fs::read(&path).map_err(|error| gone(&path, error))?;
@@ -152,7 +152,7 @@ impl Topic for Folder {
             let mut bytes = headers.collect::<Vec<_>>().join(" ").into_bytes();
             bytes.push(b'\n');
             bytes.extend(record.body.unwrap_or_default());
-            // Nobody reads half a record, also if the stick is pulled out now.
+            // Readers never see a partial record, even if the stick is pulled out now.
             let draft = self.0.join("draft");
             let path = self.path(&place);
             let written = std::fs::write(&draft, bytes)
@@ -214,7 +214,7 @@ impl Topic for Folder {
     }
 }
 
-/// A reading of the folder.
+/// A reader of the directory.
 struct Files {
     folder: Folder,
     after: u64,

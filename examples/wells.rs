@@ -1,4 +1,4 @@
-//! Wells that run dry: two tablets far from each other, an office that tells somebody once, and a visit that is the all-clear.
+//! Wells that run dry: two distant tablets record levels, an office raises each alarm once, and a visit clears it.
 //!
 //! `cargo run -p dhlrs --example wells`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
@@ -39,13 +39,13 @@ async fn main() -> Result<(), Wrong> {
     let dir = tempfile::tempdir()?;
     let sent = || fs::read_to_string(dir.path().join("sent")).unwrap_or_default();
 
-    // The north is out of reach of everybody, and notes what it finds.
+    // The northern tablet is offline, and records its readings.
     let north = tablet(dir.path(), "north", None).await?;
     let field = north.store("field").await?;
     field.set("wells.w7.place", "upper valley").await?;
     field.set("wells.w7.level", 1.4).await?;
     north.shutdown().await;
-    // So does the south, where somebody has been at the well yesterday.
+    // The southern tablet is offline too, and records yesterday's visit to the well.
     let south = tablet(dir.path(), "south", None).await?;
     let yesterday = yesterday()?;
     let field = south.store("field").await?;
@@ -60,7 +60,7 @@ async fn main() -> Result<(), Wrong> {
     until(async || Ok(alarms.get("fired.tell").await?.is_some())).await?;
     assert_eq!(sent(), "no water: upper valley\n");
 
-    // Whoever is told once is not told again, whatever happens to the office.
+    // A delivered alarm is not repeated, even if the office crashes.
     process.kill()?;
     process.wait()?;
     let (mut process, _) = start_office(dir.path(), &url)?;
@@ -103,7 +103,7 @@ async fn tablet(dir: &FilePath, name: &str, office: Option<&str>) -> Result<Node
     Ok(node.start().await?)
 }
 
-/// A process of its own, because this one has to survive it.
+/// Starts the office as a separate process, so that the example can kill it.
 fn start_office(dir: &FilePath, url: &str) -> Result<(Child, String), Wrong> {
     let mut process = Command::new(std::env::current_exe()?)
         .args(["office".as_ref(), dir.as_os_str(), url.as_ref()])
@@ -136,7 +136,7 @@ async fn office(dir: &FilePath, url: &str) -> Result<(), Wrong> {
         .start()
         .await?;
     println!("{}", node.listen_urls().join(" "));
-    // Until somebody kills it.
+    // Run until the process is killed.
     std::future::pending().await
 }
 
@@ -147,7 +147,7 @@ fn yesterday() -> Result<Value, Wrong> {
 }
 
 async fn until(mut is_so: impl AsyncFnMut() -> Result<bool, Wrong>) -> Result<(), Wrong> {
-    // While the office is away, nobody answers.
+    // Requests fail while the office is down.
     while !is_so().await.unwrap_or(false) {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

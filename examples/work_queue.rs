@@ -1,4 +1,4 @@
-//! Jobs go to one worker at a time. The job of a worker that leaves goes to another, and one that fails comes again later.
+//! Jobs go to one worker at a time. The job of a worker that leaves goes to another, and a failed job is retried later.
 //!
 //! `cargo run -p dhlrs --features cluster --example work_queue`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]

@@ -1,4 +1,4 @@
-# actionlint accepts this workflow. It has not been run.
+# actionlint accepts the workflows in this directory. They have not been run on GitHub.
 name: CI
 
 on:
@@ -15,25 +15,7 @@ concurrency:
 
 jobs:
   tests:
-    runs-on: ubuntu-latest
-    timeout-minutes: 120
-    strategy:
-      fail-fast: false
-      matrix:
-        options: ["", "--only compat"]
-    # The tests install Debian's packages, mount a tmpfs and make network namespaces.
-    container:
-      image: node:22-bookworm
-      options: --init --privileged --shm-size 1g --sysctl net.ipv6.conf.all.disable_ipv6=0
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          # `compat` builds the releases from the history.
-          fetch-depth: 0
-          persist-credentials: false
-      - run: git config --global --add safe.directory "$PWD"
-      - uses: dtolnay/rust-toolchain@1.95.0
-      - run: .ci/run ${{ matrix.options }}
+    uses: ./.github/workflows/pipeline.yml
 
   demo:
     runs-on: ${{ matrix.system }}
@@ -41,12 +23,21 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        system: [macos-latest, windows-latest]
+        include:
+          - system: macos-latest
+            target: aarch64-apple-darwin
+          - system: windows-latest
+            target: x86_64-pc-windows-gnu
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: dtolnay/rust-toolchain@master
+        with:
+          toolchain: 1.95.0-${{ matrix.target }}
+      - uses: Swatinem/rust-cache@v2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
       - run: cargo --locked demo
 
   advisories:
@@ -56,5 +47,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: dtolnay/rust-toolchain@stable
+      - uses: Swatinem/rust-cache@v2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
       - run: cargo install --locked cargo-audit
       - run: cargo audit

@@ -1,4 +1,4 @@
-//! What loro, yrs and automerge take for what `cargo xtask bench feed` measures.
+//! Measures loro, yrs and automerge on the workloads of `cargo xtask bench feed`.
 //!
 //! That bench starts this program and talks to it, so that all take turns in one run. It sends a line that says what is
 //! to be done, then a `PATH VALUE` for each set, then an empty line; the answer has a line for each peer, then an empty

@@ -1,4 +1,4 @@
-//! What is measured of a peer.
+//! The operations that are measured for each library.
 
 pub(crate) type Failure = Box<dyn std::error::Error>;
 

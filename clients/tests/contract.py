@@ -24,6 +24,8 @@ from serving import Node, wait_until
 EXAMPLES_PER_OPERATION = 60
 COMMAND_S_MAX = 900
 REQUEST_S_MAX = 60
+# Files and the WebSocket, where random requests would only get errors.
+STATIC_URLS = r"^/(page/|app/|link|openapi)"
 
 RULES = """\
 fact Order(total: number) at "main/orders.{order}"
@@ -54,14 +56,14 @@ CHECKS = [
     "response_headers_conformance",
     "response_schema_conformance",
     "unsupported_method",
-    "rows_conformance",
+    "strict_conformance",
 ]
 
 
 def main():
     with contextlib.ExitStack() as stack:
-        # A metric without samples is not printed, so the alerts need a topic and a cluster.
-        # Neither needs a partner: this port refuses connections.
+        # A metric without samples is not printed, so the alerts need a topic, a cluster and a
+        # queue. None needs a partner: this port refuses connections.
         refusing = stack.enter_context(socket.socket())
         refusing.bind(("127.0.0.1", 0))
         nowhere = f"127.0.0.1:{refusing.getsockname()[1]}"
@@ -78,6 +80,7 @@ def main():
         check_description(node)
         member = start("--cluster", "shop", "--size", "1", "--peer", nowhere, "--data", "data")
         wait_until(lambda: json.loads(get(member, "/status"))["stores"][0]["ready"], "cluster")
+        member.run("set", "shop/any/shop/queues.mail.ready", "{}", "--type", "json")
         check_alerts(node.folder, check_metrics(node, member))
 
 
@@ -91,11 +94,13 @@ def check_description(node):
     command = [
         *(sys.executable, "-m", "schemathesis.cli", "run", f"{node.url}/openapi.json"),
         *("--header", "Accept: application/json", "--max-redirects", "0"),
+        *("--exclude-path-regex", STATIC_URLS),
         *("--checks", ",".join(CHECKS), "--phases", "examples,coverage,fuzzing"),
         *("--max-examples", str(EXAMPLES_PER_OPERATION), "--request-timeout", str(REQUEST_S_MAX)),
         *("--generation-database", "none", "--suppress-health-check", "too_slow", "--no-color"),
     ]
     variables = {"SCHEMATHESIS_HOOKS": str(HERE / "steering.py"), "ANSWERS": str(answers)}
+    variables["PYTHONPATH"] = str(HERE)
     run(command, cwd=node.folder, env={**os.environ, **variables, "no_proxy": "*"})
     check_reach(node, [json.loads(line) for line in answers.read_text().splitlines()])
 
@@ -111,7 +116,7 @@ def check_reach(node, answers):
         f"{method.upper()} {url}"
         for url, item in json.loads(get(node, "/openapi.json"))["paths"].items()
         for method in item
-        if method != "parameters"
+        if method != "parameters" and not re.match(STATIC_URLS, url)
     }
     # The root of a store cannot be removed.
     described = {own for own in described if not re.fullmatch(r"DELETE .*\{store\}", own)}
@@ -132,8 +137,7 @@ def check_metrics(*nodes):
 
 
 def check_alerts(folder, names):
-    operations = (HERE.parent.parent / "docs/guides/operations.md").read_text(encoding="utf-8")
-    (alerts,) = re.findall(r"```yaml alerts\.yml\n(.*?)```", operations, re.DOTALL)
+    alerts = (HERE.parent.parent / "packaging/prometheus-alerts.yml").read_text(encoding="utf-8")
     (folder / "alerts.yml").write_text(alerts)
     run(["promtool", "check", "rules", "alerts.yml"], cwd=folder)
     used = set(re.findall(r"\bdhlrs_\w+", alerts))

@@ -106,7 +106,7 @@ class Tokens(Case):
             (token().rpartition(".")[0] + ".", "not signed"),
             (token(SECRET.upper()), "not signed"),
             (token(ed25519.Ed25519PrivateKey.generate(), "EdDSA"), "not signed"),
-            (token(iss=ISSUER.rstrip("/")), "another issuer"),
+            (token(iss=ISSUER.rstrip("/")), "a different issuer"),
             (token(aud=["mail"]), "another audience"),
             (token(aud=[]), "another audience"),
             *((token(**{name: None}), f"`{name}`") for name in ("exp", "iss", "aud", "sub")),
@@ -147,7 +147,7 @@ class Tokens(Case):
         self.assertEqual(self.places(email="a@b", email_verified=False), ["users.ada"])
         cook = token(realm_access={"roles": ["cook"]})
         self.assertEqual(self.send(cook, path="roles/cook").status_code, 403)
-        self.assertIn("1024 places", self.send(token(**{teams: list(range(1025))})).text)
+        self.assertIn("1024 scopes", self.send(token(**{teams: list(range(1025))})).text)
 
     def test_a_number_names_no_item_of_a_list(self):
         self.serve()
@@ -185,7 +185,7 @@ class Keys(Case):
         self.serve()
         stream = self.send(token(), "GET", headers=STREAM)
         self.rewrite("jwt", f"{LINES}secret {SECRET}\nadmin\n")
-        wait_until(lambda: "no JWT is an admin" in self.node.log(), "refusal")
+        wait_until(lambda: "a JWT cannot be an admin" in self.node.log(), "refusal")
         self.assertTrue(self.accepts(token()))
         self.rewrite("jwt", f"{LINES}secret 1{SECRET}\nsecret 2{SECRET}\n")
         self.assertRaises(httpx.RemoteProtocolError, stream.read)

@@ -4,13 +4,15 @@ A random request names no store and mixes options that exclude each other, so it
 first check. These hooks mend most requests, and leave the others as they were generated.
 """
 
+import functools
 import json
 import os
 import random
-from urllib.parse import parse_qsl, quote, urlsplit
+from urllib.parse import quote
 
-import jsonschema_rs
 import schemathesis
+
+from description import Description, options_of
 
 STORES = {
     "base": ["main", "main", "field", "field", "alarms", "copy"],
@@ -37,8 +39,7 @@ GROUPS = {
     "POST": [(), ("typed", "reason"), ("add", "reason")],
 }
 # Further groups for a GET below /v2.
-V2_READS = [("desc", "limit"), ("count", "fields"), ("token",)]
-QUERY_OPTIONS = {"where", "args", "sort", "desc", "limit", "fields", "count", "after"}
+V2_READS = [("desc", "limit"), ("count", "fields"), ("token",), ("items",), ("conflicts",)]
 
 
 @schemathesis.hook
@@ -106,27 +107,18 @@ def after_call(_context, case, response):
 
 
 @schemathesis.check
-def rows_conformance(_context, response, case):
-    """A value can be any JSON, so the schema of a read accepts wrong rows too."""
-    if case.method != "GET" or "/stores/" not in case.path or response.status_code != 200:
+def strict_conformance(_context, response, case):
+    """The built-in check accepts undocumented fields, and any JSON as the response to a read."""
+    url = response.request.url
+    is_json = response.headers.get("content-type") == ["application/json"]
+    is_download = case.method == "GET" and options_of(url).get("attachment") in ("", "true")
+    if not is_json or not response.content or (is_download and response.status_code < 300):
         return
-    # The case has generated values, such as `True` or `[]`. The node has seen only the URL.
-    options = dict(parse_qsl(urlsplit(response.request.url).query, keep_blank_values=True))
-    flags = {name for name, text in options.items() if text in ("", "true")}
-    is_pattern = (case.path_parameters or {}).get("path") in ("%2A", "%2A%2A")
-    if "children" in flags:
-        _validate(case, "Children", response.json())
-    elif "token" in flags:
-        _validate(case, "ConsistencyToken", response.json())
-    elif is_pattern and QUERY_OPTIONS & options.keys():
-        _validate(case, "Hits", response.json())
-    elif is_pattern:
-        for row in response.json():
-            _validate(case, "Row", row)
+    description = _description(case.operation.schema.location)
+    described = description.response(case.operation.definition.raw, response.status_code)
+    description.validate(described["content"]["application/json"]["schema"], url, response.json())
 
 
-def _validate(case, name, document):
-    components = case.operation.schema.raw_schema["components"]
-    schema = {"$ref": f"#/components/schemas/{name}", "components": components}
-    errors = [error.message for error in jsonschema_rs.iter_errors(schema, document)]
-    assert not errors, f"the answer contradicts the schema {name}: {errors}"
+@functools.cache
+def _description(url: str) -> Description:
+    return Description(schemathesis.openapi.from_url(url).raw_schema)

@@ -23,6 +23,7 @@ UPDATES_PER_PROCESS = 100
 COMMAND_S_MAX = 600
 GUNICORN = "gunicorn==27.0.1"
 PYJWT = "PyJWT[crypto]==2.15.1"
+JSONSCHEMA = "jsonschema-rs==0.60.3"
 
 # The typed JSON of the values in `peer.py` and `peer.mjs`.
 SAMPLES = {
@@ -44,6 +45,7 @@ def main(workdir):
     run(python, "-m", "unittest", "discover", "-s", CLIENTS / "python/tests")
     run(python, HERE / "ordering.py")
     run(python, HERE / "sign_in.py")
+    run(python, HERE / "responses.py")
     peers = {"python": [python, HERE / "peer.py"], "js": ["node", node_peer]}
     with Node() as node:
         exchange_values(node, peers)
@@ -53,7 +55,7 @@ def main(workdir):
 def install_python(folder):
     run(sys.executable, "-m", "venv", "--clear", folder)
     python = folder / "bin/python"
-    packages = [CLIENTS / "python", GUNICORN, PYJWT]
+    packages = [CLIENTS / "python", GUNICORN, PYJWT, JSONSCHEMA]
     run(python, "-m", "pip", "install", "-q", "--disable-pip-version-check", *packages)
     return python
 

@@ -1,8 +1,8 @@
-//! Finds the commit of the sources, for `dhlrs version --verbose`, and sizes the stack on Windows.
+//! Embeds the Git commit for `dhlrs version --verbose`, and sets the stack size on Windows.
 
 use std::{env, fs, path::Path, process::Command};
 
-/// The hex digits that are shown.
+/// The length of the abbreviated commit hash.
 const DIGITS: usize = 12;
 
 fn main() {
@@ -18,7 +18,7 @@ fn main() {
         .take(DIGITS)
         .collect();
     println!("cargo::rustc-env=DHLRS_BUILT_COMMIT={digits}");
-    // Without optimisation, the program nearly fills the 1 MiB that this linker gives to the main thread.
+    // An unoptimised build nearly exhausts the MSVC linker's default main-thread stack of 1 MiB.
     if env::var("CARGO_CFG_TARGET_ENV").is_ok_and(|name| name == "msvc") {
         println!("cargo::rustc-link-arg-bins=/STACK:8388608");
     }
@@ -34,9 +34,9 @@ fn of_package() -> Option<String> {
     )
 }
 
-/// Debug builds go without, so that a commit does not make Cargo compile the tests again.
+/// The commit that is checked out. Debug builds omit it, so that committing does not make Cargo recompile the tests.
 fn of_checkout() -> Option<String> {
-    // Git would also answer for a repository that only contains a copy of this workspace.
+    // Without the check for `.git`, Git could report the commit of an enclosing repository.
     if env::var("PROFILE").ok()? == "debug" || !Path::new("../../.git").exists() {
         return None;
     }

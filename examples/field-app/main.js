@@ -1,13 +1,22 @@
 // A survey that works offline. docs/guides/browser.md says how to run it.
 
-import { formatDocument, openReplica } from "./dhlrs/index.js";
-import { attempt, button, element, find } from "./dom.js";
+import { showConflicts } from "./conflicts.js";
+import { openReplica } from "./dhlrs/index.js";
+import { attempt, find, showError } from "./dom.js";
 import { setUpForm } from "./form.js";
-import { showRecords, textOf, unsentRecords } from "./records.js";
+import { shortKeyOf } from "./format.js";
+import { retryThumbnails } from "./photos.js";
+import { RECORDS, showRecords } from "./records.js";
+import { setUpActions, showStatus } from "./status.js";
 
 /** @import { Replica } from "./dhlrs/index.js" */
 
 const PAGE_RECORDS = 100;
+/** A photo can reach the base long after its record. */
+const PHOTO_RETRY_MS = 5_000;
+
+let limit = PAGE_RECORDS;
+let isIntroduced = false;
 
 addEventListener("hashchange", () => location.reload());
 find("#join").onsubmit = (/** @type {any} */ event) => {
@@ -15,6 +24,7 @@ find("#join").onsubmit = (/** @type {any} */ event) => {
   history.replaceState(null, "", `#${event.target.link.value.trim().split("#").pop()}`);
   location.reload();
 };
+find("#viewer").onclick = () => find("#viewer").close();
 await attempt(run);
 
 async function run() {
@@ -26,49 +36,33 @@ async function run() {
   history.replaceState(null, "", location.pathname);
   void attempt(async () => (await navigator.serviceWorker.getRegistration()) ?? navigator.serviceWorker.register("worker.js"));
   const [team] = (await field.status()).name.split("/");
-  let limit = PAGE_RECORDS;
-  setUpForm(field, team);
   find("#team").textContent = team;
-  find("#more").onclick = () => attempt(() => showRecords(field, (limit += PAGE_RECORDS)));
-  find("#export").onclick = () => attempt(() => exportUnsent(field, team));
-  find("#free").onclick = () => attempt(() => field.freeSpace());
+  await setUpForm(field, team);
+  setUpActions(field);
+  find("#more").onclick = () => {
+    limit += PAGE_RECORDS;
+    void attempt(() => show(field, team));
+  };
   find("main").hidden = false;
-  const page = field.live(() => Promise.all([showRecords(field, limit), showStatus(field)]).catch((error) => error));
-  for await (const shown of page) if (shown instanceof Error) find("#error").textContent = shown.message;
+  setInterval(() => document.body.dataset.link === "up" && retryThumbnails(), PHOTO_RETRY_MS);
+  for await (const failure of field.live(() => show(field, team).catch((error) => error))) if (failure) showError(failure);
 }
 
-/** @param {Replica} field */
-async function showStatus(field) {
-  const { connected, shutOut, writable, persistent, unsent, drafts, problems } = await field.status();
-  const sent = unsent.changes + unsent.attachments > 0 ? `unsent changes: ${unsent.changes}, photos: ${unsent.attachments}` : "all sent";
-  find("#status").textContent = `${shutOut ? "Shut out" : connected ? "Connected" : "Offline"} · ${drafts > 0 ? `drafts: ${drafts}` : sent}`;
-  find("#join").hidden = !shutOut;
-  find("#volatile").hidden = persistent;
-  find("#survey").hidden = !writable;
-  /** @type {(Node | string)[][]} */
-  const notices = problems.filter(({ kind }) => kind !== "link_down").map(({ message }) => [message]);
-  if (shutOut) notices.push(["The base has shut this phone out. Export the unsent records, or ask for a new invitation."]);
-  else if (drafts > 0) notices.push(await draftsOf(field));
-  const shown = element("div", { id: "notices" }, ...notices.map((parts) => element("div", { className: "alarm" }, ...parts)));
-  // A button that is replaced under a finger loses the tap.
-  if (!shown.isEqualNode(find("#notices"))) find("#notices").replaceWith(shown);
+/** @type {(field: Replica, team: string) => Promise<void>} */
+async function show(field, team) {
+  await introduce(field, team).catch(showError);
+  const [status, unsent, disputed] = await Promise.all([field.status(), field.unsentRecords(RECORDS), showConflicts(field)]);
+  await Promise.all([showStatus(field, status, unsent), showRecords(field, unsent, disputed, limit)]);
 }
 
-/** @param {Replica} field */
-async function draftsOf(field) {
-  const values = (await field.drafts()).filter(({ kind }) => kind === "set").map(({ path, value }) => `${path.split(".").at(-1)}: ${textOf(value)}`);
-  const text = element("p", {}, ["These changes were not applied, because the records had changed meanwhile.", ...values].join("\n"));
-  return [text, button("Apply them", () => field.applyDrafts()), button("Drop them", () => field.dropDrafts())];
-}
-
-/** @type {(field: Replica, team: string) => Promise<void>} One JSON file, with the photos in base64. */
-async function exportUnsent(field, team) {
-  const records = await Promise.all([...(await unsentRecords(field))].map(async (path) => ({ path, record: await field.get(path) })));
-  const photos = [];
-  for (const photo of (await field.unsent()).attachments) {
-    photos.push(photos.length > 0 ? "," : "", new Blob([formatDocument({ ...photo, content: await field.unsentContent(photo.blob) })]));
-  }
-  const head = `{"records":${formatDocument(records)},"drafts":${formatDocument(await field.drafts())},"photos":[`;
-  const href = URL.createObjectURL(new Blob([head, ...photos, "]}"], { type: "application/json" }));
-  element("a", { href, download: `unsent-${team}.json` }).click();
+/**
+ * A conflict names its authors by key, and the base tells a phone no names of others. So each phone stores its own.
+ *
+ * @type {(field: Replica, team: string) => Promise<void>}
+ */
+async function introduce(field, team) {
+  if (isIntroduced) return;
+  const { key, inSync, writable } = await field.status();
+  isIntroduced = inSync && writable;
+  if (isIntroduced) await field.set(["teams", shortKeyOf(key)], team);
 }

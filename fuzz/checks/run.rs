@@ -36,7 +36,7 @@ pub(crate) fn check(data: &[u8]) {
             transaction.extend(events_left.next().map(new));
         }
         let written = writer.append(Time::default(), control, transaction, &signer);
-        // What was written with a dictionary may be too long without one.
+        // A run that was encoded with a dictionary may be too long without one.
         let Ok(written) = written else { return };
         runs.extend(written.sealed);
     }

@@ -32,14 +32,14 @@ const SHARED_FEATURES: &str = "dhlrs/cluster,dhlrs/http";
 /// The benchmark of the build, which is no target of Cargo.
 const BUILD: &str = "build";
 
-/// The benchmark of a copy in Chromium.
+/// The benchmark of a replica in Chromium.
 const BROWSER: &str = "browser";
 /// The benchmarks that are Python scripts, and measure the program from outside.
 const SCRIPTS: [&str; 9] = [
     "bulk", "expiry", "fan-out", "fleet", "gateway", "growth", "mirrors", "query", "sizes",
 ];
 
-/// What `cargo xtask bench` can be told.
+/// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 pub struct Options {
     /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag`, `cluster`, `http` and `link`
@@ -47,12 +47,12 @@ pub struct Options {
     beside: Option<String>,
     /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, gateway, growth, http, link, mirrors, query, rules or sizes
     name: String,
-    /// What the benchmark itself is told
+    /// Arguments for the benchmark itself
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<String>,
 }
 
-/// Builds the benchmark for release and runs it. `true` when it was content with what it saw.
+/// Builds the benchmark for release and runs it. `true` when its checks passed.
 ///
 /// # Errors
 ///

@@ -12,7 +12,7 @@ use dhlrs_broker_testkit::{BROKERS_VARIABLE, Entry, Home, Kind, Server, Setup, S
 pub(crate) use self::install::is_installed;
 use crate::{Workspace, XtaskError, report};
 
-/// What `cargo xtask brokers` does.
+/// The subcommands of `cargo xtask brokers`.
 #[derive(Debug, Clone, Copy, clap::Subcommand)]
 pub enum Command {
     /// Starts the brokers that do not run, with no data; as root on Debian it installs missing programs
@@ -41,7 +41,7 @@ pub fn run(workspace: &Workspace, command: Command) -> Result<bool, XtaskError> 
 ///
 /// # Errors
 ///
-/// Those of [`run`].
+/// The errors of [`run`].
 pub fn before_tests(workspace: &Workspace) -> Result<bool, XtaskError> {
     let mut all = true;
     for kind in up(workspace, &home(workspace), true)? {
@@ -58,7 +58,7 @@ pub fn before_tests(workspace: &Workspace) -> Result<bool, XtaskError> {
 ///
 /// # Errors
 ///
-/// Those of [`run`].
+/// The errors of [`run`].
 pub fn after_tests(workspace: &Workspace) -> Result<bool, XtaskError> {
     down(&home(workspace), |started| started.for_tests)
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod debian;
 mod licences;
+mod man;
 
 use std::{
     env::consts::{ARCH, EXE_SUFFIX, OS},
@@ -19,14 +20,14 @@ use crate::{
 /// All transports. Kerberos is left out, because each user would need Cyrus SASL.
 const FEATURES: [&str; 4] = ["nats", "redis", "kafka-tls", "meshlog"];
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// Each shell, and the name under which it looks for its completions.
+/// Each shell, and the file name of its completion script.
 const COMPLETIONS: [(&str, &str); 4] = [
     ("bash", "dhlrs"),
     ("zsh", "_dhlrs"),
     ("fish", "dhlrs.fish"),
     ("powershell", "dhlrs.ps1"),
 ];
-/// The files and folders of the repository that are shipped: the licences, the manual, and all that it links to.
+/// The shipped paths of the repository: the licences, the deployment files, the manual, and the targets of its links.
 const SHIPPED: &[&str] = &[
     "README.md",
     "ARCHITECTURE.md",
@@ -41,18 +42,17 @@ const SHIPPED: &[&str] = &[
     "crates/dhlrs-reducer/examples",
     "docs",
     "examples",
-    "packaging/dhlrs.service",
-    "packaging/node.toml",
+    "packaging",
 ];
 
-/// The files for users.
+/// The paths of the built packages.
 pub(crate) struct Packages {
     pub(crate) archive: PathBuf,
     /// `None`: this machine lacks Debian's tools.
     pub(crate) debian: Option<PathBuf>,
 }
 
-/// Builds the program, and packs it into the folder `packages` of the target directory.
+/// Builds the program, and writes the packages to `packages` in the target directory.
 ///
 /// # Errors
 ///
@@ -76,7 +76,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<PathBuf, XtaskError> {
     smoke::build_with(workspace, "dist", &FEATURES)
 }
 
-/// Packs a program into the folder `out`.
+/// Packages a stripped copy of `program` into the directory `out`.
 pub(crate) fn pack(
     workspace: &Workspace,
     program: &Path,
@@ -87,7 +87,10 @@ pub(crate) fn pack(
         format!("{PROGRAM}-{VERSION}-{OS}-{ARCH}"),
     );
     let content = scratch.path().join(&name);
-    copy(program, &content.join(format!("{PROGRAM}{EXE_SUFFIX}")))?;
+    let stripped = content.join(format!("{PROGRAM}{EXE_SUFFIX}"));
+    copy(program, &stripped)?;
+    output(Command::new("strip").arg(&stripped))?;
+    man::write(workspace, program, &content.join("man/man1"))?;
     for file in shipped(workspace) {
         copy(&workspace.root().join(file), &content.join(file))?;
     }
@@ -119,15 +122,16 @@ pub(crate) fn pack(
     Ok(Packages { archive, debian })
 }
 
-/// The files of the repository that both packages have. A symbolic link to a folder is left out.
+/// The repository files that both packages contain. Symbolic links to directories are skipped.
 pub(crate) fn shipped(workspace: &Workspace) -> impl Iterator<Item = &PathBuf> {
     workspace.files().iter().filter(|file| {
         SHIPPED.iter().any(|shipped| file.starts_with(shipped))
+            && !file.starts_with(debian::SOURCES)
             && workspace.root().join(file).is_file()
     })
 }
 
-/// Gives the files the usual modes, whatever the umask is.
+/// Makes the files world-readable, regardless of the umask.
 fn open_to_all(folder: &Path) -> Result<(), XtaskError> {
     output(
         Command::new("chmod")

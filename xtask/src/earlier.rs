@@ -12,16 +12,35 @@ use crate::{Workspace, XtaskError, smoke::PROGRAM, workspace::succeed};
 /// The released commits, oldest first. Their nodes and their data have to keep working.
 pub(crate) const RELEASES: [&str; 4] = ["24864c5", "0707850", "a7a8b6a", "47a1107"];
 
-/// The variable that names a folder with ready programs, each called `dhlrs-COMMIT`.
+/// The variable that names a directory with ready programs and browser packages: `dhlrs-COMMIT`, `dhlrs-replica-COMMIT.tgz`.
 const RELEASES_FOLDER: &str = "DHLRS_RELEASES";
 
-/// The path of a commit's ready program. `None`: no folder is named.
+/// The path of a commit's ready program. `None`: no directory is named.
 pub(crate) fn ready_program(commit: &str) -> Option<PathBuf> {
     let folder = env::var_os(RELEASES_FOLDER)?;
     Some(Path::new(&folder).join(format!("{PROGRAM}-{commit}{EXE_SUFFIX}")))
 }
 
-/// The files of a commit, in a folder of their own.
+/// The directory of a commit's browser package. A ready archive is unpacked into `scratch`; without one, the commit is built.
+pub(crate) fn browser_package(
+    workspace: &Workspace,
+    commit: &str,
+    scratch: &Path,
+) -> Result<PathBuf, XtaskError> {
+    let ready = env::var_os(RELEASES_FOLDER)
+        .map(|folder| Path::new(&folder).join(format!("dhlrs-replica-{commit}.tgz")));
+    if let Some(archive) = ready.filter(|archive| archive.exists()) {
+        let mut tar = Command::new("tar");
+        tar.arg("xzf").arg(archive).arg("--strip-components=1");
+        succeed(tar.arg("-C").arg(scratch))?;
+        return Ok(scratch.to_owned());
+    }
+    let earlier = Earlier::extract(workspace, commit)?;
+    succeed(earlier.cargo(workspace).args(["xtask", "web"]))?;
+    Ok(earlier.target.join("web/dhlrs-replica"))
+}
+
+/// The files of a commit, in a directory of their own.
 pub(crate) struct Earlier {
     pub(crate) source: PathBuf,
     /// The target directory of its builds.
@@ -29,12 +48,12 @@ pub(crate) struct Earlier {
 }
 
 impl Earlier {
-    /// Takes the files from the Git history, into a folder below the target directory.
+    /// Takes the files from the Git history, into a directory below the target directory.
     pub(crate) fn extract(workspace: &Workspace, commit: &str) -> Result<Self, XtaskError> {
         Self::extract_below(workspace, commit, &workspace.target().join("earlier"))
     }
 
-    /// Like [`Earlier::extract`], into a folder below `parent`.
+    /// Like [`Earlier::extract`], into a directory below `parent`.
     pub(crate) fn extract_below(
         workspace: &Workspace,
         commit: &str,

@@ -1,4 +1,4 @@
-//! What can go wrong with a command, as one line for a person.
+//! The error of a command, as one human-readable line.
 
 use std::{fmt, io, path::Path};
 

@@ -43,17 +43,17 @@ pub(crate) fn packages(names: &[&str]) -> Result<(), XtaskError> {
 }
 
 /// Puts the program of a server's package into `/usr/local/sbin`. An installation of the package would start its service.
-pub(crate) fn server(name: &str) -> Result<(), XtaskError> {
+pub(crate) fn server(package: &str, name: &str) -> Result<(), XtaskError> {
     let _alone = APT.lock().unwrap_or_else(PoisonError::into_inner);
     report(&format!("unpacking {name}"));
     let folder = crate::smoke::new_folder("dhlrs-server-")?;
     let script = r#"
         apt-get download -qq "$0" || { apt-get update -qq; apt-get download -qq "$0"; }
         dpkg-deb --extract ./*.deb .
-        install -D "usr/sbin/$0" "/usr/local/sbin/$0""#;
+        install -D usr/*bin/"$1" "/usr/local/sbin/$1""#;
     output(
         Command::new("sh")
-            .args(["-ec", script, name])
+            .args(["-ec", script, package, name])
             .current_dir(&folder),
     )
     .map(drop)
@@ -67,7 +67,7 @@ pub(crate) fn python(
 ) -> Result<PathBuf, XtaskError> {
     let folder = workspace.target().join(format!("{name}-venv"));
     let python = folder.join("bin/python");
-    // Written last, so that a folder that is half made is made again.
+    // Written last, so that an incomplete installation is redone.
     let stamp = folder.join(requirements.join("+"));
     if !stamp.is_file() {
         output(
@@ -82,14 +82,14 @@ pub(crate) fn python(
     Ok(python)
 }
 
-/// The folder `NAME-node/node_modules` in the target directory. The first call installs the packages.
+/// The directory `NAME-node/node_modules` in the target directory. The first call installs the packages.
 pub(crate) fn node(
     workspace: &Workspace,
     name: &str,
     packages: &[&str],
 ) -> Result<PathBuf, XtaskError> {
     let folder = workspace.target().join(format!("{name}-node"));
-    // Written last, so that a folder that is half made is made again.
+    // Written last, so that an incomplete installation is redone.
     let stamp = folder.join(packages.join("+").replace('/', "-"));
     if !stamp.is_file() {
         let mut npm = Command::new("npm");
@@ -98,6 +98,13 @@ pub(crate) fn node(
         fs::write(&stamp, "").map_err(|error| XtaskError::io("cannot write", &stamp, error))?;
     }
     Ok(folder.join("node_modules"))
+}
+
+/// Installs packages into the new environment `prefix`, with micromamba.
+pub(crate) fn from_conda_forge(prefix: &Path, packages: &[&str]) -> Result<(), XtaskError> {
+    let mut micromamba = Command::new("micromamba");
+    micromamba.args(["create", "--yes", "--channel", "conda-forge", "--prefix"]);
+    output(micromamba.arg(prefix).args(packages)).map(drop)
 }
 
 /// Cargo with a compiler that has this target. The first call installs the target.
@@ -116,15 +123,9 @@ pub(crate) fn cargo_for(workspace: &Workspace, target: &str) -> Result<Command, 
         let Err(by_rustup) = output(Command::new("rustup").args(["target", "add", target])) else {
             return Ok(cargo);
         };
-        let mut micromamba = Command::new("micromamba");
-        micromamba
-            .args(["create", "--yes", "--channel", "conda-forge", "--prefix"])
-            .arg(&conda)
-            .args([
-                format!("rust={CONDA_RUST}"),
-                format!("rust-std-{target}={CONDA_RUST}"),
-            ]);
-        output(&mut micromamba).map_err(|by_conda| {
+        let compiler = format!("rust={CONDA_RUST}");
+        let library = format!("rust-std-{target}={CONDA_RUST}");
+        from_conda_forge(&conda, &[&compiler, &library]).map_err(|by_conda| {
             XtaskError::new(format!(
                 "the target {target} needs rustup or micromamba:\n{by_rustup}\n{by_conda}"
             ))

@@ -1,11 +1,11 @@
-//! What this workspace does to itself: tests, benchmarks, simulations, tidiness, data.
+//! Development tasks of this workspace: tests, benchmarks, simulations, tidy checks and test data.
 //!
 //! ```
 //! let text = xtask::data::field_assessments();
 //! assert_eq!(text.matches("\"id\":").count(), 500);
 //! ```
 //!
-//! Nothing here is published; the crates do not know it.
+//! This crate is not published, and the published crates do not depend on it.
 
 pub mod bench;
 pub mod brokers;

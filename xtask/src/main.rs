@@ -27,7 +27,7 @@ enum Command {
     /// Starts NATS, Redis and Kafka servers for the tests, ends them, or lists them
     #[command(subcommand)]
     Brokers(brokers::Command),
-    /// Runs clusters from seeds through faults, and judges what came of it
+    /// Simulates clusters under seeded faults, and validates the results
     Sim(sim::Options),
     /// Runs stores in real processes through writes, restarts, crashes and meetings
     Smoke(smoke::Options),

@@ -1,4 +1,4 @@
-//! `cargo xtask mutants`: breaks the code in every small way, and counts what no test noticed.
+//! `cargo xtask mutants`: mutation testing. It counts the mutants that no test detects.
 
 use std::{collections::BTreeMap, io, path::Path, process::Command};
 
@@ -16,7 +16,7 @@ const KILLED_PERCENT_MIN: usize = 90;
 /// The tests of one crate take seconds; a mutant that takes longer never ends.
 const TESTS_SECONDS_MAX: &str = "30";
 
-/// What `cargo xtask mutants` can be told.
+/// The options of `cargo xtask mutants`.
 #[derive(Debug, clap::Args)]
 pub struct Options {
     /// Only this crate
@@ -27,7 +27,7 @@ pub struct Options {
     shard: Option<String>,
 }
 
-/// What became of the mutants of one crate, by their names.
+/// The names of one crate's mutants, by outcome.
 #[derive(Debug, Clone, Default)]
 pub struct Outcomes {
     /// A test failed.
@@ -185,8 +185,8 @@ fn mutate(
     if let Some(shard) = shard {
         command.args(["--shard", shard]);
     }
-    // Below the copy that is mutated: in a target folder that others use, Cargo would take what was
-    // built of a mutant for what is built of them.
+    // Build inside the mutated copy. In a shared target directory, Cargo would mistake a mutant's artefacts for those of the
+    // real code.
     command.env("CARGO_TARGET_DIR", "target");
     // The same random tests for every mutant and in every run; nothing is learnt from one mutant
     // for the next.

@@ -2,6 +2,7 @@
 
 pub(crate) mod build;
 mod clients;
+mod configurations;
 pub(crate) mod genro;
 mod group;
 mod installed;

@@ -1,27 +1,27 @@
-//! `cargo xtask sim [--mesh|--root|--topic] --seeds A..B`: storms over simulated clusters, built for release.
+//! `cargo xtask sim [--mesh|--root|--topic] --seeds A..B`: fault schedules over simulated clusters, built for release.
 
 use crate::{Workspace, XtaskError};
 
 const PACKAGE: &str = "dhlrs-sim";
 
-/// What `cargo xtask sim` can be told.
+/// The options of `cargo xtask sim`.
 #[derive(Debug, clap::Args)]
 pub struct Options {
     /// Which seeds: A..B, or one, which prints its trace if it fails
     #[arg(long, value_name = "A..B", default_value = "0..10000")]
     seeds: String,
-    /// Storms over replicas of one store, in place of those over an owned one
+    /// Fault schedules over replicas of one store, in place of those over an owned one
     #[arg(long)]
     mesh: bool,
     /// The same over ten replicas of a store with a root
     #[arg(long, conflicts_with = "mesh")]
     root: bool,
-    /// Storms over replicas that also meet in a topic, which sometimes forgets
+    /// Fault schedules over replicas that also meet in a topic, which sometimes forgets
     #[arg(long, conflicts_with_all = ["mesh", "root"])]
     topic: bool,
 }
 
-/// Runs a storm of each seed. `true` when every one ended well.
+/// Runs a fault schedule for each seed. `true` when every one ended well.
 ///
 /// # Errors
 ///

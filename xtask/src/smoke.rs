@@ -93,13 +93,13 @@ pub(crate) fn one_day(program: &Path) -> Result<bool, XtaskError> {
     Ok(false)
 }
 
-/// A folder for temporary files, which goes when it is dropped.
+/// A temporary directory, which is deleted on drop.
 pub(crate) fn new_folder(prefix: &str) -> Result<TempDir, XtaskError> {
     let folder = tempfile::Builder::new().prefix(prefix).tempdir();
     folder.map_err(|error| XtaskError::io("cannot make a folder in", &std::env::temp_dir(), error))
 }
 
-/// The whole path of a program. Processes run in folders of their own, where a relative one would lead nowhere.
+/// The whole path of a program. Processes run in directories of their own, where a relative one would lead nowhere.
 pub(crate) fn found(program: &Path) -> Result<PathBuf, XtaskError> {
     fs::canonicalize(program)
         .map_err(|error| XtaskError::io("cannot find the program", program, error))

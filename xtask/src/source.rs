@@ -9,7 +9,7 @@ pub struct Code {
 /// An attribute `#[…]` or `#![…]`.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Attribute<'a> {
-    /// What stands between the brackets, literals blanked.
+    /// The text between the brackets, with literals blanked.
     pub text: &'a str,
     /// Line of its `#`, counted from 1.
     pub line: usize,

@@ -34,7 +34,7 @@ pub struct Problem {
     pub at: PathBuf,
     /// The line, where there is one, counted from 1.
     pub line: Option<usize>,
-    /// What is wrong, and the remedy.
+    /// The problem and its remedy.
     pub message: String,
 }
 

@@ -25,12 +25,12 @@ const TRIED: [Setup; 3] = [Setup::Nats, Setup::Redis, Setup::Kafka];
 /// The proof with a strong store.
 const STRONG: &str = "strong";
 
-/// The proof with a gateway whose targets are away.
+/// The proof with a gateway whose targets are offline.
 const BACKLOG: &str = "backlog";
 /// Its default number of writes. Two days at 50 readings a second are 8,640,000.
 const BACKLOG_WRITES: u64 = 100_000;
 
-/// What is tried with each.
+/// The scenarios that run against each broker.
 const PROOFS: [&str; 8] = [
     "publish",
     "manual",
@@ -77,10 +77,10 @@ pub struct Options {
     program: Option<PathBuf>,
 }
 
-/// What is proven, and how; it returns its figures.
+/// A scenario. It returns its measured figures.
 type Proof<'a> = &'a dyn Fn(&mut Bench<'_>) -> Result<String, XtaskError>;
 
-/// One broker of its own, and what tries it.
+/// A dedicated broker, and the tools that test it.
 struct Bench<'a> {
     server: Server,
     program: Program,
@@ -236,7 +236,7 @@ pub(crate) fn in_production(workspace: &Workspace, program: &Path) -> Result<boo
         & with_strong_store(workspace, options(false, 0))?)
 }
 
-/// A program with debug assertions takes minutes for what shows growth. `dhlrs-node` `rooted_topics` does it in memory.
+/// A program with debug assertions needs minutes for the growth scenario. `dhlrs-node` `rooted_topics` covers it in memory.
 fn short_proofs() -> Vec<String> {
     let proofs = PROOFS
         .into_iter()

@@ -22,7 +22,7 @@ const BENCH_PACKAGES: &[&str] = &[
     "yjs@13.6.33",
 ];
 
-/// Builds `dhlrs-replica` and `field-app` in the folder `web` of the target directory.
+/// Builds `dhlrs-replica` and `field-app` in the directory `web` of the target directory.
 ///
 /// # Errors
 ///
@@ -71,7 +71,7 @@ pub fn build(workspace: &Workspace) -> Result<(), XtaskError> {
     Ok(())
 }
 
-/// Measures a copy beside Automerge and Yjs.
+/// Measures a replica beside Automerge and Yjs.
 pub(crate) fn bench(workspace: &Workspace, program: &Path) -> Result<(), XtaskError> {
     build(workspace)?;
     let mut node = Command::new("node");

@@ -21,7 +21,7 @@ pub struct Workspace {
 /// A crate below `crates/`, with its layer.
 #[derive(Debug, Clone, Copy)]
 pub struct Member<'a> {
-    /// What Cargo knows of it.
+    /// Cargo's metadata for the package.
     pub package: &'a Package,
     /// `package.metadata.dhlrs.layer`, if it says one.
     pub layer: Option<u64>,
@@ -49,7 +49,7 @@ impl Workspace {
         })
     }
 
-    /// The folder of the top `Cargo.toml`.
+    /// The directory of the top `Cargo.toml`.
     #[must_use]
     pub fn root(&self) -> &Path {
         &self.root
@@ -60,7 +60,7 @@ impl Workspace {
         self.metadata.target_directory.as_std_path()
     }
 
-    /// What `cargo metadata` answers, resolved.
+    /// The resolved output of `cargo metadata`.
     #[must_use]
     pub fn metadata(&self) -> &Metadata {
         &self.metadata
@@ -98,7 +98,7 @@ impl Workspace {
         fs::read_to_string(&path).map_err(|error| XtaskError::io("cannot read", &path, error))
     }
 
-    /// Writes a file, and its folder if that is missing.
+    /// Writes a file, and its directory if that is missing.
     ///
     /// # Errors
     ///

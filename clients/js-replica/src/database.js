@@ -2,8 +2,8 @@
 
 import { DhlrsError } from "./client/errors.js";
 
-/** The version of the stored format, which is that of the database. */
-const FORMAT = 1;
+/** The version of the stored format, which is that of the database. 2 has added old replicas and kept conflicts. */
+const FORMAT = 2;
 const VALUES = "values";
 /** The key of a number that each commit raises. No name of a store begins with a slash. */
 const COMMITS = "/commits";
@@ -88,7 +88,7 @@ export class Database {
     stored.onsuccess = () => (this.isStale = (stored.result ?? 0) !== this.#commits) && transaction.abort();
     // A full quota takes only a transaction that writes nothing.
     const adds = changes.some(({ value }) => value !== undefined);
-    // A random start keeps the holder of a deleted copy from taking a new one for its own.
+    // A random start keeps the holder of a deleted replica from taking a new one for its own.
     const next = (this.#commits || crypto.getRandomValues(new Uint32Array(1))[0]) + 1;
     try {
       for (const { key, value } of changes) {
@@ -121,7 +121,7 @@ export class Database {
     return result;
   }
 
-  /** @type {<T>(job: () => Promise<T>) => Promise<T>} If a commit has failed but was stored, its repetition is stale. */
+  /** @type {<T>(job: () => Promise<T>) => Promise<T>} If a commit has failed but was stored, its retry is stale. */
   async #execute(job) {
     try {
       await this.#connect();
@@ -137,7 +137,7 @@ export class Database {
   async #connect() {
     if (!this.#connection && !this.#isClosed) {
       const request = indexedDB.open(this.#name, FORMAT);
-      request.onupgradeneeded = () => request.result.createObjectStore(VALUES);
+      request.onupgradeneeded = ({ oldVersion }) => oldVersion === 0 && request.result.createObjectStore(VALUES);
       const connection = (this.#connection = await resultOf(request));
       connection.onversionchange = () => connection.close();
     }
@@ -168,7 +168,7 @@ function errorOf(cause) {
     return new DhlrsError("store_full", "the browser's storage for this site is full: free space on the device", { cause });
   }
   if (cause.name === "VersionError") {
-    return new DhlrsError("version_too_new", "a later version of dhlrs-replica has stored this copy: load the page again", { cause });
+    return new DhlrsError("version_too_new", "a later version of dhlrs-replica has stored this replica: reload the page", { cause });
   }
   return new DhlrsError("unavailable", `the browser's database has failed: ${cause.message}`, { cause });
 }

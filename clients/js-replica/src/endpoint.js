@@ -36,6 +36,11 @@ export class Endpoint {
     this.parse = parse;
   }
 
+  /** @param {number} index */
+  ofOldCopy(index) {
+    return new Endpoint(this.#tabs, `${this.#store}/${index}`, this.parse);
+  }
+
   /** Ends when all earlier writes have, except for an update whose slow function has lost its turn. */
   async written() {
     await this.turns.ended();
@@ -62,11 +67,13 @@ export class Endpoint {
     });
   }
 
-  /** @type {(url: string, request: Request) => Promise<{ json: any, revision: string }>} */
+  /** @type {(url: string, request: Request) => Promise<{ json: any, revision: string, incompleteUntil?: string }>} */
   async json(url, request) {
     const call = callOf(url, request);
     if (call.op === "attach") Object.assign(call, attachmentOf(request));
     const { text, revision = "" } = await this.call(call, request);
+    // These lists have the time of their cut in the place of a revision.
+    if (["conflicts", "history"].includes(call.op)) return { json: this.parse(text), revision: "", incompleteUntil: revision || undefined };
     return { json: this.parse(text), revision };
   }
 
@@ -81,7 +88,7 @@ export class Endpoint {
     const [path, search] = url.split("?");
     const { whole, items, state, limit, desc, count, files, ...rest } = Object.fromEntries(new URLSearchParams(search));
     if ((whole ?? items ?? limit) === undefined) {
-      throw new DhlrsError("unsupported", "a copy in a browser has `watch` only with `items`", { hint: "use `follow`" });
+      throw new DhlrsError("unsupported", "a browser replica supports `watch` only with `items`", { hint: "use `follow`" });
     }
     const flags = { desc: desc === "", count: count === "", files: files === "", items: items === "" || undefined };
     const call = callOf(path, { query: { ...rest, ...flags, limit: limit && Number(limit) } });
@@ -118,7 +125,7 @@ export class Endpoint {
       if (!this.#tabs.isClosed) throw error;
     } finally {
       this.#tabs.listeners.delete(listener);
-      // A copy that has ended has no live queries.
+      // A replica that has ended has no live queries.
       if (follow) this.call({ op: "unfollow", follow }).catch(() => {});
       signal?.removeEventListener("abort", abort);
     }
@@ -154,7 +161,7 @@ function changedItems(before, now) {
 function callOf(url, { method = "GET", query = {}, headers = {}, body }) {
   const [, , route, , encoded = ""] = url.split("/");
   const { ttl, expire, lock, attachment, ...options } = query;
-  if (ttl ?? expire ?? lock) throw new DhlrsError("invalid", "a replicated store has no expiry and no locks");
+  if (ttl ?? expire ?? lock) throw new DhlrsError("invalid", "a replicated store does not support expiry or locks");
   const [path, flag] = [decodeURIComponent(encoded), FLAGS.find((name) => options[name])];
   let op = flag ?? (route === "transactions" ? "transaction" : OPS[method]);
   if (attachment) op = method === "GET" ? "fetch" : "attach";
@@ -182,4 +189,4 @@ function attachmentOf({ body, headers }) {
  *
  * @param {string} type
  */
-const harmless = (type) => (/^[\w.+-]+\/[\w.+-]+(;[\w ;=-]*)?$/.test(type) && !/html|[/+]xml|xsl|multipart|unknown/i.test(type) ? type : "application/octet-stream");
+export const harmless = (type) => (/^[\w.+-]+\/[\w.+-]+(;[\w ;=-]*)?$/.test(type) && !/html|[/+]xml|xsl|multipart|unknown/i.test(type) ? type : "application/octet-stream");

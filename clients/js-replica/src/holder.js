@@ -1,24 +1,28 @@
-// The copy, in the tab that holds it: starts the engine, and keeps it linked to the base.
+// The replica, in the tab that holds it: starts the engine, and keeps it linked to the server.
 
 import { backOff } from "./client/backoff.js";
 import { DhlrsError } from "./client/errors.js";
+import { deletionOfOld, OldCopies, viewOf, withFields } from "./copies.js";
+import { withCutOff } from "./cut-off.js";
 import { Database } from "./database.js";
-import { join, membershipAfter } from "./joining.js";
+import { join, membershipAfter, NEXT_SEED } from "./joining.js";
 import { Runner } from "./runner.js";
 
+/** @import { CutOff } from "./cut-off.js" */
 /** @import { Membership } from "./joining.js" */
 /** @import { Answer, Call } from "./runner.js" */
 
 const MEMBERSHIP = "/membership";
 const LINK_BACKOFF = { firstMs: 250, msMax: 15_000 };
-/** The time after which a copy whose database has failed starts again, unless a write does that earlier. */
+/** The time after which a replica whose database has failed starts again, unless a write does that earlier. */
 const RESTART_MS = 10_000;
-/** The pause before the base is asked again for the stores and their grants. */
+/** The pause before the server is asked again for the stores and their grants. */
 const WELCOME_MS = 60_000;
 
 export class Holder {
   #database;
   #onChange;
+  #oldCopies;
   /** @type {Membership | undefined} */
   #membership;
   /** @type {Runner | undefined} */
@@ -43,19 +47,22 @@ export class Holder {
   constructor(database, onChange) {
     this.#database = new Database(database);
     this.#onChange = onChange;
+    this.#oldCopies = new OldCopies(this.#database);
     addEventListener("online", this.#linkNow);
     this.#startInBackground();
   }
 
   /** @type {(call: Call) => Promise<Answer | undefined>} `undefined`: the holder was closed first. */
   async call({ join, url, ...call }) {
-    if (call.op === "destroy") return this.#change(() => this.#destroy(call.force));
+    const isOld = call.store?.includes("/");
+    if (call.op === "deleteOldCopies" && !isOld) return this.#change(() => this.#deleteOldCopies(call.store, call.force));
+    if (call.op === "destroy" && !isOld) return this.#change(() => this.#destroy(call.force));
     const isIncomplete = call.op === "open" && (await this.#open(call.store, join, url));
     // After a failure of the database, reads go on without a start.
     for (let mayStart = call.key !== undefined; !this.#isClosed; mayStart = true) {
       await (mayStart || !this.#runner ? this.#startIfNeeded() : this.#lastChange);
       if (!this.#membership) throw notJoined();
-      const running = this.#runner?.call(call);
+      const running = isOld ? this.#oldCopies.call(this.#membership, call) : this.#runner?.call(call);
       if (call.key) this.#written = Promise.allSettled([this.#written, running]).then(() => {});
       const answer = await running?.catch((error) => {
         if (!this.#database.isStale) throw error;
@@ -76,14 +83,14 @@ export class Holder {
     this.#database.close();
   }
 
-  /** @type {(store: string, invitation?: string, url?: string) => Promise<boolean>} Returns whether the first copy is incomplete. */
+  /** @type {(store: string, invitation?: string, url?: string) => Promise<boolean>} Returns whether the initial sync is incomplete. */
   async #open(store, invitation, url) {
     await this.#startIfNeeded();
     return this.#change(async () => {
       const [earlier, names] = [this.#membership, () => this.#membership?.stores.map(({ name }) => name) ?? []];
       const link = url ?? earlier?.url ?? linkOf(location.origin);
       try {
-        if (invitation && invitation !== earlier?.invitation) await this.#startAs(await join(this.#database, earlier, invitation, link));
+        if (invitation && invitation !== earlier?.invitation && !earlier?.redeemed?.includes(invitation)) await this.#redeem(invitation, link);
         else if (earlier && earlier.url !== link) await this.#startAs({ ...earlier, url: link });
       } catch (error) {
         // A wrong link must not lock anybody out of their records.
@@ -91,9 +98,46 @@ export class Holder {
         this.#problems.set("invitation", Object(error).message);
       }
       if (!this.#membership) throw notJoined();
-      if (!names().includes(store)) throw new DhlrsError("no_store", `the invitation gives no copy of ${store}, but of: ${names().join(", ")}`);
+      if (!names().includes(store)) throw new DhlrsError("no_store", `the invitation does not include the store ${store}; it includes: ${names().join(", ")}`);
       return this.#isIncomplete(store);
     });
+  }
+
+  /** @type {(invitation: string, url: string) => Promise<void>} One commit replaces the key and the replicas. */
+  async #redeem(invitation, url) {
+    await this.#written;
+    // The server evicts the old key, and a linked engine would ask it for another feed.
+    this.#stop();
+    try {
+      const membership = await join(this.#database, this.#membership, invitation, url);
+      await this.#database.commit([{ key: MEMBERSHIP, value: membership }, { key: NEXT_SEED }]);
+      this.#problems.clear();
+    } finally {
+      await this.#start();
+    }
+  }
+
+  /** @type {(runner: Runner, store: string) => Promise<void>} After a failure, the next start compares again. */
+  async #finishReturn(runner, store) {
+    const answer = await runner.call({ op: "return", store }).catch(({ message }) => void this.#problems.set("join_incomplete", message));
+    if (answer) await this.#amend(({ stores }) => runner === this.#runner && { stores: withFields(stores, store, { uncompared: undefined }) });
+    this.#onChange("");
+  }
+
+  /** @type {(name: string, force: boolean) => Promise<Answer>} */
+  async #deleteOldCopies(name, force) {
+    if (this.#needsStart) await this.#start();
+    const store = this.#membership?.stores.find((store) => store.name === name);
+    if (!this.#membership || !store) throw notJoined();
+    if (store.uncompared?.length && !force) throw notCompared(name);
+    const stores = withFields(this.#membership.stores, name, { old: undefined, uncompared: store.uncompared && [] });
+    const membership = { ...this.#membership, stores };
+    await this.#database.commit([{ key: MEMBERSHIP, value: membership }, ...deletionOfOld(store)]);
+    this.#membership = membership;
+    this.#oldCopies.close();
+    if (store.uncompared) await this.#start();
+    this.#onChange("");
+    return { text: "null" };
   }
 
   /** @type {(force: boolean) => Promise<Answer>} Later calls wait for it, so no write slips in behind the check. */
@@ -110,20 +154,27 @@ export class Holder {
 
   async #refuseUnsent() {
     await this.#written;
-    for (const { name } of this.#membership?.stores ?? []) {
+    for (const { name, uncompared } of this.#membership?.stores ?? []) {
+      if (uncompared) throw notCompared(name);
       const answer = await this.#runner?.call({ op: "status", store: name });
       if (!answer) throw new DhlrsError("unavailable", "nothing was deleted, because the engine has stopped");
-      const { unsent: { changes, attachments }, drafts } = JSON.parse(answer.text);
+      const { unsent: { changes, attachments }, drafts, cutOff } = JSON.parse(answer.text);
+      // A server that denies the key may be a new one. Only a revocation proves that the old server answers.
+      const cause = cutOff ?? this.#knownCutOff(name);
+      if (this.#membership?.hasOtherBase || ["forked", "other_root", "denied"].includes(cause)) throw mayBeOnlyCopy(name);
       if (changes + attachments + drafts === 0) continue;
       const counts = `changes: ${changes}, attachments: ${attachments}, drafts: ${drafts}`;
       const hint = "wait for `sync()`, or give them up with `destroy({ force: true })`";
-      throw new DhlrsError("unsent", `nothing was deleted, because the base lacks writes of ${name} (${counts})`, { hint });
+      throw new DhlrsError("unsent", `nothing was deleted, because the server has not received all writes to ${name} (${counts})`, { hint });
     }
   }
 
-  /** @type {(store: string, answer: Answer) => Promise<Answer>} It also stores that a first copy has become complete. */
+  /** @type {(store: string, answer: Answer) => Promise<Answer>} It also stores that the initial sync is complete. */
   async #status(store, { text }) {
-    const { revoked, inSync, problems, ...rest } = JSON.parse(text);
+    const { cutOff: found, writable, inSync, problems, ...rest } = JSON.parse(text);
+    const own = this.#membership?.stores.find(({ name }) => name === store);
+    const returning = Boolean(own?.uncompared);
+    const cutOff = await this.#cutOff(store, found, inSync);
     if (inSync && this.#isConnected && this.#isIncomplete(store)) {
       await this.#amend(({ incomplete }) => this.#isIncomplete(store) && { incomplete: incomplete?.filter((name) => name !== store) });
     }
@@ -131,14 +182,33 @@ export class Holder {
     const { failure } = this.#database;
     const more = [...this.#problems, ...(failure ? [[failure.kind, failure.message]] : [])];
     const status = {
-      ...rest, name,
+      ...rest, name, returning,
+      oldCopies: own?.old?.length ?? 0,
       connected: this.#isConnected,
-      inSync: inSync && this.#isConnected,
-      shutOut: shutOut || revoked,
-      writable: !revoked && stores.some((one) => one.name === store && one.writable),
-      problems: [...more.map(([kind, message]) => ({ kind, message })), ...problems],
+      inSync: inSync && this.#isConnected && !returning,
+      cutOff,
+      shutOut: shutOut || cutOff === "revoked",
+      allSent: !cutOff && !returning && rest.unsent.changes + rest.unsent.attachments + rest.drafts === 0,
+      writable: writable && stores.some((one) => one.name === store && one.writable),
+      problems: withCutOff([...more.map(([kind, message]) => ({ kind, message })), ...problems], cutOff),
     };
     return { text: JSON.stringify(status) };
+  }
+
+  /** @type {(store: string, found: CutOff | null, inSync: boolean) => Promise<CutOff | null>} The engine sees a fork only over a link. */
+  async #cutOff(store, found, inSync) {
+    const stored = () => this.#membership?.cutOff?.[store] ?? null;
+    const runner = this.#runner;
+    if ((found || inSync) && found !== stored()) {
+      await this.#amend(({ cutOff }) => runner === this.#runner && { cutOff: { ...cutOff, [store]: found } });
+    }
+    return found ?? this.#knownCutOff(store);
+  }
+
+  /** @param {string} store */
+  #knownCutOff(store) {
+    const { cutOff, shutOut, hasOtherBase } = this.#membership ?? {};
+    return cutOff?.[store] ?? (hasOtherBase ? "other_base" : shutOut ? "denied" : null);
   }
 
   /** @param {string} store */
@@ -173,16 +243,19 @@ export class Holder {
     await this.#database.claim();
     [this.#membership] = await this.#database.read(MEMBERSHIP);
     if (!this.#membership || this.#isClosed) return;
+    const { stores } = this.#membership;
     /** @type {Runner} */
-    const runner = new Runner(this.#membership, this.#database, (kind, key) => runner === this.#runner && this.#take(kind, key));
+    const runner = new Runner(this.#membership, viewOf(this.#database, stores), (kind, key) => runner === this.#runner && this.#take(kind, key));
     [this.#runner, this.#needsStart] = [runner, false];
     // The new engine has no live queries.
     this.#onChange();
     void this.#keepLinked(runner, this.#membership.url);
+    for (const { name } of stores.filter((store) => store.uncompared)) void this.#finishReturn(runner, name);
   }
 
   #stop() {
     this.#runner?.close();
+    this.#oldCopies.close();
     [this.#runner, this.#isConnected, this.#needsStart] = [undefined, false, true];
     this.#pause.abort();
   }
@@ -192,7 +265,7 @@ export class Holder {
     if (kind === "up") {
       this.#isConnected = true;
       this.#problems.delete("link_down");
-      this.#noteShutOut(false);
+      this.#noteRefusal(false, false);
       void this.#askWelcome();
     } else if (kind === "stopped") {
       this.#needsStart = true;
@@ -206,12 +279,12 @@ export class Holder {
   /** @type {(runner: Runner, url: string) => Promise<void>} */
   async #keepLinked(runner, url) {
     for (let failures = 0; runner === this.#runner; failures++) {
-      const { isDenied, message } = await runner.link(url).catch(({ message }) => ({ isDenied: false, message }));
+      const { isDenied, isOtherBase, message } = await runner.link(url).catch(({ message }) => ({ isDenied: false, isOtherBase: false, message }));
       if (runner !== this.#runner) return;
       if (this.#isConnected) failures = 0;
       this.#isConnected = false;
       this.#problems.set("link_down", message);
-      if (isDenied) this.#noteShutOut(true);
+      if (isDenied || isOtherBase) this.#noteRefusal(isDenied, !isDenied);
       this.#onChange("");
       await backOff(failures, LINK_BACKOFF, (this.#pause = new AbortController()).signal);
     }
@@ -219,9 +292,9 @@ export class Holder {
 
   #linkNow = () => this.#pause.abort();
 
-  /** @param {boolean} shutOut */
-  #noteShutOut(shutOut) {
-    void this.#amend((membership) => shutOut !== Boolean(membership.shutOut) && { shutOut });
+  /** @type {(shutOut: boolean, hasOtherBase: boolean) => void} */
+  #noteRefusal(shutOut, hasOtherBase) {
+    void this.#amend((old) => (shutOut !== Boolean(old.shutOut) || hasOtherBase !== Boolean(old.hasOtherBase)) && { shutOut, hasOtherBase });
   }
 
   /** @param {(membership: Membership) => Partial<Membership> | false} changed Gives the fields to store, which need no new start. */
@@ -259,4 +332,12 @@ export function linkOf(url) {
   return `${protocol.replace("http", "ws")}//${host}${pathname.replace(/\/$/, "")}/link`;
 }
 
-const notJoined = () => new DhlrsError("not_joined", "this browser has no copy", { hint: "open the link of `dhlrs invite --app`" });
+/** @param {string} store */
+const notCompared = (store) =>
+  new DhlrsError("unsent", `nothing was deleted, because the old replica of ${store} has not been compared with the new replica yet`, { hint: "wait for `sync()`, or pass `force: true`" });
+
+/** @param {string} store */
+const mayBeOnlyCopy = (store) =>
+  new DhlrsError("unsent", `nothing was deleted, because the server may have lost writes to ${store}`, { hint: "open a new invitation, or pass `force: true`" });
+
+const notJoined = () => new DhlrsError("not_joined", "this browser has no replica", { hint: "open the link of `dhlrs invite --app`" });

@@ -1,4 +1,4 @@
-// A signed offline copy of a dhlrs store, in the browser.
+// A browser replica of a dhlrs store.
 
 export { formatDocument, parseDocument } from "./client/documents.js";
 export { DhlrsError } from "./client/errors.js";
@@ -11,4 +11,6 @@ export { Replica } from "./replica.js";
 /** @typedef {import("./client/paths.js").Path} Path */
 /** @typedef {import("./client/queries.js").Found} Found */
 /** @typedef {import("./client/queries.js").Query} Query */
+/** @typedef {import("./replica.js").FileDescription} FileDescription */
 /** @typedef {import("./replica.js").Status} Status */
+/** @typedef {import("./replica.js").UnsentRecord} UnsentRecord */

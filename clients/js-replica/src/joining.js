@@ -1,6 +1,7 @@
-// Redeems an invitation. The new key is stored before the base learns it, so a repetition heals a lost answer.
+// Redeems an invitation. The new key is stored before the server learns it, so a retry recovers from a lost response.
 
 import { DhlrsError } from "./client/errors.js";
+import { replaced } from "./copies.js";
 import { read_invitation } from "./engine.js";
 import { Runner } from "./runner.js";
 
@@ -8,56 +9,80 @@ import { Runner } from "./runner.js";
 /** @import { Settings } from "./runner.js" */
 
 /**
- * `incomplete` names the stores that have not been in sync since the copy has joined or got them.
+ * `incomplete` names the stores that have not been in sync since the replica has joined or got them. `redeemed` has the earlier
+ * invitations.
  *
- * @typedef {Settings & { url: string, invitation: string, shutOut?: boolean, incomplete?: string[] }} Membership
+ * @typedef {Settings & Obstacles & { url: string, invitation: string, redeemed?: string[], shutOut?: boolean, incomplete?: string[] }} Membership
+ */
+/**
+ * @typedef {object} Obstacles The findings of the last contact.
+ * @property {boolean} [hasOtherBase] Whether another key has answered at the URL.
+ * @property {Record<string, import("./cut-off.js").CutOff | null>} [cutOff] By store.
  */
 /** @typedef {Pick<Settings, "name" | "stores">} Welcome */
 
-/** The key of the own secret key. */
+/** The key of the first secret key. */
 const SEED = "/seed";
+/** The key of the secret key that replaces the present one. A membership with a new key deletes it. */
+export const NEXT_SEED = "/next-seed";
 
 /** @type {(database: Database, earlier: Membership | undefined, invitation: string, url: string) => Promise<Membership>} */
 export async function join(database, earlier, invitation, url) {
   const { seed: guest, base, until } = parse(invitation);
-  if (earlier && earlier.base !== base) throw unusable("this copy has joined another node: name a new `database`");
-  const seed = await ownSeed(database);
-  const welcome = (await ask(database, { seed: guest, base }, url, seed)) ?? (await ask(database, { seed, base }, url));
+  // A root key knows the present key by feeds that the replica cannot continue.
+  const oldSeed = earlier?.stores.some(({ root, seed }) => root && !seed) ? earlier.seed : undefined;
+  const seed = oldSeed ? await storedSeed(database, NEXT_SEED) : (earlier?.seed ?? (await storedSeed(database, SEED)));
+  const enrolled = await ask(database, { seed: guest, base }, url, [...seed, ...(oldSeed ?? [])]).catch(async (error) => {
+    // The server has revoked the next key of an interrupted attempt.
+    if (error.kind === "invalid") await database.commit([{ key: NEXT_SEED }]);
+    throw error;
+  });
+  const welcome = enrolled ?? (await ask(database, { seed, base }, url));
   if (!welcome?.name) {
     const isOver = Date.parse(until) <= Date.now();
     throw unusable(isOver ? `the invitation has expired at ${until}` : "the invitation was used already, or was withdrawn: ask for a new one");
   }
   const incomplete = welcome.stores.map(({ name }) => name);
-  return { seed, base, url, invitation, name: welcome.name, stores: storesAfter(earlier, welcome), incomplete };
+  const kept = (earlier?.stores ?? []).map((store) => ({ ...store, seed: store.seed ?? oldSeed, uncompared: store.uncompared ?? [] }));
+  const redeemed = earlier && [...(earlier.redeemed ?? []), earlier.invitation];
+  return { seed, base, url, invitation, redeemed, name: welcome.name, stores: storesAfter({ seed, stores: kept }, welcome), incomplete };
 }
 
 /** @type {(earlier: Membership, welcome: Welcome) => Membership} */
 export function membershipAfter(earlier, welcome) {
   const offered = welcome.stores.map(({ name }) => name);
   const incomplete = offered.filter((name) => earlier.incomplete?.includes(name) || earlier.stores.every((old) => old.name !== name));
-  return { ...earlier, stores: storesAfter(earlier, welcome), incomplete };
+  // A store with another root key gets the writes of a replica only after a new invitation, which has left `seed` in the replica.
+  const stores = welcome.stores.map((store) =>
+    earlier.stores.find(({ name, root, seed }) => name === store.name && root !== store.root && !(root && seed)) ?? store);
+  return { ...earlier, stores: storesAfter(earlier, { ...welcome, stores }), incomplete };
 }
 
 /**
- * A store that the base no longer offers stays readable.
+ * A store that the server no longer offers stays readable. A replica is replaced if its root key, or its own key under one, has changed.
  *
- * @type {(earlier: Membership | undefined, welcome: Welcome) => Settings["stores"]}
+ * @type {(earlier: Pick<Settings, "seed" | "stores">, welcome: Welcome) => Settings["stores"]}
  */
 function storesAfter(earlier, { stores }) {
-  const withdrawn = (earlier?.stores ?? []).filter((old) => stores.every(({ name }) => name !== old.name));
-  return [...stores, ...withdrawn.map((old) => ({ ...old, writable: false }))];
+  const offered = stores.map((store) => {
+    const old = earlier.stores.find(({ name }) => name === store.name);
+    const isReplaced = old && (old.root !== store.root || (store.root && old.seed));
+    return { ...(isReplaced ? replaced(old, old.seed ?? earlier.seed) : old), ...store };
+  });
+  const withdrawn = earlier.stores.filter((old) => stores.every(({ name }) => name !== old.name));
+  return [...offered, ...withdrawn.map((old) => ({ ...old, writable: false, uncompared: old.uncompared?.length ? old.uncompared : undefined }))];
 }
 
-/** @type {(database: Database) => Promise<number[]>} */
-async function ownSeed(database) {
-  const [stored] = await database.read(SEED);
+/** @type {(database: Database, key: string) => Promise<number[]>} */
+async function storedSeed(database, key) {
+  const [stored] = await database.read(key);
   const value = stored ?? [...crypto.getRandomValues(new Uint8Array(32))];
-  if (!stored) await database.commit([{ key: SEED, value }]);
+  if (!stored) await database.commit([{ key, value }]);
   return value;
 }
 
 /**
- * `undefined`: the base does not know the key.
+ * `undefined`: the server does not know the key.
  *
  * @type {(database: Database, keys: Pick<Settings, "seed" | "base">, url: string, enrolled?: number[]) => Promise<Welcome | undefined>}
  */
@@ -67,7 +92,7 @@ async function ask(database, keys, url, enrolled = []) {
     const asked = runner.call({ op: "welcome", content: Uint8Array.from(enrolled) });
     const first = await Promise.race([asked, runner.link(url)]);
     if (first && "text" in first) return JSON.parse(first.text);
-    if (!first?.isDenied) throw new DhlrsError("unavailable", `the copy cannot join: ${first?.message}`);
+    if (!first?.isDenied) throw new DhlrsError("unavailable", `the replica cannot join: ${first?.message}`);
   } catch (error) {
     if (!(error instanceof DhlrsError && error.kind === "denied")) throw error;
   } finally {

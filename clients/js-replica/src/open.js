@@ -7,21 +7,21 @@ import { linkOf } from "./holder.js";
 import { Replica } from "./replica.js";
 import { Tabs } from "./tabs.js";
 
-/** The time for which each caller waits for the first copy of its store, and for its grant. */
+/** The time for which each caller waits for the initial sync of its store, and for its grant. */
 const FIRST_SYNC_MS_MAX = 30_000;
 
 /** @type {Promise<unknown> | undefined} */
 let loading;
 
 /**
- * Opens the copy of a replicated store in this browser. Only joining needs the network.
+ * Opens this browser's replica of a store. Only joining needs the network.
  *
  * @param {object} options
  * @param {string} options.store
- * @param {string | URL | null} [options.join] An invitation, or its link. The copy ignores the one that it has redeemed, and a
- *   fragment without one.
- * @param {string | URL} [options.url] The address of the base's `--http`. By default it is the last one, or the page's origin.
- * @param {string} [options.database] The name in IndexedDB. Each has one key, one base, and all stores of its invitation.
+ * @param {string | URL | null} [options.join] An invitation, or its link. The replica ignores an invitation that it has
+ *   already redeemed, and a fragment without one. A new invitation restores a replica that was cut off.
+ * @param {string | URL} [options.url] The address of the server's `--http`. By default it is the last one, or the page's origin.
+ * @param {string} [options.database] The name in IndexedDB. Each has one key, one server, and all stores of its invitation.
  * @param {string | URL} [options.module] The URL of `engine_bg.wasm`, if a bundler has not placed it.
  * @param {boolean} [options.exactFloats] Reads `3.0` as a `Float`.
  * @returns {Promise<Replica>}
@@ -53,7 +53,7 @@ export async function openReplica({ store, join, url, database = "dhlrs", module
 async function waitForFirstCopy(replica, store) {
   const signal = AbortSignal.timeout(FIRST_SYNC_MS_MAX);
   await replica.sync({ signal }).catch(() => {
-    if (signal.aborted) console.warn(`dhlrs: the first copy of ${store} may be incomplete: \`sync()\` waits for the rest`);
+    if (signal.aborted) console.warn(`dhlrs: the initial sync of ${store} may be incomplete: \`sync()\` waits for the rest`);
   });
 }
 
@@ -69,5 +69,5 @@ function load(module) {
 /** Some browsers ask their user, so nothing waits for this. @param {Tabs} tabs */
 async function askForPersistence(tabs) {
   if (await navigator.storage?.persist?.().catch(() => false)) tabs.listeners.forEach((listener) => listener(""));
-  else console.warn("dhlrs: the browser refuses persistent storage, and may delete this copy when it lacks space");
+  else console.warn("dhlrs: the browser refuses persistent storage, and may delete this replica when it runs out of space");
 }

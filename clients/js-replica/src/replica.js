@@ -1,9 +1,12 @@
 import { DocumentStore } from "./client/document-store.js";
-import { formatDocument } from "./client/documents.js";
+import { decode, formatDocument } from "./client/documents.js";
 import { DhlrsError } from "./client/errors.js";
 import { Followed } from "./client/followed.js";
+import { pathOf } from "./client/paths.js";
 import { optionsOf } from "./client/queries.js";
 import { decodeHistoryRow } from "./client/rows.js";
+import { harmless } from "./endpoint.js";
+import { exportOf } from "./export.js";
 
 /** @import { Request } from "./client/http.js" */
 /** @import { Target } from "./client/order.js" */
@@ -13,22 +16,37 @@ import { decodeHistoryRow } from "./client/rows.js";
 
 /**
  * @typedef {object} Status
- * @property {string} name The name of this copy at the base.
+ * @property {string} name The name of this replica at the server.
  * @property {string} key Its public key.
  * @property {boolean} connected
- * @property {boolean} inSync Whether it is connected, and has the same changes as the base.
- * @property {boolean} shutOut Whether the base refuses its key, or the root key has revoked it.
- * @property {boolean} writable
- * @property {boolean} persistent `false`: the browser may delete the copy when it lacks space.
- * @property {{ changes: number, attachments: number }} unsent The own writes and attachments that the base lacks.
+ * @property {boolean} inSync Whether it is connected, and has the same changes as the server.
+ * @property {boolean} shutOut Whether the server refuses its key, or the root key has revoked it.
+ * @property {import("./cut-off.js").CutOff | null} cutOff Why it needs a new invitation. `null`: it needs none.
+ * @property {boolean} allSent Whether the server had all local writes and attachments at the last contact, and none is a draft.
+ * @property {boolean} writable Whether it may write. While it waits for a feed, its writes are saved as drafts.
+ * @property {boolean} returning Whether the comparison after a new invitation is still to come.
+ * @property {number} oldCopies The replicas that new invitations have replaced.
+ * @property {boolean} persistent `false`: the browser may delete the replica when it lacks space.
+ * @property {{ changes: number, attachments: number }} unsent The local writes and attachments that the server lacks.
  * @property {number} drafts The writes that have lost their effect, and wait for a decision.
- * @property {{ kind: string, message: string }[]} problems
+ * @property {import("./cut-off.js").Problem[]} problems
  */
 
-/** The copy of a replicated store in this browser. `openReplica` makes it. */
+/**
+ * @typedef {object} UnsentRecord
+ * @property {string} path
+ * @property {any} record The document with its drafts applied, and with descriptions of its attachments. `null`: it was removed.
+ * @property {boolean} draft Whether it has drafts, which `get` and `query` do not show.
+ * @property {{ blob: string, size: number, path: string }[]} attachments
+ */
+
+/** @typedef {{ hash: string, size: number, name?: string | null, type?: string | null }} FileDescription A `$file`, or the `file` of a conflict. */
+
+/** This browser's replica of a store. `openReplica` returns it. */
 export class Replica extends DocumentStore {
   #endpoint;
   #tabs;
+  #isOld = false;
 
   /**
    * @param {import("./endpoint.js").Endpoint} endpoint
@@ -55,29 +73,58 @@ export class Replica extends DocumentStore {
   }
 
   /**
-   * Waits until this copy and the base have the same changes, and the base has all own attachments. It fails with `denied` if the
-   * copy is shut out, and with `drafts_waiting` if writes wait for a decision.
+   * Waits until this replica and the server have the same changes, and the server has all local attachments. It fails with
+   * `denied` if the replica is shut out, with `cut_off` if it is cut off in another way, and with `drafts_waiting` if
+   * drafts still have to be applied or dropped.
    *
    * @param {ReadOptions} [options]
    */
   async sync({ signal } = {}) {
     await this.#inTurn({ op: "check", path: "" }, signal, async () => {});
-    for await (const { shutOut, inSync, unsent, drafts } of this.live(() => this.status(), { signal })) {
-      if (shutOut) throw new DhlrsError("denied", "the base has shut this copy out");
+    for await (const { shutOut, cutOff, problems, inSync, unsent, drafts } of this.live(() => this.status(), { signal })) {
+      if (shutOut) throw new DhlrsError("denied", "the server has shut this replica out");
+      if (cutOff) throw new DhlrsError("cut_off", problems[0].message, { hint: problems[0].remedy });
       if (!inSync || unsent.changes + unsent.attachments > 0) continue;
       if (drafts === 0) return;
-      throw new DhlrsError("drafts_waiting", `the base lacks writes that wait as drafts: ${drafts}`, { hint: "apply or drop them" });
+      throw new DhlrsError("drafts_waiting", `the server has not received writes that are kept as drafts: ${drafts}`, { hint: "apply or drop them" });
     }
-    throw signal?.reason ?? new DhlrsError("closed", "the copy was closed");
+    throw signal?.reason ?? new DhlrsError("closed", "the replica was closed");
   }
 
   /**
-   * The bag nodes of the changes that the base lacks, and the attachments. The `path` of one that no bag node shows is `null`.
+   * The bag nodes of the changes that the server lacks, and the attachments. The `path` of an unreferenced attachment is `null`.
    *
    * @returns {Promise<{ paths: string[], attachments: { blob: string, size: number, path: string | null }[] }>}
    */
   unsent() {
     return this.#ask({ op: "unsent" });
+  }
+
+  /**
+   * The records with unsent changes, unsent attachments or drafts.
+   *
+   * @param {string} pattern The records, as for `query`: `surveys.*`.
+   * @returns {Promise<UnsentRecord[]>}
+   */
+  unsentRecords(pattern) {
+    return this.#records(pattern, false);
+  }
+
+  /** @type {(pattern: string, whole: boolean) => Promise<UnsentRecord[]>} */
+  async #records(pattern, whole) {
+    if (typeof pattern !== "string") throw new TypeError("name the records by a pattern, such as `surveys.*`");
+    return decode(this.#endpoint.parse((await this.#endpoint.call({ op: "unsentRecords", path: pattern, whole })).text));
+  }
+
+  /**
+   * The unsent records as one JSON file, with their attachments. An old replica, and one that cannot compare itself
+   * with its server any more, export all their records: the server may have lost any of them.
+   *
+   * @type {(pattern: string) => Promise<Blob>}
+   */
+  async exportUnsent(pattern) {
+    const whole = this.#isOld || ![null, "revoked"].includes((await this.status()).cutOff);
+    return exportOf(this, await this.#records(pattern, whole));
   }
 
   /** The content of an attachment that `unsent` lists. @param {string} blob */
@@ -92,6 +139,26 @@ export class Replica extends DocumentStore {
    */
   async settle(path, value, options) {
     return this._write(this._url(path), { method: "PUT", query: { confirm: true }, body: formatDocument(value) }, options);
+  }
+
+  /**
+   * Ends a conflict of attachments in favour of one of them. It needs no download.
+   *
+   * @type {(path: Path, file: FileDescription) => Promise<void>}
+   */
+  async settleFile(path, { hash, size, name, type }) {
+    const call = { op: "settleFile", path: pathOf(path), hash, size, name: name ?? "", mime: type ?? "", key: crypto.randomUUID() };
+    await this.#inTurn({ path }, undefined, () => this.#ask(call));
+  }
+
+  /**
+   * The content of an attachment by its description, also if only a conflict or a draft names it.
+   *
+   * @type {(file: FileDescription, options?: ReadOptions) => Promise<Blob>}
+   */
+  async fetchFile({ hash, size, type }, { signal } = {}) {
+    const { bytes } = await this.#endpoint.call({ op: "fetchFile", hash, size }, { signal });
+    return new Blob(bytes && [bytes], { type: harmless(String(type)) });
   }
 
   /** @returns {Promise<HistoryRow[]>} The events of the drafts. */
@@ -109,12 +176,35 @@ export class Replica extends DocumentStore {
     await this.#ask({ op: "dropDrafts", key: crypto.randomUUID() });
   }
 
-  /** @returns {Promise<number>} Deletes the attachments that the base has from this browser, and returns their bytes. */
+  /**
+   * A replica that a new invitation has replaced. It can only be read, and its `close` closes this one too.
+   *
+   * @param {number} [index] 0 is the newest.
+   * @returns {Replica}
+   */
+  oldCopy(index = 0) {
+    if (!Number.isInteger(index) || index < 0) throw new TypeError("the index of an old replica must be a non-negative integer");
+    const old = new Replica(this.#endpoint.ofOldCopy(index), this.#tabs);
+    old.#isOld = true;
+    return old;
+  }
+
+  /**
+   * Deletes the old replicas of this store. It fails with `unsent` until they are compared with this one.
+   *
+   * @param {{ force?: boolean }} [options] With `force`, their unsent writes are lost.
+   */
+  async deleteOldCopies({ force, ...unknown } = {}) {
+    for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of deleteOldCopies`);
+    await this.#ask({ op: "deleteOldCopies", force: force === true, key: crypto.randomUUID() });
+  }
+
+  /** @returns {Promise<number>} Deletes the local attachments that are on the server, and returns the bytes freed. */
   freeSpace() {
     return this.#ask({ op: "freeSpace" });
   }
 
-  /** @returns {Promise<string>} The `state` of `dhlrs feeds`, which is equal on equal copies. */
+  /** @returns {Promise<string>} The `state` of `dhlrs feeds`, which is equal on equal replicas. */
   stateHash() {
     return this.#ask({ op: "stateHash" });
   }
@@ -155,15 +245,15 @@ export class Replica extends DocumentStore {
     throw new DhlrsError("invalid", "a replicated store has no locks");
   }
 
-  /** Waits for the begun writes, ends all followed values, and leaves the copy to another tab. */
+  /** Waits for pending writes, stops all watches, and hands the replica to another tab. */
   async close() {
     await this.#endpoint.written();
     await this.#tabs.close();
   }
 
   /**
-   * Deletes the copy from this browser, with its key and all stores of its `database`, and closes it. It fails with `unsent` while
-   * the base lacks a change, an attachment or a draft of one of them.
+   * Deletes the replica from this browser, with its key and all stores of its `database`, and closes it. It fails with `unsent` while
+   * the server lacks a change, an attachment or a draft of one of them.
    *
    * @param {{ force?: boolean }} [options] With `force`, unsent writes are lost.
    */

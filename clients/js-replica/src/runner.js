@@ -9,8 +9,8 @@ import { Driver } from "./engine.js";
 
 /** @typedef {{ op: string, content?: Uint8Array, [option: string]: any }} Call */
 /** @typedef {{ text: string, revision?: string, bytes?: Uint8Array<ArrayBuffer> }} Answer */
-/** @typedef {{ seed: number[], name: string, base: string, stores: { name: string, writable: boolean }[] }} Settings */
-/** @typedef {{ isDenied: boolean, message: string }} Ending */
+/** @typedef {{ seed: number[], name: string, base: string, stores: import("./copies.js").StoreSettings[] }} Settings */
+/** @typedef {{ isDenied: boolean, isOtherBase?: boolean, message: string }} Ending */
 
 const CONNECT_MS_MAX = 20_000;
 /** A longer time overflows a timer. */
@@ -33,7 +33,7 @@ export class Runner {
 
   /**
    * @param {Settings} settings
-   * @param {Database} database
+   * @param {Pick<Database, "read" | "commit">} database
    * @param {(kind: string, key: string) => void} report Gets the instructions `up`, `changed` and `stopped`.
    */
   constructor(settings, database, report) {
@@ -53,7 +53,7 @@ export class Runner {
     });
   }
 
-  /** @type {(url: string) => Promise<Ending>} Links to the base, until the link ends. */
+  /** @type {(url: string) => Promise<Ending>} Links to the server, until the link ends. */
   async link(url) {
     const [id, socket] = [++this.#lastId, new WebSocket(url)];
     // A browser does not tell a page why a handshake has failed.
@@ -88,7 +88,7 @@ export class Runner {
   #end() {
     this.#driver = undefined;
     clearTimeout(this.#timer);
-    this.#link?.end({ isDenied: false, message: "the copy was closed" });
+    this.#link?.end({ isDenied: false, message: "the replica was closed" });
     for (const { resolve } of this.#calls.values()) resolve(undefined);
   }
 
@@ -121,7 +121,7 @@ export class Runner {
       case "close":
         return link?.socket.close();
       case "down":
-        return link?.end({ isDenied: key === "denied", message: text });
+        return link?.end({ isDenied: key === "denied", isOtherBase: key === "other_base", message: text });
       case "put":
         return this.#changes.push({ key, value: bytes });
       case "delete":

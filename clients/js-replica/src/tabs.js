@@ -1,4 +1,4 @@
-// One tab holds the copy, by a Web Lock. The others send their calls to it, and repeat them for its successor.
+// One tab holds the replica, by a Web Lock. The others send their calls to it, and retry them at its successor.
 // A tab gives up the lock before it is frozen. If its browser gives no notice of that, another tab steals the lock.
 
 import { DhlrsError } from "./client/errors.js";
@@ -10,7 +10,7 @@ import { Holder } from "./holder.js";
 const PING_MS = 1_000;
 /** The unanswered pings after which a holder counts as frozen. The number doubles each time, in case it was only busy. */
 const FIRST_PINGS_MAX = 8;
-/** A store recognises the repetition of a write for 60 s. */
+/** A store recognises the retry of a write for 60 s. */
 const REPEAT_MS_MAX = 45_000;
 
 /**
@@ -72,7 +72,7 @@ export class Tabs {
     this.#listening.abort();
     this.#channel.close();
     this.#release.abort();
-    for (const { call, reject } of this.#pending.values()) reject(call.key ? outcomeUnknown("the copy was closed", {}) : closed());
+    for (const { call, reject } of this.#pending.values()) reject(call.key ? outcomeUnknown("the replica was closed", {}) : closed());
     this.#notify();
     await this.#released;
   }
@@ -156,7 +156,7 @@ export class Tabs {
     const { call } = pending;
     pending.sentAt ??= Date.now();
     if (call.key && Date.now() - pending.sentAt > REPEAT_MS_MAX) {
-      this.#settle({ id, error: outcomeUnknown("the tab that held the copy has not answered", {}) });
+      this.#settle({ id, error: outcomeUnknown("the tab that held the replica has not answered", {}) });
     } else if (this.#holder) {
       void this.#serve(call, (result) => this.#settle({ id, ...result }));
     } else {
@@ -195,4 +195,4 @@ export class Tabs {
   }
 }
 
-const closed = () => new DhlrsError("closed", "the copy was closed");
+const closed = () => new DhlrsError("closed", "the replica was closed");

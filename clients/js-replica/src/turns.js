@@ -29,7 +29,7 @@ export class Turns {
     }).finally(end);
   }
 
-  /** @type {WriteOrder["inSlot"]} A copy needs no connections, so it has no bound. */
+  /** @type {WriteOrder["inSlot"]} A replica needs no connections, so it has no bound. */
   inSlot(_signal, send) {
     return send();
   }

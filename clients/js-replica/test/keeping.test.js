@@ -228,6 +228,6 @@ test("a closed connection is reopened, and a later format is a clear error", asy
   await base.meets(await phone.tab(page));
   assert.equal(await base.field.get("count"), 3);
 
-  await page.evaluate(() => new Promise((resolve) => (indexedDB.open("dhlrs", 2).onsuccess = () => resolve())));
+  await page.evaluate(() => new Promise((resolve) => (indexedDB.open("dhlrs", 3).onsuccess = () => resolve())));
   await assert.rejects(phone.tab(page), /a later version of dhlrs-replica/);
 });

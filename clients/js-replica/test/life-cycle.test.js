@@ -34,7 +34,7 @@ test("each caller waits for the first copy, also after a reload, and none waits 
   const warnings = [];
   page.on("console", (line) => warnings.push(line.text()));
   assert.equal(await call(await phone.tab(page), "get", "opened"), 3);
-  assert.doesNotMatch(warnings.join(), /first copy/);
+  assert.doesNotMatch(warnings.join(), /initial sync/);
 });
 
 /** Firefox freezes no tab on request, so there the page gets only the notice. */

@@ -31,6 +31,13 @@ for (const commit of COMMITS) {
     assert.deepEqual(Buffer.from(stored), photo);
     assert.notDeepEqual(await base.field.get(), content);
 
+    // A tab that still runs the release would take an old copy for the present one.
+    const refusal = await page.evaluate(() => new Promise((resolve) => {
+      const request = indexedDB.open("dhlrs", 1);
+      request.onsuccess = request.onerror = () => resolve(request.error?.name);
+    }));
+    assert.equal(refusal, "VersionError");
+
     // The next load reads entries of both versions.
     await call(page, "add", "visits", 1);
     await phone.tab(page);

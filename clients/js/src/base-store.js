@@ -6,13 +6,13 @@ import { durationOf } from "./http.js";
 import { delayRelease } from "./lock.js";
 import { checkSlashes } from "./mistakes.js";
 import { attributesNamed, isPattern, pathOf, segmentOf } from "./paths.js";
-import { decodeHistoryRow, decodeRow } from "./rows.js";
+import { decodeHistoryRow, decodeRow, listingOf } from "./rows.js";
 import { UpdateTurn, attributed } from "./update-turn.js";
 
 /** @import { Http, Request } from "./http.js" */
 /** @import { Target, WriteOrder } from "./order.js" */
 /** @import { Path } from "./paths.js" */
-/** @import { HistoryRow, Row } from "./rows.js" */
+/** @import { HistoryRow, Listing, Row } from "./rows.js" */
 /** @import { ReadOptions, Step, WriteOptions, Written } from "./store.js" */
 
 const UPDATE_ATTEMPTS_MAX = 500;
@@ -69,12 +69,12 @@ export class BaseStore {
    *
    * @param {Path} [path]
    * @param {ReadOptions & { siblings?: boolean, before?: string, limit?: number }} [options] `siblings` asks for the concurrent
-   *   writes of a value. `before` is a stamp.
-   * @returns {Promise<HistoryRow[]>}
+   *   writes of a value. `before` is the `stamp` of an event.
+   * @returns {Promise<Listing<HistoryRow>>}
    */
   async history(path = "", { siblings, before, limit, signal } = {}) {
-    const { json } = await this._http.json(this._url(path), { query: { history: true, siblings, before, limit }, signal });
-    return json.map(decodeHistoryRow);
+    const { json, incompleteUntil } = await this._http.json(this._url(path), { query: { history: true, siblings, before, limit }, signal });
+    return listingOf(json.map(decodeHistoryRow), incompleteUntil);
   }
 
   /**

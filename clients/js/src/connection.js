@@ -9,7 +9,7 @@ import { Streams } from "./streams.js";
  * @typedef {object} ConnectOptions
  * @property {import("./bearer.js").Token} [token]
  * @property {number} [timeoutMs] The wait for one answer. The default is 60 s.
- * @property {number} [retryMs] The time for which a request is repeated, up to 45 s. The default is 15 s.
+ * @property {number} [retryMs] The time for which a request is retried, up to 45 s. The default is 15 s.
  * @property {number} [answerBytesMax] The largest JSON answer or event. The default is 256 MiB.
  * @property {boolean} [exactFloats] A float such as 21.0 is read as a `Float`, and not as a number.
  */
@@ -22,7 +22,7 @@ import { Streams } from "./streams.js";
  */
 export const connect = (urls, options = {}) => new Connection(new Nodes([urls].flat(), options));
 
-/** `connect` makes it. */
+/** Returned by `connect`. */
 export class Connection {
   #nodes;
   #streams;

@@ -7,6 +7,7 @@ import { checkedChange, warnOfCallback, warnOfQuery } from "./mistakes.js";
 import { OwnWrites } from "./own-writes.js";
 import { isPattern, pathOf } from "./paths.js";
 import { ROWS, foundOf, optionsOf } from "./queries.js";
+import { listingOf } from "./rows.js";
 import { View } from "./view.js";
 import { warn } from "./warnings.js";
 import { changesOf } from "./watch.js";
@@ -16,24 +17,25 @@ import { changesOf } from "./watch.js";
 /** @import { Lock } from "./lock.js" */
 /** @import { Path } from "./paths.js" */
 /** @import { Found, Query } from "./queries.js" */
+/** @import { Listing } from "./rows.js" */
 /** @import { Position, ReadOptions, Step, WriteOptions, Written } from "./store.js" */
 /** @import { StreamOptions, Streams } from "./streams.js" */
 /** @import { Decimal, Timestamp } from "./values.js" */
 /** @import { Change } from "./watch.js" */
 
 /**
- * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts that in its place.
+ * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts this object at the same path.
  *
  * @typedef {{ files?: boolean }} FileOptions
  */
 
 /**
- * In a replicated store, `at` is a time or a stamp in the past, and `reach` a `token` of another copy to wait for.
+ * In a replicated store, `at` is a past time or history `stamp`, and `reach` is a `token` of another replica to wait for.
  *
  * @typedef {ReadOptions & FileOptions & { at?: string | Date | Timestamp, reach?: string }} GetOptions
  */
 
-/** One store. `Connection.store` makes it. */
+/** One store. `Connection.store` returns it. */
 export class DocumentStore extends BaseStore {
   #streams;
   #parse;
@@ -91,7 +93,7 @@ export class DocumentStore extends BaseStore {
    * Each row of a query, however many match. It reads them in pages, each at one revision, and warns of the query's notes.
    *
    * @param {string} pattern
-   * @param {Omit<Query, "count"> & ReadOptions} [options] `limit` is that of a page.
+   * @param {Omit<Query, "count"> & ReadOptions} [options] `limit` is the page size.
    * @returns {AsyncGenerator<Found["rows"][number], void>}
    */
   async *queryAll(pattern, { after, limit, ...options } = {}) {
@@ -137,9 +139,9 @@ export class DocumentStore extends BaseStore {
   }
 
   /**
-   * The state at a path or a pattern, then each change. A change within a list has the whole list.
+   * The state at a path or a pattern, then each change. A change within a list contains the whole list.
    *
-   * With `items`, the path is that of a list. Its state is an array of `{ path, label, rank, value }`, and each change has one
+   * With `items`, the path must be a list. Its state is an array of `{ path, label, rank, value }`, and each change has one
    * whole item. Only such a watch takes `files`.
    *
    * @param {Path} [path]
@@ -227,7 +229,7 @@ export class DocumentStore extends BaseStore {
   }
 
   /**
-   * Writes the result of `change` unless another writer came between. Then it begins again. Records keep their attributes and
+   * Writes the result of `change` by compare-and-swap, and retries after a concurrent write. Records keep their attributes and
    * attachments, and a number that replaces a float is a float.
    *
    * @template T
@@ -272,23 +274,28 @@ export class DocumentStore extends BaseStore {
   }
 
   /**
-   * Runs `work` while it holds a lock, and returns its result. It fails with `precondition_failed` if another holder has the lock
-   * and `wait` is false, or if the lock was lost meanwhile.
+   * Runs `work` while it holds a lock, and returns its result. Waiters get it in the order of their arrival, and wait out an outage.
+   * It fails with `precondition_failed` if another holder has the lock after `waitMs`, or at once with `wait: false`, or if the lock
+   * was lost meanwhile.
    *
    * @template T
    * @param {Path} path
    * @param {(lock: Lock) => T | Promise<T>} work
-   * @param {{ ttlMs?: number, wait?: boolean, signal?: AbortSignal }} [options] The lock outlives a dead holder by `ttlMs`, by
-   *   default 15 s. `signal` ends the wait.
+   * @param {{ ttlMs?: number, wait?: boolean, waitMs?: number, signal?: AbortSignal }} [options] The lock outlives a dead holder by
+   *   `ttlMs`, by default 15 s. `signal` ends the wait.
    * @returns {Promise<T>}
    */
-  async lock(path, work, { ttlMs = 15_000, wait = true, signal } = {}) {
+  async lock(path, work, { ttlMs = 15_000, wait = true, waitMs, signal } = {}) {
     if (typeof work !== "function") throw new TypeError("`lock` takes a path and a function");
+    if (waitMs !== undefined && typeof waitMs !== "number") throw new TypeError("waitMs is a number of milliseconds");
+    if (wait && wait !== true && waitMs === undefined) warn(`\`wait: ${wait}\` sets no limit for a lock: use \`waitMs\``);
+    if (waitMs !== undefined && !(wait && waitMs >= 0)) throw new RangeError("waitMs is at least 0, and does not go with `wait: false`");
     const url = this._url(path);
-    // Only the taking waits for its turn. Behind other writes, a renewal or a release could come after the deadline.
+    // Only the first request waits for its turn. Behind other writes, a renewal or a release could come after the deadline.
+    let requests = 0;
     const claim = new Claim(pathOf(path), ttlMs, (request) =>
-      request.method === "PUT" ? this._send(url, request, [{ path }]) : this._http.json(url, request));
-    return claim.hold(await claim.take(wait, signal), work);
+      requests++ === 0 ? this._send(url, request, [{ path }]) : this._http.json(url, request));
+    return claim.hold(await claim.take(wait ? (waitMs ?? Infinity) : 0, signal), work);
   }
 
   /**
@@ -307,10 +314,11 @@ export class DocumentStore extends BaseStore {
   /**
    * The concurrent values at and below a path of a replicated store, as in `dhlrs conflicts --json`.
    *
-   * @type {(path?: Path, options?: ReadOptions) => Promise<Record<string, any>[]>}
+   * @type {(path?: Path, options?: ReadOptions) => Promise<Listing<Record<string, any>>>}
    */
   async conflicts(path = "", { signal } = {}) {
-    return decode((await this._http.json(this._url(path), { query: { conflicts: true }, signal })).json);
+    const { json, incompleteUntil } = await this._http.json(this._url(path), { query: { conflicts: true }, signal });
+    return listingOf(decode(json), incompleteUntil);
   }
 
   /**
@@ -323,7 +331,7 @@ export class DocumentStore extends BaseStore {
   }
 
   /**
-   * Stands for all changes that this copy of a replicated store has. An access token with places names one as `path`.
+   * Returns a token for all changes in this replica. With a scoped access token, pass one of its scopes as `path`.
    *
    * @type {(path?: Path, options?: ReadOptions) => Promise<string>}
    */

@@ -27,6 +27,7 @@ const SIZE_REFUSALS = {
  * @property {AbortSignal} [signal]
  * @property {boolean} [isWrite] By default, each method but `GET` is.
  * @property {number} [msMax] Shortens the timeout.
+ * @property {boolean} [isRetried] `false`: it gets one attempt, because its caller decides on retries.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
@@ -58,13 +59,14 @@ export class Http {
   /**
    * @param {string} path
    * @param {Request} request
-   * @returns {Promise<{ json: any, revision: string, leader?: string }>}
+   * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string }>}
    */
   json(path, request, parse = parseTyped) {
     return this.send(path, request, async (response) => ({
       json: parse(await textOf(response, this.answerBytesMax)),
       revision: response.headers.get("ETag")?.replace(/^W\/|"|;.*/g, "") ?? "",
       leader: response.headers.get("Dhlrs-Leader") ?? undefined,
+      incompleteUntil: response.headers.get("Dhlrs-Incomplete-Until") ?? undefined,
     }));
   }
 

@@ -3,7 +3,7 @@
 import { backOff } from "./backoff.js";
 import { DhlrsError } from "./errors.js";
 import { durationOf } from "./http.js";
-import { newKey } from "./nodes.js";
+import { mayPass, newKey } from "./nodes.js";
 
 /** @import { Request } from "./http.js" */
 
@@ -13,12 +13,18 @@ import { newKey } from "./nodes.js";
  * @typedef {object} Lock
  * @property {number} token Rises from holder to holder.
  * @property {string} holder The path of the child that stands for this holder.
- * @property {AbortSignal} signal Aborts when the lock is gone, or has not been renewed for four fifths of its time.
+ * @property {AbortSignal} signal Aborts when the lock is gone, or has not been renewed for four fifths of its TTL.
  */
 
 const BACKOFF = { firstMs: 20, msMax: 500 };
 /** A timer cannot wait longer. */
 const TTL_MS_MAX = 2 ** 31 - 1;
+const ATTEMPT_MS_MAX = 10_000;
+/** The further wait for the answer to a waiter. A node holds that back for up to 1 s. */
+const HOLD_MS = 2_000;
+/** The wait for the answer to a release, after an outage has ended the wait for the lock. */
+const ABANDON_MS = 500;
+const WAIT_MS_MAX = 365 * 86_400_000;
 
 /** @type {Map<unknown, Set<Promise<unknown>>>} The unanswered writes that have a held lock as their condition, by its holder. */
 const guardedWrites = new Map();
@@ -37,8 +43,12 @@ export class Claim {
   #ttlMs;
   #send;
   #label = `holder-${newKey()}`;
+  #body = JSON.stringify({ [this.#label]: "JavaScript" });
   /** A time before the store has set the deadline. */
   #renewedMs = 0;
+  #hasReachedStore = false;
+  /** Whether `waitMs` bounds an outage from the start, in place of the client's `retryMs`. */
+  #isLimited = false;
 
   /**
    * @param {string} path
@@ -56,23 +66,45 @@ export class Claim {
     return `${this.#path}.${this.#label}`;
   }
 
+  /** The wait for a silent member. It leaves time to try the others before the lock ends. */
+  get #attemptMs() {
+    return Math.min(Math.max(this.#ttlMs / 8, Math.min(this.#ttlMs / 4, 1_000)), ATTEMPT_MS_MAX);
+  }
+
   /**
    * Returns the token.
    *
-   * @type {(wait: boolean, signal?: AbortSignal) => Promise<number>}
+   * @type {(waitMs: number, signal?: AbortSignal) => Promise<number>}
    */
-  async take(wait, signal) {
-    const [query, body] = [{ ttl: durationOf(this.#ttlMs), held: true }, JSON.stringify({ [this.#label]: "JavaScript" })];
-    for (;;) {
+  async take(waitMs, signal) {
+    signal?.throwIfAborted();
+    const untilMs = performance.now() + waitMs;
+    this.#isLimited = waitMs > 0 && waitMs < Infinity;
+    for (let failures = 0; ; ) {
       try {
-        this.#renewedMs = performance.now();
-        const { json } = await this.#send({ method: "PUT", query, headers: { "If-None-Match": "*" }, body, signal });
-        while (performance.now() > this.#renewedMs + this.#ttlMs / 4) await this.#renew(signal);
-        return json.revision;
+        const token = await this.#ask(untilMs, signal);
+        this.#hasReachedStore = true;
+        while (this.#renewalMs() === 0) await this.#renew(signal);
+        return token;
       } catch (error) {
-        if (!is(error, "precondition_failed")) throw error;
+        if (this.#isLimited && is(error, "no_url")) {
+          // The usual retries pass over a member without `/v2`.
+          this.#isLimited = false;
+          continue;
+        }
+        const isBusy = is(error, "precondition_failed");
+        const isOutage = error instanceof DhlrsError && mayPass(error);
+        // An outage from the start may be a wrong address, so it must have an end.
+        this.#hasReachedStore ||= isBusy || is(error, "overloaded");
+        if ((this.#hasReachedStore || this.#isLimited) && (isBusy || isOutage) && performance.now() < untilMs && !signal?.aborted) {
+          if (isOutage) await backOff(failures++, BACKOFF, signal);
+          continue;
+        }
+        // The store may have granted the lock. The release also gives up the position in the queue.
+        if (isOutage || signal?.aborted) await this.#release(false, signal?.aborted ? undefined : ABANDON_MS).catch(() => {});
+        signal?.throwIfAborted();
+        throw error;
       }
-      await this.#untilFree(wait, signal);
     }
   }
 
@@ -88,7 +120,7 @@ export class Claim {
     const wasHeld = this.#leftMs() > 0;
     end.abort();
     await renewing;
-    const [release] = await Promise.allSettled([this.#send({ method: "DELETE", query: { lock: this.#holder } })]);
+    const [release] = await Promise.allSettled([this.#release(true)]);
     if (outcome.status === "rejected") throw outcome.reason;
     // A lock that was held to the end, and cannot be released, expires.
     if (release.status === "rejected" && (!wasHeld || is(release.reason, "precondition_failed"))) throw release.reason;
@@ -98,12 +130,23 @@ export class Claim {
   /** @param {AbortController} end */
   async #keep(end) {
     const late = () => end.abort(new DhlrsError("timeout", `the lock ${this.#path} could not be renewed in time`));
-    while (!end.signal.aborted) {
+    for (let failures = 0; !end.signal.aborted; ) {
       const timer = setTimeout(late, Math.max(this.#leftMs(), 0));
-      await backOff(0, { firstMs: this.#ttlMs / 4, msMax: Infinity }, end.signal);
-      await this.#renew(end.signal).catch((error) => is(error, "precondition_failed") && end.abort(error));
+      await backOff(failures, failures > 0 ? BACKOFF : { firstMs: this.#renewalMs(), msMax: Infinity }, end.signal);
+      try {
+        await this.#renew(end.signal);
+        failures = 0;
+      } catch (error) {
+        if (is(error, "precondition_failed")) end.abort(error);
+        failures++;
+      }
       clearTimeout(timer);
     }
+  }
+
+  /** The time until the next renewal is due. */
+  #renewalMs() {
+    return Math.max(this.#renewedMs + this.#ttlMs / 4 - performance.now(), 0);
   }
 
   #leftMs() {
@@ -113,20 +156,52 @@ export class Claim {
   /** @param {AbortSignal} [signal] */
   async #renew(signal) {
     const [beganMs, query] = [performance.now(), { expire: durationOf(this.#ttlMs), held: true, lock: this.#holder }];
-    await this.#send({ method: "POST", query, signal, msMax: this.#ttlMs / 4 });
+    await this.#send({ method: "POST", query, signal, msMax: this.#attemptMs, isRetried: false });
     this.#renewedMs = beganMs;
   }
 
-  /** @type {(wait: boolean, signal?: AbortSignal) => Promise<void>} */
-  async #untilFree(wait, signal) {
+  /** @param {boolean} isRetried */
+  #release(isRetried, msMax = this.#attemptMs) {
+    return this.#send({ method: "DELETE", query: { lock: this.#holder }, msMax, isRetried });
+  }
+
+  /** @type {(untilMs: number, signal?: AbortSignal) => Promise<number>} */
+  async #ask(untilMs, signal) {
+    this.#renewedMs = performance.now();
+    const leftMs = Math.max(untilMs - this.#renewedMs, 0);
+    const wait = durationOf(Math.min(leftMs, WAIT_MS_MAX));
+    const msMax = Math.min(this.#attemptMs, this.#isLimited ? Math.ceil(leftMs) : Infinity) + HOLD_MS;
+    const request = { method: "PUT", query: { acquire: true, ttl: durationOf(this.#ttlMs), wait }, body: this.#body, signal };
+    try {
+      return (await this.#send({ ...request, msMax, isRetried: !this.#hasReachedStore && !this.#isLimited })).json.revision;
+    } catch (error) {
+      const last = error instanceof DhlrsError ? (error.cause ?? error) : error;
+      if (!is(last, "usage") && !is(last, "unsupported")) throw error;
+      return this.#poll(untilMs, signal);
+    }
+  }
+
+  /**
+   * Asks a node of the release 47a1107, which has no queue. If the lock is held, it fails once that is free.
+   *
+   * @type {(untilMs: number, signal?: AbortSignal) => Promise<number>}
+   */
+  async #poll(untilMs, signal) {
+    const query = { ttl: durationOf(this.#ttlMs), held: true };
+    try {
+      return (await this.#send({ method: "PUT", query, headers: { "If-None-Match": "*" }, body: this.#body, signal })).json.revision;
+    } catch (error) {
+      if (!is(error, "precondition_failed")) throw error;
+    }
+    this.#hasReachedStore = true;
     for (let looks = 0; ; looks++) {
       const found = await this.#send({ query: { ttl: true }, signal }).catch((error) => (is(error, "missing") ? null : Promise.reject(error)));
-      if (!found) return;
       const hint = "a lock needs a path of its own";
-      if (found.json.ttl_ms === null) throw new DhlrsError("exists", `${this.#path} is data that never expires`, { hint, status: 409 });
-      if (!wait) throw new DhlrsError("precondition_failed", `another holder has the lock ${this.#path}`, { status: 412 });
+      if (found?.json.ttl_ms === null) throw new DhlrsError("exists", `${this.#path} is data that never expires`, { hint, status: 409 });
+      if (!found || performance.now() >= untilMs) break;
       await backOff(looks, BACKOFF, signal);
     }
+    throw new DhlrsError("precondition_failed", `another holder has the lock ${this.#path}`, { status: 412 });
   }
 }
 

@@ -1,4 +1,4 @@
-// Requests that are repeated, at one node or at the members of a cluster.
+// Requests that are retried, at one node or at the members of a cluster.
 
 import { backOff } from "./backoff.js";
 import { Bearer } from "./bearer.js";
@@ -15,6 +15,8 @@ const RETRY_MS = 15_000;
 const RETRY_MS_MAX = 45_000;
 /** A node answers a small write within 5 s. So after this time, the answer is lost. */
 const ATTEMPT_MS = 10_000;
+/** A member that does not answer `/healthz` within this time counts as frozen. */
+const PROBE_MS = 2_000;
 /** The wait for a member that may lead. After it, the write takes the usual way. */
 const SHORTCUT_MS = 1_000;
 const SMALL_CHARACTERS_MAX = 16 << 10;
@@ -23,6 +25,7 @@ const BACKOFF = { firstMs: 10, msMax: 1_000 };
 export class Nodes {
   #all;
   #retryMs;
+  #probes;
   /** The time at which a node has last accepted or refused a request. */
   #answeredAtMs = 0;
   /** @type {Map<string, { name: string, candidates: Http[] }>} For each strong store, its leader, and the nodes that may be it. */
@@ -38,6 +41,7 @@ export class Nodes {
     const bearer = new Bearer(options.token);
     this.#all = urls.map((url) => new Http(url, options, bearer));
     this.#retryMs = retryMs;
+    this.#probes = urls.length > 1 && (options.timeoutMs ?? Infinity) > ATTEMPT_MS;
     /** @type {(text: string) => any} */
     this.parse = exactFloats ? parseTyped : parseJson;
     this.answerBytesMax = this.present.answerBytesMax;
@@ -92,14 +96,15 @@ export class Nodes {
   async #repeat(request, store, send) {
     // A wait during an outage counts as time for retries. Otherwise each waiting write would fail `retryMs` after the one before.
     const beganAtMs = Math.max(request.calledAtMs ?? Date.now(), this.#answeredAtMs);
+    const retryMs = request.isRetried === false ? 0 : this.#retryMs;
     // An upload can be a stream, which is gone after one attempt.
-    const deadline = beganAtMs + (request.body instanceof ReadableStream || Symbol.asyncIterator in Object(request.body) ? 0 : this.#retryMs);
+    const deadline = beganAtMs + (request.body instanceof ReadableStream || Symbol.asyncIterator in Object(request.body) ? 0 : retryMs);
     const keyed = request.method ? { ...request, headers: { ...request.headers, "Idempotency-Key": newKey() } } : request;
     const isQuick = keyed !== request && !request.query?.where && String(request.body).length <= SMALL_CHARACTERS_MAX;
     let isInDoubt = false;
-    // A refusal leaves no key. So an attempt that was given up could act after its repetition was refused.
+    // A refusal leaves no key. So an attempt that was given up could act after its retry was refused.
     const isPlain = isQuick && typeof request.body !== "object" && !Object.keys(request.headers ?? {}).some((name) => name.startsWith("If-"));
-    const leader = store && isPlain && this.#retryMs > SHORTCUT_MS ? this.#leaders.get(store) : undefined;
+    const leader = store && isPlain && !request.query?.acquire && retryMs > SHORTCUT_MS ? this.#leaders.get(store) : undefined;
     const candidate = leader?.candidates[0];
     if (store && candidate && candidate !== this.present) {
       try {
@@ -115,6 +120,7 @@ export class Nodes {
     for (let failures = 0; ; failures++) {
       const http = this.present;
       try {
+        if (store && !request.method && this.#probes && Date.now() + ATTEMPT_MS + PROBE_MS < deadline) return await read(http, request, send);
         return await send(http, isQuick && Date.now() + ATTEMPT_MS + BACKOFF.msMax < deadline ? { msMax: ATTEMPT_MS, ...keyed } : keyed);
       } catch (error) {
         if (!(error instanceof DhlrsError)) throw error;
@@ -133,8 +139,27 @@ export class Nodes {
   }
 }
 
+/**
+ * Fails early at a frozen member. A living one gets a slow read again, with the whole timeout.
+ *
+ * @type {<T>(http: Http, request: Request, send: (http: Http, request: Request) => Promise<T>) => Promise<T>}
+ */
+async function read(http, request, send) {
+  try {
+    return await send(http, { msMax: ATTEMPT_MS, ...request });
+  } catch (error) {
+    if (!isSilence(error)) throw error;
+    const probe = http.json("/healthz", { msMax: PROBE_MS, signal: request.signal });
+    if (await probe.then(() => false, isSilence)) throw error;
+    return send(http, request);
+  }
+}
+
+/** @param {unknown} error */
+const isSilence = (error) => error instanceof DhlrsError && error.kind === "timeout" && error.status === null;
+
 /** @param {DhlrsError} error */
-const mayPass = ({ kind, status }) =>
+export const mayPass = ({ kind, status }) =>
   ["outcome_unknown", "unavailable", "timeout"].includes(kind) || (status === 503 && kind !== "resolver" && kind !== "no_blob");
 
 /**

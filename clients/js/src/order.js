@@ -131,7 +131,7 @@ function claimsOf(store, targets) {
   };
   for (const { op, path, to, if: condition } of targets) {
     const { labels, isExact } = scopeOf(path);
-    // A move changes the places of its whole list.
+    // A move changes the indexes of its whole list.
     if (op === "move" && isExact) labels.pop();
     claim(labels, op === "add" && isExact && typeof condition !== "string" ? "add" : "exclusive");
     if (to !== undefined && to !== null) claim(scopeOf(to).labels, "exclusive");

@@ -1,11 +1,11 @@
-// Paths as texts, as lists of labels, and in URLs.
+// Paths as strings, as lists of labels, and in URLs.
 
 import { DhlrsError } from "./errors.js";
 
-/** @typedef {string | readonly (string | number)[]} Path A text in the syntax of the command line, or labels without escapes. */
+/** @typedef {string | readonly (string | number)[]} Path A string in command-line syntax, or labels without escapes. */
 
 /**
- * A path as a text. Labels get their escapes.
+ * A path as a string, with its labels escaped.
  *
  * @param {Path} path
  * @returns {string}

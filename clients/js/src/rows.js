@@ -59,3 +59,22 @@ export function decodeRow({ incarnation, ...json }) {
 export function decodeHistoryRow(json) {
   return { ...json, time: new Timestamp(json.time), value: decodeValue(json.value) };
 }
+
+/**
+ * Events or conflicts. Those up to the time `incompleteUntil` may be missing: the replica has compacted them, or never had them.
+ *
+ * @template T
+ * @typedef {T[] & { incompleteUntil?: string }} Listing
+ */
+
+/**
+ * The property is not enumerable, so the result equals a plain array.
+ *
+ * @template T
+ * @param {T[]} rows
+ * @param {string} [incompleteUntil]
+ * @returns {Listing<T>}
+ */
+export function listingOf(rows, incompleteUntil) {
+  return Object.defineProperty(rows, "incompleteUntil", { value: incompleteUntil });
+}

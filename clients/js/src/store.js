@@ -24,7 +24,7 @@ import { follow } from "./watch.js";
 /** @typedef {{ revision: string }} Written `revision` is `INCARNATION/REVISION`. */
 
 /**
- * The place of an item in its list. Give at most one option. Without one, it is the end.
+ * The position of an item in its list. Give at most one option. Without one, it is the end.
  *
  * @typedef {object} Position
  * @property {number} [at] The index that the item has afterwards. -1 is the last.
@@ -38,7 +38,7 @@ import { follow } from "./watch.js";
  * @typedef {{ op: "set" | "remove" | "add" | "check" | "insert" | "move", path: Path, value?: unknown, to?: Path, if?: string } & Position} Step
  */
 
-/** One store. `Client.store` makes it. */
+/** One store. `Client.store` returns it. */
 export class Store extends BaseStore {
   /**
    * A value, or a branch as plain objects. `undefined`: it is missing.
@@ -137,7 +137,7 @@ export class Store extends BaseStore {
   }
 
   /**
-   * Reads a value or a branch, and writes the result of `change` unless another writer came between. Then it begins again.
+   * Reads a value or a branch, and writes the result of `change` by compare-and-swap, and retries after a concurrent write.
    * Bag nodes that keep their labels keep their attributes, and a number that replaces a float is a float.
    *
    * @template T

@@ -133,7 +133,7 @@ export class Streams {
 }
 
 /**
- * Returns `false` if the store is away. An error ends only its subscription: the stream is reopened for the others.
+ * Returns `false` if the store is unreachable. An error ends only its subscription: the stream is reopened for the others.
  *
  * @type {(all: Subscription[], event: { name: string, id?: string, data: string, error?: DhlrsError }) => boolean}
  */

@@ -66,7 +66,7 @@ export class Float {
 
 /** A time in UTC, in nanoseconds. A `Date` has only milliseconds. */
 export class Timestamp {
-  /** @param {string | bigint | Date} time A text in RFC 3339, or nanoseconds since 1970. */
+  /** @param {string | bigint | Date} time An RFC 3339 string, or nanoseconds since 1970. */
   constructor(time) {
     /**
      * Nanoseconds since 1970.
@@ -179,7 +179,7 @@ export function formatValue(value) {
 }
 
 /**
- * The value of a text in typed JSON.
+ * Parses typed JSON.
  *
  * @param {string} text
  * @returns {Value}

@@ -21,7 +21,7 @@ const SHOWN_WRITES_MAX = 256;
  * @property {(signal: AbortSignal) => Promise<any>} read Reads the value without the stream.
  */
 
-/** Pass `subscribe` and `getSnapshot` to React's `useSyncExternalStore`. `DocumentStore.view` makes it. */
+/** Pass `subscribe` and `getSnapshot` to React's `useSyncExternalStore`. `DocumentStore.view` returns it. */
 export class View {
   #path;
   #source;

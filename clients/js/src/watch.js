@@ -24,7 +24,7 @@ export const RECONNECT = { firstMs: 100, msMax: 2_000 };
  *   pattern matches them. For `state`: the value or branch, `undefined` if it is missing, or the rows of a pattern.
  * @property {Record<string, Value>} [attrs] The attributes that have changed. `null` is a removed one.
  * @property {string} [label] With `items`: the label of the item.
- * @property {string} [rank] With `items`, for `set`: the list has its items in the order of these texts, compared with `<`.
+ * @property {string} [rank] With `items`, for `set`: the list has its items in the order of these strings, compared with `<`.
  * @property {string | null} [reason]
  * @property {string} revision `INCARNATION/REVISION`. The changes of a transaction have the same one.
  */

@@ -34,6 +34,8 @@ export function execute(store, { op, path, value, ...options }) {
     describe: () => store.get(path, { files: true }),
     resave: async () => store.set(path, await store.get(path, { files: true }), { files: true }),
     expire: () => store.expire(path, value),
+    hours_left: () => store.timeToLive(path).then((ms) => ms && Math.ceil(ms / 3_600_000)),
+    lock: () => store.lock(path, (lock) => store.set(options.writes, value, { if: lock }), { waitMs: options.wait_ms }),
     has_deadline: async () => typeof (await store.timeToLive(path)) === "number",
   };
   return verbs[op]().then((result = null) => ({ result }), ({ kind, message }) => ({ kind, message }));

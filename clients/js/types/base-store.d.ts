@@ -38,14 +38,14 @@ export class BaseStore {
      *
      * @param {Path} [path]
      * @param {ReadOptions & { siblings?: boolean, before?: string, limit?: number }} [options] `siblings` asks for the concurrent
-     *   writes of a value. `before` is a stamp.
-     * @returns {Promise<HistoryRow[]>}
+     *   writes of a value. `before` is the `stamp` of an event.
+     * @returns {Promise<Listing<HistoryRow>>}
      */
     history(path?: Path, { siblings, before, limit, signal }?: ReadOptions & {
         siblings?: boolean;
         before?: string;
         limit?: number;
-    }): Promise<HistoryRow[]>;
+    }): Promise<Listing<HistoryRow>>;
     /**
      * @param {Path} path
      * @param {WriteOptions} [options]
@@ -90,6 +90,7 @@ export class BaseStore {
         json: any;
         revision: string;
         leader?: string;
+        incompleteUntil?: string;
     } | undefined>;
     /**
      * @protected
@@ -133,6 +134,7 @@ export class BaseStore {
         json: any;
         revision: string;
         leader?: string;
+        incompleteUntil?: string;
     }>;
     #private;
 }
@@ -141,6 +143,7 @@ import type { ReadOptions } from "./store.js";
 import type { Row } from "./rows.js";
 import type { Path } from "./paths.js";
 import type { HistoryRow } from "./rows.js";
+import type { Listing } from "./rows.js";
 import type { WriteOptions } from "./store.js";
 import type { Written } from "./store.js";
 import type { Request } from "./http.js";

@@ -5,21 +5,22 @@
 /** @import { Lock } from "./lock.js" */
 /** @import { Path } from "./paths.js" */
 /** @import { Found, Query } from "./queries.js" */
+/** @import { Listing } from "./rows.js" */
 /** @import { Position, ReadOptions, Step, WriteOptions, Written } from "./store.js" */
 /** @import { StreamOptions, Streams } from "./streams.js" */
 /** @import { Decimal, Timestamp } from "./values.js" */
 /** @import { Change } from "./watch.js" */
 /**
- * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts that in its place.
+ * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts this object at the same path.
  *
  * @typedef {{ files?: boolean }} FileOptions
  */
 /**
- * In a replicated store, `at` is a time or a stamp in the past, and `reach` a `token` of another copy to wait for.
+ * In a replicated store, `at` is a past time or history `stamp`, and `reach` is a `token` of another replica to wait for.
  *
  * @typedef {ReadOptions & FileOptions & { at?: string | Date | Timestamp, reach?: string }} GetOptions
  */
-/** One store. `Connection.store` makes it. */
+/** One store. `Connection.store` returns it. */
 export class DocumentStore extends BaseStore {
     /**
      * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse">} nodes
@@ -58,7 +59,7 @@ export class DocumentStore extends BaseStore {
      * Each row of a query, however many match. It reads them in pages, each at one revision, and warns of the query's notes.
      *
      * @param {string} pattern
-     * @param {Omit<Query, "count"> & ReadOptions} [options] `limit` is that of a page.
+     * @param {Omit<Query, "count"> & ReadOptions} [options] `limit` is the page size.
      * @returns {AsyncGenerator<Found["rows"][number], void>}
      */
     queryAll(pattern: string, { after, limit, ...options }?: Omit<Query, "count"> & ReadOptions): AsyncGenerator<Found["rows"][number], void>;
@@ -80,9 +81,9 @@ export class DocumentStore extends BaseStore {
      */
     view(path?: Path, options?: Query & Pick<StreamOptions, "onConnection">): View;
     /**
-     * The state at a path or a pattern, then each change. A change within a list has the whole list.
+     * The state at a path or a pattern, then each change. A change within a list contains the whole list.
      *
-     * With `items`, the path is that of a list. Its state is an array of `{ path, label, rank, value }`, and each change has one
+     * With `items`, the path must be a list. Its state is an array of `{ path, label, rank, value }`, and each change has one
      * whole item. Only such a watch takes `files`.
      *
      * @param {Path} [path]
@@ -134,7 +135,7 @@ export class DocumentStore extends BaseStore {
         value: any;
     }>;
     /**
-     * Writes the result of `change` unless another writer came between. Then it begins again. Records keep their attributes and
+     * Writes the result of `change` by compare-and-swap, and retries after a concurrent write. Records keep their attributes and
      * attachments, and a number that replaces a float is a float.
      *
      * @template T
@@ -154,19 +155,21 @@ export class DocumentStore extends BaseStore {
     expire(path: Path, ttlMs: number | null, options?: ReadOptions): Promise<Written>;
     timeToLive(path: Path, options?: ReadOptions): Promise<number | null | undefined>;
     /**
-     * Runs `work` while it holds a lock, and returns its result. It fails with `precondition_failed` if another holder has the lock
-     * and `wait` is false, or if the lock was lost meanwhile.
+     * Runs `work` while it holds a lock, and returns its result. Waiters get it in the order of their arrival, and wait out an outage.
+     * It fails with `precondition_failed` if another holder has the lock after `waitMs`, or at once with `wait: false`, or if the lock
+     * was lost meanwhile.
      *
      * @template T
      * @param {Path} path
      * @param {(lock: Lock) => T | Promise<T>} work
-     * @param {{ ttlMs?: number, wait?: boolean, signal?: AbortSignal }} [options] The lock outlives a dead holder by `ttlMs`, by
-     *   default 15 s. `signal` ends the wait.
+     * @param {{ ttlMs?: number, wait?: boolean, waitMs?: number, signal?: AbortSignal }} [options] The lock outlives a dead holder by
+     *   `ttlMs`, by default 15 s. `signal` ends the wait.
      * @returns {Promise<T>}
      */
-    lock<T>(path: Path, work: (lock: Lock) => T | Promise<T>, { ttlMs, wait, signal }?: {
+    lock<T>(path: Path, work: (lock: Lock) => T | Promise<T>, { ttlMs, wait, waitMs, signal }?: {
         ttlMs?: number;
         wait?: boolean;
+        waitMs?: number;
         signal?: AbortSignal;
     }): Promise<T>;
     /**
@@ -185,19 +188,19 @@ export class DocumentStore extends BaseStore {
         changed: number;
         notes: string[];
     }>;
-    conflicts(path?: Path, options?: ReadOptions): Promise<Record<string, any>[]>;
+    conflicts(path?: Path, options?: ReadOptions): Promise<Listing<Record<string, any>>>;
     why(path: Path, options?: ReadOptions): Promise<Record<string, any>[]>;
     token(path?: Path, options?: ReadOptions): Promise<string>;
     #private;
 }
 /**
- * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts that in its place.
+ * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts this object at the same path.
  */
 export type FileOptions = {
     files?: boolean;
 };
 /**
- * In a replicated store, `at` is a time or a stamp in the past, and `reach` a `token` of another copy to wait for.
+ * In a replicated store, `at` is a past time or history `stamp`, and `reach` is a `token` of another replica to wait for.
  */
 export type GetOptions = ReadOptions & FileOptions & {
     at?: string | Date | Timestamp;
@@ -218,5 +221,6 @@ import type { Position } from "./store.js";
 import type { Decimal } from "./values.js";
 import type { Step } from "./store.js";
 import type { Lock } from "./lock.js";
+import type { Listing } from "./rows.js";
 import type { Streams } from "./streams.js";
 import type { Timestamp } from "./values.js";

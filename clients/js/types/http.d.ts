@@ -29,6 +29,7 @@ export function tooLarge(bytesMax: number): DhlrsError;
  * @property {AbortSignal} [signal]
  * @property {boolean} [isWrite] By default, each method but `GET` is.
  * @property {number} [msMax] Shortens the timeout.
+ * @property {boolean} [isRetried] `false`: it gets one attempt, because its caller decides on retries.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
@@ -50,12 +51,13 @@ export class Http {
     /**
      * @param {string} path
      * @param {Request} request
-     * @returns {Promise<{ json: any, revision: string, leader?: string }>}
+     * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string }>}
      */
     json(path: string, request: Request, parse?: typeof parseTyped): Promise<{
         json: any;
         revision: string;
         leader?: string;
+        incompleteUntil?: string;
     }>;
     /**
      * Sends a request once. The timeout covers `read`.
@@ -87,6 +89,10 @@ export type Request = {
      * Shortens the timeout.
      */
     msMax?: number | undefined;
+    /**
+     * `false`: it gets one attempt, because its caller decides on retries.
+     */
+    isRetried?: boolean | undefined;
     /**
      * The time of the call, if the request may have waited since.
      */

@@ -10,7 +10,7 @@ export class Claim {
     constructor(path: string, ttlMs: number, send: (request: Request) => Promise<{
         json: any;
     }>);
-    take(wait: boolean, signal?: AbortSignal): Promise<number>;
+    take(waitMs: number, signal?: AbortSignal): Promise<number>;
     hold<T>(token: number, work: (lock: Lock) => T | Promise<T>): Promise<T>;
     #private;
 }
@@ -27,7 +27,7 @@ export type Lock = {
      */
     holder: string;
     /**
-     * Aborts when the lock is gone, or has not been renewed for four fifths of its time.
+     * Aborts when the lock is gone, or has not been renewed for four fifths of its TTL.
      */
     signal: AbortSignal;
 };

@@ -19,10 +19,12 @@ export class Nodes {
         json: any;
         revision: string;
         leader?: string;
+        incompleteUntil?: string;
     }>;
     send<T>(path: string, { method, query, headers, body, signal, isUntimed, msMax, isWrite }: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
     #private;
 }
+export function mayPass({ kind, status }: DhlrsError): boolean;
 export function newKey(): string;
 import { Http } from "./http.js";
 import { DhlrsError } from "./errors.js";

@@ -48,6 +48,21 @@ export function decodeRow({ incarnation, ...json }: any): Row;
  */
 export function decodeHistoryRow(json: any): HistoryRow;
 /**
+ * Events or conflicts. Those up to the time `incompleteUntil` may be missing: the replica has compacted them, or never had them.
+ *
+ * @template T
+ * @typedef {T[] & { incompleteUntil?: string }} Listing
+ */
+/**
+ * The property is not enumerable, so the result equals a plain array.
+ *
+ * @template T
+ * @param {T[]} rows
+ * @param {string} [incompleteUntil]
+ * @returns {Listing<T>}
+ */
+export function listingOf<T>(rows: T[], incompleteUntil?: string): Listing<T>;
+/**
  * A bag node without the content of its bag.
  */
 export type Row = {
@@ -133,6 +148,12 @@ export type HistoryRow = {
      * The reason of the write, under the same conditions.
      */
     reason?: string | undefined;
+};
+/**
+ * Events or conflicts. Those up to the time `incompleteUntil` may be missing: the replica has compacted them, or never had them.
+ */
+export type Listing<T> = T[] & {
+    incompleteUntil?: string;
 };
 import type { Value } from "./values.js";
 import { Timestamp } from "./values.js";

@@ -16,7 +16,7 @@ export function typeOf(value: unknown): string;
  */
 export function formatValue(value: any): string;
 /**
- * The value of a text in typed JSON.
+ * Parses typed JSON.
  *
  * @param {string} text
  * @returns {Value}
@@ -57,7 +57,7 @@ export class Float {
 }
 /** A time in UTC, in nanoseconds. A `Date` has only milliseconds. */
 export class Timestamp {
-    /** @param {string | bigint | Date} time A text in RFC 3339, or nanoseconds since 1970. */
+    /** @param {string | bigint | Date} time An RFC 3339 string, or nanoseconds since 1970. */
     constructor(time: string | bigint | Date);
     /**
      * Nanoseconds since 1970.

@@ -7,7 +7,7 @@
  * @property {(state: Event) => any} value
  * @property {(signal: AbortSignal) => Promise<any>} read Reads the value without the stream.
  */
-/** Pass `subscribe` and `getSnapshot` to React's `useSyncExternalStore`. `DocumentStore.view` makes it. */
+/** Pass `subscribe` and `getSnapshot` to React's `useSyncExternalStore`. `DocumentStore.view` returns it. */
 export class View {
     /**
      * @param {string} path

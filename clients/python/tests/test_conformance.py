@@ -1,6 +1,7 @@
 """Runs the cases of `conformance/`, whose README describes the steps."""
 
 import json
+import math
 import socket
 import time
 import unittest
@@ -38,10 +39,17 @@ def execute(store, op, path=None, value=None, **options):
         "fetch": lambda: store.fetch(path).decode(),
         "describe": lambda: store.get(path, files=True),
         "resave": lambda: store.set(path, store.get(path, files=True), files=True),
-        "expire": lambda: store.expire(path, value / 1_000),
+        "expire": lambda: store.expire(path, value and value / 1_000),
+        "hours_left": lambda: (left := store.time_to_live(path)) and math.ceil(left / 3_600),
+        "lock": lambda: write_under_lock(store, path, value, **options),
         "has_deadline": lambda: store.time_to_live(path) is not None,
     }
     return verbs[op]()
+
+
+def write_under_lock(store, path, value, writes, wait_ms=None):
+    with store.lock(path, wait_s=wait_ms and wait_ms / 1_000) as lock:
+        store.set(writes, value, only_if=lock)
 
 
 def each(value):

@@ -86,6 +86,15 @@ class Requests(NodeCase):
         self.assertEqual(field.history("level", limit=1), [newest])
         self.assertEqual(field.history("level", siblings=True), [newest])
 
+    def test_a_compacted_history_says_that_it_is_incomplete(self):
+        options = ["--data", "data", "--store", "field=replicated", "--root-key", "key"]
+        with Node(*options, files={"key": "07" * 32}) as node, dhlrs.connect(node.url) as client:
+            field = client.store("field")
+            self.assertIsNone(field.history("wells").incomplete_until)
+            field.set("wells", {f"w{n}": n for n in range(600)})
+            wait_until(lambda: field.history("wells.w1").incomplete_until, "Mark")
+            self.assertIsNone(field.conflicts().incomplete_until)
+
     def test_an_attachment_comes_back_from_bytes_and_from_the_rest_of_a_file(self):
         attached = self.store.attach("a", CONTENT, name="é a&b.png", media_type="image/png")
         self.assertEqual(self.store.fetch("a"), CONTENT)

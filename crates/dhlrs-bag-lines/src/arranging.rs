@@ -1,4 +1,4 @@
-//! `move` and `sort`: other places, the same nodes.
+//! `move` and `sort`, which reorder existing nodes.
 
 use dhlrs_bag::{Change, ChangeKind, NodeId, Op, Shown, Value};
 use dhlrs_path::Path;
@@ -29,7 +29,7 @@ impl Session {
         let Ok(to) = usize::try_from(to) else {
             return Ok("null".to_owned());
         };
-        // To the end and beyond is to the end.
+        // A target index at or beyond the end moves the node to the end.
         let Some(last) = order.len().checked_sub(1) else {
             return Ok("null".to_owned());
         };
@@ -51,7 +51,7 @@ impl Session {
         Ok("null".to_owned())
     }
 
-    // Puts the children into another order without telling.
+    // Reorders the children without notifying subscribers.
     fn rearrange(&mut self, bag: &Spot, order: &[NodeId]) -> Result<(), ErrorClass> {
         let present = self.children(bag)?;
         let is_only_moved = order.len() == present.len();
@@ -79,7 +79,7 @@ impl Session {
         Ok(())
     }
 
-    // A move is told as the reference tells it: the node is gone, the node is there.
+    // Reports a move as the reference implementation does: as a removal and an insertion.
     fn tell_of_place(
         &mut self,
         bag: &Spot,
@@ -148,7 +148,7 @@ impl Session {
         places: &mut Vec<usize>,
         key: &str,
     ) -> Result<(), ErrorClass> {
-        // The last level first: sorting is stable.
+        // Sort by the least significant key first. This works because the sort is stable.
         for level in key.rsplit(',') {
             let (what, mode) = level.split_once(':').unwrap_or((level, "a"));
             let (what, mode) = (what.trim(), mode.trim());
@@ -198,8 +198,8 @@ impl Session {
             let value = attributes::get(node.attributes(), name).clone();
             return Ok(Key::new(value, ignore_case));
         }
-        // The value of a node in the child; whether there is one to look into is asked first, and
-        // resolves as well.
+        // The sort key is the value of a node inside the child. The child is first checked for content, and that check
+        // also runs the child's resolver.
         self.resolve(&spot, &[])?;
         let resolved = self.resolve(&spot, &[])?;
         let inside = match (self.scalar_of(&spot, &resolved)?, resolved) {
@@ -209,7 +209,7 @@ impl Session {
         };
         match inside {
             Ok(inside) if self.children(&inside)?.is_empty() => Ok(Key::Value(Value::Null)),
-            // What is no path is the label of nothing.
+            // An invalid path matches no label.
             Ok(_) if what.starts_with('#') && Path::parse(what).is_err() => {
                 Ok(Key::Value(Value::Null))
             }
@@ -272,8 +272,7 @@ fn move_one(order: &mut Vec<NodeId>, from: i64, to: usize) -> Moved {
     vec![(node, Phase::Delete, from), (node, Phase::Insert, to)]
 }
 
-// They leave from the last on, and all come to the place behind or before the node that stood where
-// they go.
+// Removes the nodes from last to first, then inserts them all after or before the node that was at the target index.
 fn move_several(order: &mut Vec<NodeId>, mut from: Vec<i64>, to: usize, is_beyond: bool) -> Moved {
     from.sort_unstable();
     let goes_on = from
@@ -296,7 +295,7 @@ fn move_several(order: &mut Vec<NodeId>, mut from: Vec<i64>, to: usize, is_beyon
         .iter()
         .position(|node| *node == at)
         .unwrap_or(order.len());
-    // Beyond the end they keep their order.
+    // Nodes that are moved beyond the end keep their relative order.
     let place = match is_beyond {
         true => order.len(),
         false => place + usize::from(goes_on),

@@ -1,14 +1,14 @@
-//! Attributes that are Null, which the protocol can ask for and a bag does not keep.
+//! Null attributes, which the protocol supports but a bag does not store.
 
 use dhlrs_bag::{Attributes, Bytes, Name, Value};
 
-// A bag takes an attribute that is Null away. Where a request wants it kept (`rmnull` false, the
-// attributes in a `$bag`), these bytes stand for it.
+// A placeholder for a Null attribute, which a bag would remove. It is used when a request keeps Nulls: with `rmnull`
+// false, or in a `$bag`.
 pub(crate) const NULL_KEPT: &[u8] = b"\0dhlrs: Null\0";
 
 static NULL: Value = Value::Null;
 
-/// What is stored for an attribute.
+/// Returns the stored form of an attribute value.
 pub(crate) fn kept(value: Value) -> Value {
     match value {
         Value::Null => Value::Bytes(Bytes::new(NULL_KEPT)),
@@ -16,7 +16,7 @@ pub(crate) fn kept(value: Value) -> Value {
     }
 }
 
-/// What the attribute was given as.
+/// Returns the attribute value as the request supplied it.
 pub(crate) fn given(value: &Value) -> &Value {
     match value.as_bytes() {
         Some(bytes) if bytes == NULL_KEPT => &NULL,
@@ -24,12 +24,12 @@ pub(crate) fn given(value: &Value) -> &Value {
     }
 }
 
-/// The attribute, or Null.
+/// Returns the attribute, or Null.
 pub(crate) fn get<'a>(attributes: &'a Attributes, name: &str) -> &'a Value {
     attributes.get(name).map_or(&NULL, given)
 }
 
-/// `old` with `new` in place of it or over it; a Null is kept or takes the name away.
+/// Replaces `old` with `new`, or merges the two. A Null is either kept or removes the attribute.
 pub(crate) fn written(
     old: &Attributes,
     new: &[(Name, Value)],

@@ -1,4 +1,4 @@
-//! Bags as a whole: what is taken away, laid over, replaced, copied.
+//! Operations on whole bags: remove, merge, replace and copy.
 
 use dhlrs_bag::{
     Attributes, Branch, Change, ChangeKind, Content, Edit, Name, NodeId, Row, Shown, Value,
@@ -34,7 +34,7 @@ impl Session {
         if self.handles.len() >= HANDLES_MAX && !self.handles.contains_key(&name) {
             return Err(ErrorClass::Value);
         }
-        // A transaction of the bag that was there still has its end.
+        // An open transaction on the bag that previously had this handle can still be ended.
         for open in self.open.iter_mut().filter(|open| open.handle == name) {
             open.handle = GONE.to_owned();
             open.changes.clear();
@@ -54,7 +54,7 @@ impl Session {
         done()
     }
 
-    /// Takes the node of a request away; gives what it was.
+    /// Removes the node that the request refers to, and returns its previous state.
     fn take(&mut self, request: &Request<'_>, how: Take) -> Result<Option<String>, ErrorClass> {
         let handle = request.handle()?;
         let path = request.path()?;
@@ -129,7 +129,7 @@ impl Session {
         done()
     }
 
-    // Puts other content into a bag; the bag itself stays, and whoever listens to it.
+    // Replaces the content of a bag. The bag itself and its subscribers remain.
     fn replace(
         &mut self,
         spot: &Spot,
@@ -162,7 +162,7 @@ impl Session {
         let mut changes = own.bag.edit(edit)?;
         own.content_gone();
         if changes.is_empty() && !is_clear {
-            // The reference tells of the same content again, but for the root.
+            // The reference implementation reports unchanged content again, except for the root.
             changes.extend(own.replaced_by_the_same(spot.node));
         }
         if !silent {
@@ -204,7 +204,7 @@ impl Session {
             return Err(ErrorClass::Type);
         };
         let ignore_null = request.flag("ignore_none", false);
-        // The bags that are merged into, from outside.
+        // The stack of bags being merged into, outermost first.
         let mut open = vec![spot.node];
         let rows = branch.rows();
         let mut next = 0;
@@ -229,7 +229,7 @@ impl Session {
         done()
     }
 
-    // Merges one row; gives the bag into which the rows in it are to be merged.
+    // Merges one row. Returns the bag into which the row's children must be merged.
     fn update_row(
         &mut self,
         handle: &str,
@@ -259,7 +259,7 @@ impl Session {
             ..Cause::default()
         };
         if row.resolver.is_none() && is_merged || ignore_null && is_null {
-            // The content stays; the attributes are told, and the resolver follows the row's.
+            // Keep the node's content, report the attributes, and take the resolver from the row.
             let resolver = match (&row.resolver, is_merged) {
                 (Some(resolver), _) => Some(resolver.clone()),
                 (None, true) => None,
@@ -310,7 +310,7 @@ impl Session {
         Ok(())
     }
 
-    // A row that is not there yet.
+    // Adds a row whose node does not exist yet.
     fn add(
         &mut self,
         handle: &str,
@@ -350,7 +350,7 @@ impl Handle {
         self.change_in_place(ChangeKind::Replace, bag)
     }
 
-    /// A change of a bag that holds as much as before, as the triggers are told of it.
+    /// Returns the change that triggers receive for a bag whose size is unchanged.
     pub(crate) fn change_in_place(&self, kind: ChangeKind, bag: NodeId) -> Option<Change> {
         let found = self.bag.node_by_id(bag)?;
         let shown = Shown::Branch {

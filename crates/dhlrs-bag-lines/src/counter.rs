@@ -1,4 +1,4 @@
-//! The resolvers of the protocol: each counts its calls and gives them as its value.
+//! The resolvers of the protocol. Each resolver counts its calls, and returns the count as its value.
 
 use std::collections::BTreeMap;
 
@@ -13,18 +13,19 @@ use crate::{
     writer::{python_decimal, python_float},
 };
 
-/// The name under which all of them are registered.
+/// The name under which all these resolvers are registered.
 pub(crate) const COUNTER: &str = "counter";
-// Parameters that are not given to the call. No request can name one: `#` is not in its keys.
+// Internal parameters, which are not passed to the call. A request cannot set them, because request keys never contain
+// `#`.
 const IDENTITY: &str = "#made";
 const NAME: &str = "name";
 
-/// What the protocol's resolvers of one session do, and how often they were called.
+/// The behaviour and call counts of a session's resolvers.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     made: Vec<Spec>,
     calls: BTreeMap<String, u64>,
-    // What both take, at most `RESOLVER_BYTES_MAX`.
+    // The combined size of both collections, at most `RESOLVER_BYTES_MAX`.
     bytes: usize,
 }
 
@@ -34,7 +35,7 @@ struct Spec {
     bag: Option<Json>,
 }
 
-/// What came of a call.
+/// The result of a call.
 pub(crate) enum Called {
     Text(String),
     Bag(Json),
@@ -45,7 +46,8 @@ impl Counters {
         self.calls.get(name).copied().unwrap_or_default()
     }
 
-    /// Makes one from its description. Two that were made differ, whatever they do.
+    /// Creates a resolver from its description. Two separately created resolvers are never equal, even if they behave
+    /// alike.
     pub(crate) fn make(
         &mut self,
         spec: &Json,
@@ -65,7 +67,7 @@ impl Counters {
             Some(_) => return Err(ErrorClass::Type),
         };
         let read_only = match spec.get("read_only") {
-            // Null leaves it to the cache time, which is not the same as leaving it out.
+            // An explicit Null derives this setting from the cache time, unlike an omitted field.
             Some(Json::Null) => cache_time_ms == 0,
             Some(value) => value.is_truthy(),
             None => false,
@@ -108,7 +110,7 @@ impl Counters {
         Ok(())
     }
 
-    /// One call with these parameters.
+    /// Calls a resolver once with these parameters.
     pub(crate) fn call(&mut self, parameters: &Attributes) -> Result<Called, ErrorClass> {
         let name = printed(attributes::get(parameters, NAME));
         if !self.calls.contains_key(&name) {
@@ -138,13 +140,13 @@ impl Counters {
     }
 }
 
-/// The name of a resolver, as the protocol shows it.
+/// Returns the name of a resolver, as the protocol shows it.
 pub(crate) fn name(resolver: &ResolverRef) -> &Value {
     attributes::get(&resolver.parameters, NAME)
 }
 
-/// What it is called with: its parameters, those that the node has as attributes in place of them,
-/// and the arguments that it has a parameter for in place of these.
+/// Returns the effective parameters of a call. The node's attributes override the resolver's parameters, and arguments
+/// override both. Only declared parameters can be overridden.
 pub(crate) fn effective(
     resolver: &ResolverRef,
     own: &Attributes,
@@ -167,7 +169,7 @@ pub(crate) fn effective(
     effective
 }
 
-/// Whether writing these attributes changes what the resolver is called with.
+/// Whether writing these attributes changes the resolver's parameters.
 pub(crate) fn is_changed_by(
     resolver: &ResolverRef,
     own: &Attributes,
@@ -181,7 +183,7 @@ pub(crate) fn is_changed_by(
     })
 }
 
-// The reference still takes a result for fresh in the very moment in which its time ends.
+// Converts a cache time to ms. In the reference implementation, a result is still fresh at the exact moment of expiry.
 fn cache_ms(seconds: f64) -> i64 {
     let ms = (seconds * 1000.0) as i64;
     match ms {
@@ -202,7 +204,7 @@ fn printed(value: &Value) -> String {
     }
 }
 
-// `json.dumps` of the arguments with sorted keys; empty without any.
+// Formats the arguments like `json.dumps` with sorted keys. Returns an empty string if there are no arguments.
 fn python_object(parameters: &Attributes) -> Result<String, ErrorClass> {
     let mut sorted: Vec<_> = parameters
         .iter()

@@ -9,13 +9,13 @@ use dhlrs_bag::{
 
 use crate::{attributes::kept, error::ErrorClass, instant, json::Json, session::Session};
 
-/// What a request gives as a value.
+/// A value supplied in a request.
 #[derive(Clone, Debug)]
 pub(crate) enum Given {
     Value(Value),
     Branch(Branch),
     Resolver(ResolverRef),
-    /// Only to write several attributes at once.
+    /// A tuple, which is used only to write several attributes at once.
     Tuple(Vec<Value>),
 }
 
@@ -46,7 +46,7 @@ impl Session {
         counters.make(spec, plain)
     }
 
-    /// A scalar or a flat list.
+    /// Decodes a scalar or a flat list.
     pub(crate) fn value(&mut self, json: &Json) -> Result<Value, ErrorClass> {
         match json {
             Json::Array(items) => flat_list(items, |item| self.scalar(item)),
@@ -78,7 +78,7 @@ impl Session {
             return Err(ErrorClass::Type);
         }
         if let Some(text) = text("$b64") {
-            // What does not belong there is passed over, as the reference does.
+            // Skip characters that are not Base64, as the reference implementation does.
             let is_base64 = |char: &char| char.is_ascii_alphanumeric() || "+/=".contains(*char);
             let text: String = text?.chars().filter(is_base64).collect();
             let bytes = STANDARD.decode(text).map_err(|_| ErrorClass::Value)?;
@@ -95,7 +95,7 @@ impl Session {
         )
     }
 
-    /// Names and values, in their order.
+    /// Decodes name-value pairs, preserving their order.
     pub(crate) fn named_values(&mut self, json: &Json) -> Result<Vec<(Name, Value)>, ErrorClass> {
         let Json::Object(entries) = json else {
             return Err(ErrorClass::Internal);
@@ -105,7 +105,7 @@ impl Session {
         entries.collect()
     }
 
-    /// The nodes of a bag. A label that comes again takes the place of the first one.
+    /// Decodes the nodes of a bag. A duplicate label replaces its first occurrence.
     pub(crate) fn branch(&mut self, nodes: &Json) -> Result<Branch, ErrorClass> {
         let mut sketch = Sketch::default();
         let mut todo = vec![(0, nodes)];
@@ -149,7 +149,7 @@ impl Session {
     }
 }
 
-/// A value without a tag.
+/// Decodes a value that has no type tag.
 pub(crate) fn plain(json: &Json) -> Result<Value, ErrorClass> {
     Ok(match json {
         Json::Null => Value::Null,
@@ -178,7 +178,7 @@ pub(crate) fn base64(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
 }
 
-// The tags are tried in this order; one that comes before wins.
+// Returns whether `json` has this type tag. If an object has several tags, the first tag in the list below wins.
 fn is_tagged(json: &Json, tag: &str) -> bool {
     const TAGS: [&str; 8] = ["$dec", "$dt", "$date", "$time", "$b64", "$f", "$t", "$d"];
     TAGS.into_iter().find(|own| json.get(own).is_some()) == Some(tag)

@@ -1,4 +1,4 @@
-//! Bags as TYTX, XML and JSON, as the reference spells them, and back.
+//! Converts bags to and from TYTX, XML and JSON, in the formats of the reference implementation.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -25,7 +25,8 @@ use crate::{
 };
 
 impl Session {
-    // The bag of a request, without a resolver in it: those here cannot travel.
+    // Returns the bag that a request refers to. The bag must contain no resolver, because a session's resolvers cannot
+    // be serialised.
     fn document(&self, spot: &Spot) -> Result<BagNode<'_>, ErrorClass> {
         let own = self.handle(&spot.handle)?;
         let bag = own.bag.node_by_id(spot.node).ok_or(ErrorClass::Internal)?;
@@ -72,7 +73,7 @@ impl Session {
             Some("") => Bag::new(),
             Some(payload) => {
                 let payload = payload.strip_suffix("::JS").unwrap_or(payload);
-                // Python writes constants that JSON has not; only the reader of TYTX takes them.
+                // Python writes constants such as `NaN`, which are not valid JSON. Only the TYTX reader accepts them.
                 let json = Json::parse(payload);
                 match json.as_ref().map(|json| json.get("rows")) {
                     Some(Some(Json::Array(_))) | None => read_tytx(text)?,
@@ -94,7 +95,7 @@ impl Session {
         for item in reader.by_ref() {
             match item.map_err(|_| ErrorClass::Value)? {
                 Item::Row(row) => rows.push(row),
-                // The text of the bag itself, as text beside elements.
+                // Text directly in the root becomes a node `_`, like text between elements.
                 Item::RootValue(value) => rows.push(Row::value(0, Label::new("_")?, value)),
                 _ => {}
             }
@@ -118,15 +119,15 @@ fn read_tytx(text: &str) -> Result<Bag, ErrorClass> {
         FormatErrorKind::NoType => ErrorClass::Type,
         _ => ErrorClass::Value,
     })?;
-    // A calendar date is no text in the reference.
+    // In the reference implementation, a calendar date is not a string.
     match notes.kept_as_text {
         0 => Ok(bag),
         _ => Err(ErrorClass::Type),
     }
 }
 
-// A bag takes attributes that are Null away, so what stands for them is read. Of what is a Null
-// there, they alone stand behind a colon. The text grows to four times its length at most.
+// Replaces Null attributes, which a bag would remove, with their placeholder. They are the only Nulls that follow a
+// colon. The text grows by a factor of four at most.
 fn with_null_attributes(text: &str) -> String {
     const NULL: &str = "null";
     let null = format!("\"{}::RAW\"", base64(NULL_KEPT));
@@ -154,14 +155,13 @@ fn with_null_attributes(text: &str) -> String {
     out
 }
 
-// A document that is no bag of TYTX: an object, or a list, whose items get numbers for labels. It
-// is turned into rows, which are read as all others, with numbers for the bags that they are in: a
-// path in each row would take the square of a deep document.
+// Converts a document that is not a TYTX bag into rows: an object, or a list whose items get numeric labels. Rows refer
+// to their parents by number, because a path in each row would be quadratic in the depth.
 fn rows_of(text: &str) -> Result<String, ErrorClass> {
     let json = Json::parse(text.strip_suffix("::JS").unwrap_or(text)).ok_or(ErrorClass::Type)?;
     let bytes_max = usize::try_from(ReadLimits::default().bytes_max).unwrap_or(usize::MAX);
     let (mut rows, mut paths) = (Writer::new(), Writer::new());
-    // The bags so far, each with that around it.
+    // The bags seen so far, each with the index of its parent.
     let mut bags: Vec<(Option<usize>, String)> = Vec::new();
     let mut todo = VecDeque::from([(None, json)]);
     while let Some((bag, json)) = todo.pop_front() {
@@ -207,7 +207,7 @@ fn rows_of(text: &str) -> Result<String, ErrorClass> {
     Ok(format!("{{\"rows\":[{rows}],\"paths\":{{{paths}}}}}::X"))
 }
 
-// `"NUMBER":[LABEL,…]` of a bag.
+// Writes a bag's path entry, `"NUMBER":[LABEL,…]`.
 fn write_path(paths: &mut Writer, bags: &[(Option<usize>, String)], number: usize) {
     let above = std::iter::successors(bags.get(number), |(above, _)| bags.get((*above)?));
     let mut labels: Vec<&str> = above.map(|(_, label)| label.as_str()).collect();
@@ -216,9 +216,9 @@ fn write_path(paths: &mut Writer, bags: &[(Option<usize>, String)], number: usiz
     paths.list(labels, Writer::string);
 }
 
-// The nodes as elements, without a root around them; values as Python prints them.
+// Formats the nodes as XML elements without a root element. Values are printed as in Python.
 fn xml(bag: BagNode<'_>, tags: &BTreeMap<NodeId, Arc<str>>, pretty: bool) -> String {
-    // The tags of the open bags, and whether what is in them is indented.
+    // The tags of the open bags, and whether their content is indented.
     let mut open: Vec<(String, bool)> = Vec::new();
     let mut out = String::new();
     let line = |out: &mut String, depth: usize, pretty: bool, is_first: bool| {
@@ -248,7 +248,7 @@ fn xml(bag: BagNode<'_>, tags: &BTreeMap<NodeId, Arc<str>>, pretty: bool) -> Str
         let name = tags
             .get(&node.id())
             .map_or(node.label().as_str(), |tag| tag);
-        // A prefix that is declared here or further out may stay.
+        // Keep a namespace prefix if this element or an ancestor declares it.
         let declared = |(prefix, _): (&str, &str)| {
             let declaration = format!("xmlns:{prefix}");
             let mut around = std::iter::once(node).chain(node.ancestors().take(depth));
@@ -287,7 +287,7 @@ fn xml(bag: BagNode<'_>, tags: &BTreeMap<NodeId, Arc<str>>, pretty: bool) -> Str
     out
 }
 
-// The tag of a label, and the label where that is another text.
+// Returns the XML tag for a label, and also the label if it differs from the tag.
 fn tag(label: &str) -> (String, Option<&str>) {
     let mut tag = String::new();
     for char in label.chars() {

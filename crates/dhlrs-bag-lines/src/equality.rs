@@ -1,9 +1,8 @@
-//! When two bags are equal: by content and order; of resolvers, by what they are.
+//! Equality of bags, by content and order. Resolvers are compared by their definition.
 
 use dhlrs_bag::{BagNode, Value};
 
-/// Compares what is in two bags. A node of the first that has a resolver is compared by that, any
-/// other one by what it holds.
+/// Compares two bags. A node of the first bag is compared by its resolver if it has one, and otherwise by its content.
 pub(crate) fn is_equal(a: BagNode<'_>, b: BagNode<'_>) -> bool {
     let mut todo = vec![(a, b)];
     while let Some((a, b)) = todo.pop() {
@@ -30,7 +29,7 @@ pub(crate) fn is_equal(a: BagNode<'_>, b: BagNode<'_>) -> bool {
     true
 }
 
-/// Whether a value counts as zero; False does.
+/// Returns whether a value equals zero. As in Python, `False` equals zero.
 pub(crate) fn is_zero(value: &Value) -> bool {
     match value {
         Value::Bool(value) => !value,

@@ -1,49 +1,49 @@
-//! The error classes of the protocol, and what becomes of the errors of the crates below.
+//! The error classes of the protocol, and their mapping from the errors of lower crates.
 
 use std::fmt;
 
 use dhlrs_bag::{BranchError, EditError, EditErrorKind, PositionError, ValueError, ValueErrorKind};
 use dhlrs_path::ParsePathError;
 
-/// Why a request was refused; in the reply its word is `err`.
+/// Why a request was refused. The reply contains the name of the class in its `err` field.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[non_exhaustive]
 pub enum ErrorClass {
-    /// The node has a resolver, which has to be replaced or removed in the same request; or
-    /// parameters were given to a node without one.
+    /// Either the node has a resolver that the request neither replaces nor removes, or the request passes parameters
+    /// to a node that has no resolver.
     ResolverGuard,
-    /// Several attributes are written, and the values are not as many.
+    /// The number of values differs from the number of attributes being written.
     AttrArity,
-    /// A node cannot be made by an index or a search.
+    /// A node cannot be created through an index step or a search step.
     IndexCreate,
-    /// An index or a search on the way finds nothing.
+    /// An index step or a search step in the path matches no node.
     IndexMissing,
-    /// The position is none, or names a sibling that is not there.
+    /// The position is invalid, or refers to a sibling that does not exist.
     BadPosition,
-    /// A path is needed, and it is empty.
+    /// The request requires a non-empty path.
     EmptyPath,
-    /// A path, a label or a value is none, or beyond a limit.
+    /// A path, a label or a value is invalid or exceeds a limit.
     Value,
-    /// A value is of a type that does not fit.
+    /// A value has the wrong type.
     Type,
-    /// What is there cannot be written in that format.
+    /// The content cannot be written in the requested format.
     Serialize,
     /// A handle, a node, a bag or a field of the request is missing.
     Missing,
     /// A resolver failed.
     Callback,
-    /// A scalar stands on the way; `overwrite` makes a bag of it.
+    /// The path passes through a scalar. `overwrite` replaces the scalar with a bag.
     ThroughScalar,
-    /// The reference has no defined behaviour here.
+    /// The reference implementation has no defined behaviour for this request.
     Internal,
     /// No such operation.
     UnknownOp,
-    /// The line is no JSON object.
+    /// The line is not a JSON object.
     BadJson,
 }
 
 impl ErrorClass {
-    /// The word for it.
+    /// Returns the name of the error class in the protocol.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::ResolverGuard => "resolver-guard",

@@ -1,4 +1,4 @@
-//! What subscribers are told, in the words of the protocol.
+//! Subscriber events in the format of the protocol.
 
 use std::sync::Arc;
 
@@ -12,31 +12,31 @@ use crate::{
     writer::{Writer, written},
 };
 
-/// How a change came about.
+/// The cause of a change.
 #[derive(Clone, Default)]
 pub(crate) struct Cause<'r> {
     pub(crate) reason: Option<&'r str>,
     pub(crate) fired: bool,
-    /// Attributes alone were written, by name: the old value is not told.
+    /// Whether only named attributes were written. If so, the old value is not reported.
     pub(crate) attributes_only: bool,
-    /// Subscribers of the node are told, too.
+    /// Whether subscribers of the node are notified too.
     pub(crate) to_node: bool,
 }
 
-/// One event, but for who is told and from where.
+/// The parts of an event that are the same for all subscribers.
 pub(crate) struct Telling<'r> {
     pub(crate) phase: Phase,
     pub(crate) evt: &'static str,
     pub(crate) index: Option<u64>,
     pub(crate) cause: Cause<'r>,
-    /// JSON.
+    /// The old content, as JSON.
     pub(crate) old: Option<String>,
-    /// JSON.
+    /// The attribute differences, as JSON.
     pub(crate) diff: Option<String>,
 }
 
 impl Session {
-    /// Tells of changes that an edit came to. `before` is the tree as it was.
+    /// Reports the changes of an edit. `before` is the previous tree.
     pub(crate) fn tell(
         &mut self,
         handle: &str,
@@ -93,7 +93,7 @@ impl Session {
         Some(telling)
     }
 
-    /// What a node holds, as JSON.
+    /// Returns the content of a node, as JSON.
     pub(crate) fn held(&self, tree: &Tree, id: NodeId) -> String {
         written(|writer| writer.or_null(tree.node_by_id(id), Writer::held))
     }
@@ -120,7 +120,7 @@ impl Session {
         (!is_empty).then(|| writer.finish())
     }
 
-    /// Tells one event to those whom the change reaches, or notes it for an open transaction.
+    /// Delivers an event to the affected subscribers, or records it for an open transaction.
     pub(crate) fn emit(&mut self, handle: &str, change: &Change, telling: &Telling<'_>) {
         let label = last_label(change);
         let is_held_back = self.note_in_transaction(handle, change, telling, &label);
@@ -136,7 +136,7 @@ impl Session {
             list: vec![change.clone()],
             transaction: false,
         };
-        // Its subscribers emit nothing and cannot fail.
+        // Ignore the result: the handle's subscribers emit no edits and cannot fail.
         own.triggers.dispatch(&changes, None);
         for heard in own.heard() {
             if self.events.len() >= EVENTS_MAX {
@@ -227,7 +227,7 @@ impl Session {
         let is_of_content = matches!(change.kind, ChangeKind::Replace | ChangeKind::Sort);
         let is_inside =
             |bag: NodeId| change.ancestors.contains(&bag) || (change.id == bag && is_of_content);
-        // What no bag above could be told of is not noted either; of a sort the bag itself is told.
+        // A change with no enclosing bag to notify is not recorded. A sort is reported to the sorted bag itself.
         let above = change.ancestors.first().copied();
         let around = match change.kind {
             ChangeKind::Sort => change.id,
@@ -274,7 +274,7 @@ impl Session {
         true
     }
 
-    /// Tells the subscribers of transactions what was done in one.
+    /// Notifies transaction subscribers of the changes in a transaction.
     pub(crate) fn tell_transaction(&mut self, names: &[Arc<str>], changes: &[String]) {
         for name in names {
             let name = written(|writer| writer.string(name));

@@ -1,4 +1,4 @@
-//! One bag of a session with those who listen to it.
+//! One bag of a session, with its subscribers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +16,7 @@ use dhlrs_trigger::{Event, Flow, Level, Place, Subscription, Target, Triggers};
 
 use crate::{counter::COUNTER, error::ErrorClass, limits::SUBSCRIPTIONS_MAX};
 
-/// What a bag-level subscriber is called for.
+/// The kind of change for which a bag-level subscriber is called.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[repr(u8)]
 pub(crate) enum Phase {
@@ -25,10 +25,10 @@ pub(crate) enum Phase {
     Delete,
 }
 
-/// A subscriber was called.
+/// A record of one call to a subscriber.
 pub(crate) struct Heard {
     pub(crate) name: Arc<str>,
-    /// The labels from its bag to the node, that of the node included; none for a subscriber of
+    /// The labels from the subscriber's bag down to and including the changed node. `None` if the subscription is on
     /// the node itself.
     pub(crate) labels: Option<Vec<String>>,
 }
@@ -37,11 +37,11 @@ pub(crate) struct Handle {
     pub(crate) bag: Bag,
     pub(crate) triggers: Triggers,
     pub(crate) resolvers: Resolvers,
-    // The bags whose nodes know what is around them; everything below them does, too.
+    // The bags whose nodes, and all their descendants, have back-references to their parents.
     linked: BTreeSet<NodeId>,
-    // The bags whose content was replaced: as in the reference, they tell no more of moves.
+    // The bags whose content was replaced: as in the reference implementation, they no longer report moves.
     muted: BTreeSet<NodeId>,
-    /// The names of the elements that nodes were read from, where their labels are others.
+    /// The original XML element name of each node whose label differs from that name.
     pub(crate) tags: BTreeMap<NodeId, Arc<str>>,
     bags: BTreeMap<(NodeId, Phase, Arc<str>), SubscriberId>,
     nodes: BTreeMap<(NodeId, Arc<str>), SubscriberId>,
@@ -73,7 +73,7 @@ impl Handle {
         }
     }
 
-    /// A handle of its own with that content.
+    /// Creates a new handle whose bag contains `branch`.
     pub(crate) fn of(branch: Branch) -> Result<Self, ErrorClass> {
         let mut bag = Bag::new();
         bag.edit(Edit::Replace {
@@ -89,7 +89,7 @@ impl Handle {
         }
     }
 
-    /// Whether the nodes in a bag know what is around them.
+    /// Whether the nodes of a bag have back-references to their parents.
     pub(crate) fn is_linked(&self, bag: NodeId) -> bool {
         let Some(node) = self.bag.node_by_id(bag) else {
             return false;
@@ -110,7 +110,7 @@ impl Handle {
         self.triggers.len() + transactions >= SUBSCRIPTIONS_MAX
     }
 
-    /// Subscribes to the changes in a bag. One that has subscribed already keeps its place.
+    /// Subscribes to the changes in a bag. An existing subscriber keeps its position.
     pub(crate) fn subscribe(
         &mut self,
         bag: NodeId,
@@ -133,8 +133,8 @@ impl Handle {
             Subscription::to(target),
             move |event: &Event<'_>, _: &mut _| {
                 let first = event.first();
-                // The bag itself is told that it was sorted; of its content as a whole only when
-                // nothing is around it.
+                // A bag's own subscribers are notified of a sort. They are notified of replaced content only if the bag
+                // has no parent.
                 let is_own = event.level() == Level::Bag(1)
                     && !event.path().is_root()
                     && first.kind != ChangeKind::Sort;
@@ -172,7 +172,7 @@ impl Handle {
         }
     }
 
-    /// Subscribes to what is written to a node.
+    /// Subscribes to writes to a node.
     pub(crate) fn subscribe_node(
         &mut self,
         node: NodeId,
@@ -222,17 +222,17 @@ impl Handle {
         self.phase.store(phase as u8, Ordering::Relaxed);
     }
 
-    /// Who was called since the last time.
+    /// Returns the subscriber calls since this method last ran.
     pub(crate) fn heard(&self) -> Vec<Heard> {
         self.heard.try_iter().collect()
     }
 
-    /// What is in a node became something else: whoever listened to what is gone goes with it.
+    /// Drops the subscribers of a node's old content after it was replaced.
     pub(crate) fn content_replaced(&mut self, node: NodeId) {
         self.forget(Some(node));
     }
 
-    /// Nodes are gone, and whoever listened to them.
+    /// Drops the subscribers of removed nodes.
     pub(crate) fn content_gone(&mut self) {
         self.forget(None);
     }
@@ -261,7 +261,7 @@ impl Handle {
         self.resolvers.forget_where(is_gone, &mut Vec::new());
     }
 
-    /// Writes without telling anybody, whatever resolver is there: that stays, unless another is
+    /// Writes without notifying subscribers, even if the node has a resolver. The resolver stays unless a new one is
     /// given.
     pub(crate) fn write_quietly(
         &mut self,

@@ -6,16 +6,16 @@ use crate::error::ErrorClass;
 
 const NS_PER_MINUTE: i64 = 60_000_000_000;
 
-/// Reads an instant as Python's `fromisoformat` does. Without an offset it is taken for UTC.
+/// Reads an instant as Python's `fromisoformat` does. A time without an offset is interpreted as UTC.
 pub(crate) fn read(text: &str) -> Result<Timestamp, ErrorClass> {
     parse(text).ok_or(ErrorClass::Value)
 }
 
-/// An instant in UTC, the only spelling it has: how it came is not part of the value.
+/// Formats an instant in UTC. The offset of the original input is not stored.
 pub(crate) fn spell(time: Timestamp) -> String {
     let text = time.to_string();
     let text = text.strip_suffix('Z').unwrap_or(&text);
-    // Six digits of a second or none, as Python writes them.
+    // Like Python, write either six fractional digits or no fraction.
     match text.split_once('.') {
         Some((seconds, fraction)) => {
             let digits: String = fraction.chars().chain("000000".chars()).take(6).collect();

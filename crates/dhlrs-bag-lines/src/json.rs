@@ -1,4 +1,4 @@
-//! JSON as it comes in.
+//! Parses the JSON of requests.
 
 use dhlrs_bag::formats::{JsonToken, JsonTokens};
 
@@ -13,12 +13,12 @@ pub(crate) enum Json {
     Float(f64),
     Text(String),
     Array(Vec<Json>),
-    // In the order of the text; of two equal keys the later value counts.
+    // The members in input order. If a key occurs twice, the later value wins.
     Object(Vec<(String, Json)>),
 }
 
 impl Json {
-    /// Reads one value; `None` where the text is not one, or is nested too deep.
+    /// Parses one value. Returns `None` if the text is not a single JSON value, or is nested too deeply.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut tokens = JsonTokens::new(text.as_bytes()).with_long_words(text.len());
         // The open arrays and objects, each with its own key.
@@ -84,7 +84,7 @@ impl Json {
         }
     }
 
-    /// About how many bytes it takes.
+    /// Returns the approximate size of the value in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let mut bytes = 0_usize;
         let mut todo = vec![self];
@@ -105,7 +105,7 @@ impl Json {
         bytes
     }
 
-    /// What Python takes for true.
+    /// Whether the value is truthy in Python.
     pub(crate) fn is_truthy(&self) -> bool {
         match self {
             Self::Null => false,
@@ -120,7 +120,7 @@ impl Json {
     }
 }
 
-// Each key where it came first, with the value that came last.
+// Removes duplicate keys. Each key keeps its first position and its last value.
 fn unique(entries: Vec<(String, Json)>) -> Vec<(String, Json)> {
     let mut order: Vec<usize> = (0..entries.len()).collect();
     let key = |place: &usize| entries.get(*place).map(|(key, _)| key);

@@ -1,7 +1,7 @@
-//! The bag line protocol: one JSON request a line, one JSON reply.
+//! The bag line protocol: each line is one JSON request, and gets one JSON reply.
 //!
-//! It is the scripting interface of a bag, and speaks the words of Genro Bag, so that random
-//! sequences of operations can be compared with that.
+//! This is the scripting interface of a bag. It uses the vocabulary of Genro Bag, so that tests can run random
+//! sequences of operations against both implementations and compare the results.
 //!
 //! ```
 //! use dhlrs_bag_lines::Session;
@@ -18,9 +18,8 @@
 //! assert_eq!(ask(r#"{"id":4,"op":"set","path":"a.b"}"#), r#"{"id":4,"err":"through-scalar"}"#);
 //! ```
 //!
-//! A [`Session`] reads no input and writes none: who calls it brings the lines. It drives
-//! `dhlrs-bag`, `dhlrs-trigger` and `dhlrs-resolver`; where these and Genro Bag differ on purpose,
-//! `docs/reference/genro.md` of the repository says how and why.
+//! A [`Session`] does no IO: the caller supplies the lines. It drives `dhlrs-bag`, `dhlrs-trigger` and
+//! `dhlrs-resolver`. `docs/reference/genro.md` in the repository explains the deliberate differences from Genro Bag.
 
 mod arranging;
 mod attributes;

@@ -1,20 +1,19 @@
-//! What one session may hold, so that no input can exhaust the process.
+//! Limits of a session, so that no input can exhaust the process.
 
-/// The longest request line, without its end.
+/// The maximum length of a request line in bytes, excluding the line break.
 pub const LINE_BYTES_MAX: usize = 16 << 20;
-/// How deep the arrays and objects of a request may be nested: three for each bag in a bag, and
-/// some for the request around them.
+/// The maximum nesting depth of arrays and objects in a request. Each nested bag needs three levels, and the request
+/// itself needs a few more.
 pub const JSON_DEPTH_MAX: usize = dhlrs_bag::formats::JSON_DEPTH_MAX;
-/// The most handles of a session.
+/// The maximum number of handles per session.
 pub const HANDLES_MAX: usize = 4096;
-/// The most subscriptions of one handle, those to nodes and transactions counted too.
+/// The maximum number of subscriptions per handle, including subscriptions to nodes and transactions.
 pub const SUBSCRIPTIONS_MAX: usize = 65_536;
-/// The most transactions that may be open.
+/// The maximum number of open transactions.
 pub const TRANSACTIONS_OPEN_MAX: usize = 64;
-/// The most resolvers that a session makes.
+/// The maximum number of resolvers that a session can create.
 pub const RESOLVERS_MADE_MAX: usize = 1 << 20;
-/// The most bytes that a session keeps of what its resolvers give and of the names they were called
-/// by.
+/// The maximum bytes that a session keeps for the results and names of its resolvers.
 pub const RESOLVER_BYTES_MAX: usize = 64 << 20;
-/// The most events of one request; those beyond are not reported.
+/// The maximum number of events per request. Further events are not reported.
 pub const EVENTS_MAX: usize = 1 << 20;

@@ -1,4 +1,4 @@
-//! The operations by name.
+//! Dispatches a request by the name of its operation.
 
 use crate::{error::ErrorClass, request::Request, session::Session};
 

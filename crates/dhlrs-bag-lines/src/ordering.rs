@@ -1,4 +1,4 @@
-//! The order in which the reference sorts, and what it refuses to compare.
+//! The sort order of the reference implementation, and the values that it cannot compare.
 
 use std::cmp::Ordering;
 
@@ -6,10 +6,10 @@ use dhlrs_bag::{Decimal, Value};
 
 use crate::error::ErrorClass;
 
-/// What a child is sorted by. Null comes first.
+/// The sort key of a child. Null sorts first.
 pub(crate) enum Key {
     Value(Value),
-    /// A bag, as JSON. None is less than another, but two may be equal.
+    /// A bag, as JSON. Bags can be equal, but have no order.
     Bag(String),
 }
 
@@ -25,7 +25,7 @@ impl Key {
 /// Compares two keys.
 ///
 /// # Errors
-/// `type` where one of two types comes before the other only by convention.
+/// Returns the error `type` if the types of the two keys have no natural order.
 pub(crate) fn compare(a: &Key, b: &Key) -> Result<Ordering, ErrorClass> {
     match (a, b) {
         (Key::Value(Value::Null), Key::Value(Value::Null)) => Ok(Ordering::Equal),
@@ -89,7 +89,7 @@ fn float_of(number: &Decimal) -> f64 {
 }
 
 fn compare_floats(a: f64, b: f64) -> Ordering {
-    // Signed zeros are the same number; only a NaN has no place, and gets one.
+    // Signed zeros are equal. Only NaN is unordered, and falls back to the total order.
     a.partial_cmp(&b).unwrap_or_else(|| a.total_cmp(&b))
 }
 
@@ -107,11 +107,11 @@ fn compare_exact(a: &Decimal, b: &Decimal) -> Ordering {
     }
 }
 
-/// Sorts places by their keys, stable, as Python sorts a list: what cannot be compared ends it, and
-/// leaves what was sorted until then.
+/// Stably sorts indices by their keys, as Python sorts a list: an incomparable pair aborts the sort, and leaves it
+/// partly done.
 ///
 /// # Errors
-/// Those of [`compare`].
+/// The errors of [`compare`].
 pub(crate) fn sort(
     places: &mut Vec<usize>,
     keys: &[Key],
@@ -121,7 +121,7 @@ pub(crate) fn sort(
         (Some(a), Some(b)) => compare(a, b).map(Ordering::is_lt),
         _ => Ok(false),
     };
-    // Stable in both directions.
+    // Keep the sort stable in descending order too.
     if descending {
         places.reverse();
     }
@@ -135,7 +135,7 @@ pub(crate) fn sort(
     sorted
 }
 
-// Shorter lists are sorted by insertion.
+// Lists shorter than this are sorted by insertion sort.
 const RUN_MIN: usize = 64;
 
 fn sort_short(

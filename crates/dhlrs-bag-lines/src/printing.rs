@@ -7,7 +7,7 @@ use crate::{
     writer::{python_decimal, python_float},
 };
 
-/// `str` of Python.
+/// Formats a value like Python's `str`.
 pub(crate) fn printed(value: &Value) -> String {
     match value {
         Value::Null => "None".to_owned(),
@@ -67,7 +67,7 @@ fn python_quoted(text: &str, is_plain: impl Fn(char) -> bool) -> String {
     out
 }
 
-// Of an instant as it is spelled.
+// Converts the string form of an instant to Python's form.
 fn python_datetime(text: &str) -> String {
     let (local, _) = text.split_once('+').unwrap_or((text, ""));
     let mut numbers: Vec<u32> = local
@@ -75,7 +75,7 @@ fn python_datetime(text: &str) -> String {
         .map(|digits| digits.parse().unwrap_or_default())
         .collect();
     numbers.resize(7, 0);
-    // Microseconds are left out where there are none, seconds then, too.
+    // Omit the microseconds if they are zero. In that case, also omit the seconds if they are zero.
     for length in [6, 5] {
         if numbers.get(length) == Some(&0) {
             numbers.truncate(length);

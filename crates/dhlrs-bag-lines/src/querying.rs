@@ -1,7 +1,7 @@
-//! `query`, `digest` and what walks like them.
+//! `query`, `digest` and similar traversals.
 //!
-//! Not `Bag::select`: a query resolves the nodes that it comes by, which writes, and a cell may be
-//! read inside the value (`#v.a`, `a.b`) or past its resolver (`#__v`).
+//! `Bag::select` is unsuitable: a query resolves the nodes that it visits, which is a write, and a cell may be read
+//! inside the value (`#v.a`, `a.b`) or without calling the resolver (`#__v`).
 
 use dhlrs_bag::{NodeId, Value};
 use dhlrs_path::Path;
@@ -17,7 +17,7 @@ use crate::{
     writer::{Writer, written},
 };
 
-/// What a query takes, and from where.
+/// The options of a query: the fields to return, and the nodes to visit.
 pub(crate) struct Taking {
     pub(crate) fields: Vec<String>,
     pub(crate) deep: bool,
@@ -40,7 +40,7 @@ impl Taking {
     }
 }
 
-/// A node that a query came by. Its value is looked up when it is asked for, and once.
+/// A node visited by a query. Its value is looked up lazily, at most once.
 pub(crate) struct Visit {
     pub(crate) spot: Spot,
     pub(crate) path: String,
@@ -51,18 +51,18 @@ pub(crate) struct Visit {
 pub(crate) enum Cell {
     Text(String),
     Value(Value),
-    /// JSON.
+    /// A cell that is already encoded as JSON.
     Json(String),
-    /// What a node holds when all was read: another cell may resolve it, or what is in it.
+    /// The content of a node, read last because another cell may resolve the node or its descendants.
     Held(Spot),
-    /// The node itself, then.
+    /// The node itself, which is also read last.
     Node(Spot),
 }
 
 const DEFAULT_FIELDS: &str = "#k,#v,#a";
 
 impl Session {
-    /// The bag that a query is about and its fields: `where:fields` leads further in.
+    /// Returns the bag to query and the fields to return. The form `where:fields` selects the nested bag `where`.
     pub(crate) fn fields(
         &mut self,
         spot: Spot,
@@ -97,7 +97,7 @@ impl Session {
         }
     }
 
-    // `bag[path]`, resolved.
+    // Looks up `bag[path]`, and resolves the node.
     fn inner(&mut self, spot: &Spot, path: &str) -> Result<Option<(Spot, Resolved)>, ErrorClass> {
         if path.is_empty() {
             return Ok(Some((spot.clone(), Resolved::Stored)));
@@ -124,7 +124,7 @@ impl Session {
         node.is_some_and(|node| node.is_bag())
     }
 
-    /// Walks a bag as `taking` says and makes a row of each node that counts.
+    /// Walks a bag according to `taking`, and produces a row for each selected node.
     pub(crate) fn query(
         &mut self,
         bag: Spot,
@@ -203,7 +203,7 @@ impl Session {
         visit.read.as_ref().ok_or(ErrorClass::Internal)
     }
 
-    // The bag that a node holds, if it does.
+    // Returns the node's content if that content is a bag.
     fn bag_in(&mut self, visit: &mut Visit, taking: &Taking) -> Result<Option<Spot>, ErrorClass> {
         let spot = match self.read_once(visit, taking.resolve)? {
             Resolved::Value(_) => return Ok(None),
@@ -241,7 +241,7 @@ impl Session {
             "#__v" => {
                 return Ok(match node.value() {
                     Some(value) => Cell::Value(value.clone()),
-                    // Its resolver puts another bag in the place of this one.
+                    // The node's resolver replaces this bag.
                     None if node.resolver().is_some() => {
                         Cell::Json(self.held(&own.bag, visit.spot.node))
                     }
@@ -269,7 +269,7 @@ impl Session {
         if let Some(bag) = self.bag_in(visit, taking)? {
             return self.inner_cell(&bag, field);
         }
-        // What has items cannot be asked for a name, what has none gives nothing.
+        // Looking up a name is an error on a value with items, and yields nothing on other values.
         match self.value_cell(visit, taking)? {
             Cell::Value(Value::Text(_) | Value::Bytes(_) | Value::List(_)) => Err(ErrorClass::Type),
             _ => Ok(null),
@@ -283,7 +283,7 @@ impl Session {
         Ok(Cell::Value(value.unwrap_or_default()))
     }
 
-    /// What is at a path in a bag, resolved.
+    /// Returns the resolved value at a path in a bag.
     pub(crate) fn inner_cell(&mut self, bag: &Spot, path: &str) -> Result<Cell, ErrorClass> {
         let Some((spot, resolved)) = self.inner(bag, path)? else {
             return Ok(Cell::Value(Value::Null));
@@ -294,7 +294,7 @@ impl Session {
         })
     }
 
-    // Rows go out encoded twice: see `Writer::twice`.
+    // Writes one cell. Rows are encoded twice; see `Writer::twice`.
     fn write_cell(&self, writer: &mut Writer, cell: &Cell) {
         match cell {
             Cell::Text(text) => writer.string(text),
@@ -404,8 +404,8 @@ impl Session {
         wanted: &Value,
         deep_first: bool,
     ) -> Result<Option<String>, ErrorClass> {
-        // Of the bags that are open, the last one goes on; the bags in it wait until it ends, or
-        // are opened at once.
+        // Always continue with the innermost open bag. Each child bag is either opened immediately, or deferred until
+        // its parent ends.
         let mut open: Vec<(Spot, i64, Vec<Spot>)> = vec![(bag, 0, Vec::new())];
         while let Some((bag, next, inside)) = open.last_mut() {
             let own = self.handles.get(&bag.handle).ok_or(ErrorClass::Missing)?;
@@ -443,7 +443,7 @@ impl Session {
         Ok(None)
     }
 
-    /// What a read came to; `None` for a bag.
+    /// Returns the scalar result of a read; `None` for a bag.
     pub(crate) fn scalar_of(
         &self,
         spot: &Spot,

@@ -1,4 +1,4 @@
-//! What is read: values, attributes, nodes, and where they are.
+//! Requests that read values, attributes, nodes and their positions.
 
 use dhlrs_bag::{Attributes, Bag, Name, NodeId, Value};
 use dhlrs_path::{Path, Query, Step};
@@ -44,7 +44,7 @@ impl Session {
         self.read(&spot, is_static, &arguments)
     }
 
-    // The default; but what is around a bag that knows of nothing there is Null.
+    // Returns the default, or Null for the parent of a bag without a back-reference.
     fn not_found(&mut self, handle: &str, path: &Path<'_>, request: &Request<'_>) -> Answer {
         let is_around = path.last() == Some(Step::Parent) && path.query().is_none();
         if let Some(bag) = path.parent().filter(|_| is_around)
@@ -65,7 +65,7 @@ impl Session {
         }
         let path = Path::parse(text)?;
         let default = request.value("default");
-        // A path of more steps is the label of no child.
+        // A path with several steps cannot be the label of a direct child.
         let spot = match path.depth() {
             1 => self.find(&handle, &path, false)?,
             _ => None,
@@ -78,7 +78,7 @@ impl Session {
         }
     }
 
-    // The attributes that a path asks for.
+    // Returns the attributes that the path's query selects.
     fn queried(&self, spot: &Spot, path: &Path<'_>, default: &Json) -> Answer {
         let own = self.handle(&spot.handle)?.attributes(spot.node);
         let names: Vec<_> = match path.query() {
@@ -107,7 +107,7 @@ impl Session {
         self.resolved(spot, &resolved)
     }
 
-    /// What a read came to, as JSON.
+    /// Returns the result of a read, as JSON.
     pub(crate) fn resolved(&self, spot: &Spot, resolved: &Resolved) -> Answer {
         let mut writer = Writer::new();
         self.write_resolved(&mut writer, spot, resolved)?;
@@ -147,7 +147,7 @@ impl Session {
         let own = self.handle(&spot.handle)?.attributes(spot.node);
         let is_there = match path.query() {
             None => true,
-            // It names no attribute, and an attribute without a name is nowhere.
+            // A bare `?` specifies no attribute name, so no attribute matches.
             Some(Query::All) => false,
             Some(Query::Names(mut names)) => names.all(|name| own.get(&name).is_some()),
         };
@@ -176,13 +176,13 @@ impl Session {
         Ok(written(|writer| writer.attribute_map(&inherited)))
     }
 
-    // The node and those around it that it knows of; not the root.
+    // Returns the node and the ancestors that are reachable through back-references, excluding the root.
     fn chain(&self, spot: &Spot) -> Result<Vec<NodeId>, ErrorClass> {
         let own = self.handle(&spot.handle)?;
         let node = own.bag.node_by_id(spot.node).ok_or(ErrorClass::Internal)?;
         let mut chain = vec![spot.node];
         for bag in node.ancestors() {
-            // A bag knows its node only if what is around it is linked.
+            // A bag has a back-reference to its node only if the enclosing bag is linked.
             if bag
                 .parent()
                 .is_none_or(|around| !own.is_linked(around.id()))
@@ -344,7 +344,7 @@ impl Session {
     }
 }
 
-// The path of a read; the root where it is nothing.
+// Returns the path of a read request. An empty value means the root.
 fn place<'r>(request: &Request<'r>) -> Result<&'r str, ErrorClass> {
     match request.field("path")? {
         path if !path.is_truthy() => Ok(""),
@@ -354,7 +354,7 @@ fn place<'r>(request: &Request<'r>) -> Result<&'r str, ErrorClass> {
 
 type Arguments = Vec<(Name, Value)>;
 
-// `path?a=1&b=2` gives arguments to a resolver. All of a query has this form or none of it.
+// Splits resolver arguments off a path such as `path?a=1&b=2`. A query must not mix arguments with attribute names.
 fn split_arguments(text: &str) -> Result<(&str, Arguments), ErrorClass> {
     let whole = || Ok((text, Vec::new()));
     let Some((path, query)) = text.rsplit_once('?') else {
@@ -370,7 +370,7 @@ fn split_arguments(text: &str) -> Result<(&str, Arguments), ErrorClass> {
     Ok((path, arguments.collect::<Result<_, ErrorClass>>()?))
 }
 
-// An argument is what it spells in JSON.
+// Parses an argument as JSON.
 fn spelled(text: &str) -> Result<Value, ErrorClass> {
     match Json::parse(text) {
         None | Some(Json::Object(_)) => Ok(Value::from(text)),

@@ -1,4 +1,4 @@
-//! The fields of a request, read as the reference reads them.
+//! The fields of a request, read as the reference implementation reads them.
 
 use dhlrs_path::Path;
 
@@ -20,27 +20,27 @@ impl<'r> Request<'r> {
         self.json.get(key)
     }
 
-    /// A field that has to be there.
+    /// Returns a required field.
     pub(crate) fn field(&self, key: &str) -> Result<&'r Json, ErrorClass> {
         self.get(key).ok_or(ErrorClass::Missing)
     }
 
-    /// A text that has to be there.
+    /// Returns a required string field.
     pub(crate) fn text(&self, key: &str) -> Result<&'r str, ErrorClass> {
         self.field(key)?.text().ok_or(ErrorClass::Type)
     }
 
-    /// A text, if there is one.
+    /// Returns an optional string field.
     pub(crate) fn optional_text(&self, key: &str) -> Option<&'r str> {
         self.get(key).and_then(Json::text)
     }
 
-    /// A value, or Null.
+    /// Returns the value of a field, or Null if the field is absent.
     pub(crate) fn value(&self, key: &str) -> &'r Json {
         self.get(key).unwrap_or(&NULL)
     }
 
-    /// What Python takes for true; `default` where it is left out.
+    /// Returns whether the field is truthy in Python, or `default` if it is absent.
     pub(crate) fn flag(&self, key: &str, default: bool) -> bool {
         self.get(key).map_or(default, Json::is_truthy)
     }
@@ -52,7 +52,7 @@ impl<'r> Request<'r> {
     pub(crate) fn handle_name(json: Option<&Json>) -> Result<String, ErrorClass> {
         match json {
             None => Ok(FIRST_HANDLE.to_owned()),
-            // What begins with this character is not a handle of the protocol.
+            // Names that begin with NUL are not valid handles in the protocol.
             Some(Json::Text(name)) if name.starts_with('\0') => Err(ErrorClass::Value),
             Some(Json::Text(name)) => Ok(name.clone()),
             Some(Json::Int(number)) => Ok(number.to_string()),
@@ -60,7 +60,7 @@ impl<'r> Request<'r> {
         }
     }
 
-    /// The path that has to be there.
+    /// Returns the request's path, which is required.
     pub(crate) fn path(&self) -> Result<Path<'r>, ErrorClass> {
         Ok(Path::parse(self.text("path")?)?)
     }

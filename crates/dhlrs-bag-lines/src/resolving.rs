@@ -1,4 +1,4 @@
-//! Reads that resolve.
+//! Reads that call resolvers.
 
 use dhlrs_bag::{Attributes, Content, Name, NodeId, Value};
 use dhlrs_clock::Time;
@@ -12,17 +12,17 @@ use crate::{
     walking::Spot,
 };
 
-/// Where the value of a node is, once it was resolved.
+/// The location of a node's resolved value.
 pub(crate) enum Resolved {
-    /// The node holds it.
+    /// The value is stored on the node.
     Stored,
-    /// It is a bag that only this read sees.
+    /// The result is a bag that is visible only to this read.
     Apart(Spot),
-    /// It is a value that only this read sees.
+    /// The result is a value that is visible only to this read.
     Value(Value),
 }
 
-// There is one reader, and it waits as long as it takes.
+// The id of the session's only reader, which has no deadline.
 const READER: u64 = 0;
 
 impl Session {
@@ -33,7 +33,7 @@ impl Session {
         }
     }
 
-    /// Brings the value of a node up to date, if a resolver stands in for it.
+    /// Updates the value of a node that has a resolver.
     pub(crate) fn resolve(
         &mut self,
         spot: &Spot,
@@ -81,8 +81,7 @@ impl Session {
                 handle
                     .resolvers
                     .resolved(now, flight, result, &mut Vec::new());
-                // What it was called with is what it is called with from now on, but for the
-                // arguments of a read.
+                // The parameters of this call persist for later calls, except for the arguments of the read.
                 let mut used = resolver.clone();
                 used.parameters = effective(&resolver, handle.attributes(spot.node), &[]);
                 let stored = called.as_ref().ok().filter(|_| !resolver.read_only);
@@ -113,7 +112,7 @@ impl Session {
         })
     }
 
-    /// Forgets what the resolver of a node gave.
+    /// Discards the cached result of a node's resolver.
     pub(crate) fn reset_resolver(&mut self, spot: &Spot) -> Result<(), ErrorClass> {
         let handle = self.handle_mut(&spot.handle)?;
         handle

@@ -1,4 +1,4 @@
-//! One session: requests in, replies out, nothing kept elsewhere.
+//! A session, which turns requests into replies and holds all protocol state.
 
 use std::{
     collections::BTreeMap,
@@ -13,10 +13,9 @@ use crate::{
     request::Request, writer::Writer,
 };
 
-/// One session of the protocol: its bags by handle, their subscribers, its clock, its resolvers.
+/// One session of the protocol. It holds the bags, keyed by handle, and their subscribers, the clock and the resolvers.
 ///
-/// What a request does depends on the requests before it and on nothing else. No request makes it
-/// panic, and what it holds is bounded.
+/// The result of a request depends only on the earlier requests. No request causes a panic, and memory use is bounded.
 pub struct Session {
     pub(crate) handles: BTreeMap<String, Handle>,
     pub(crate) events: Vec<String>,
@@ -24,7 +23,7 @@ pub struct Session {
     pub(crate) open: Vec<OpenTransaction>,
     pub(crate) vetoes: BTreeMap<Arc<str>, Arc<AtomicBool>>,
     pub(crate) clock_ms: u64,
-    // How many bags were made for one request only; they are gone after it.
+    // The number of temporary bags, which are dropped at the end of the request.
     pub(crate) passing: usize,
 }
 
@@ -32,26 +31,26 @@ pub struct Session {
 pub(crate) struct OpenTransaction {
     pub(crate) handle: String,
     pub(crate) bag: NodeId,
-    /// The tree as it was.
+    /// The tree as it was when the transaction began.
     pub(crate) before: Snapshot,
-    /// What was done, as JSON.
+    /// The changes made so far, as JSON.
     pub(crate) changes: Vec<String>,
 }
 
 /// The JSON of an answer.
 pub(crate) type Answer = Result<String, ErrorClass>;
 
-/// The answer of an operation that has none to give.
+/// Returns the reply for an operation that has no result.
 pub(crate) fn done() -> Answer {
     Ok("null".to_owned())
 }
 
 pub(crate) const FIRST_HANDLE: &str = "0";
-/// The handle of a bag that has none any more.
+/// The placeholder handle for a bag that has lost its handle.
 pub(crate) const GONE: &str = "\0";
 
 impl Session {
-    /// A session with one empty bag, whose handle is `0`.
+    /// Creates a session with one empty bag, whose handle is `0`.
     pub fn new() -> Self {
         Self {
             handles: BTreeMap::from([(FIRST_HANDLE.to_owned(), Handle::new(Bag::new()))]),
@@ -64,10 +63,10 @@ impl Session {
         }
     }
 
-    /// Answers one line with one line, without its end; a line of spaces with none.
+    /// Returns the reply to a request line, without a line break. A blank line gets no reply.
     ///
-    /// A line of more than [`LINE_BYTES_MAX`](crate::LINE_BYTES_MAX) bytes, one that is no UTF-8,
-    /// no JSON or no object is answered `bad-json`.
+    /// A line of more than [`LINE_BYTES_MAX`](crate::LINE_BYTES_MAX) bytes, or a line that is not a JSON object in
+    /// UTF-8, gets the reply `bad-json`.
     pub fn answer(&mut self, line: &[u8]) -> Option<String> {
         let text = match std::str::from_utf8(line) {
             Ok(text) if line.len() <= LINE_BYTES_MAX => text.trim(),
@@ -119,7 +118,7 @@ impl Session {
         self.handles.get_mut(name).ok_or(ErrorClass::Missing)
     }
 
-    /// Keeps a bag for the rest of the request, and says under which handle.
+    /// Keeps a bag for the rest of the request, and returns its handle.
     pub(crate) fn keep_passing(&mut self, handle: Handle) -> String {
         let name = format!("{PASSING}{}", self.passing);
         self.passing += 1;
@@ -128,7 +127,7 @@ impl Session {
     }
 }
 
-// No request can name such a handle: those of requests are marked in front.
+// The prefix of temporary handles. Requests cannot use a handle with this prefix.
 const PASSING: char = '\0';
 
 fn is_passing(name: &str) -> bool {
@@ -150,7 +149,7 @@ impl fmt::Debug for Session {
     }
 }
 
-/// Answers lines as [`Session`] does and throws the answers away: what a fuzzer calls.
+/// The entry point for fuzzers: runs lines through a [`Session`], and discards the replies.
 pub fn fuzz_lines(data: &[u8]) {
     let mut session = Session::new();
     for line in data.split(|byte| *byte == b'\n') {

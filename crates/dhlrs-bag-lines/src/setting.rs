@@ -1,4 +1,4 @@
-//! `set`: values, attributes, resolvers, and the bags on the way.
+//! The `set` operation, which writes values, attributes and resolvers, and creates missing parent bags.
 
 use dhlrs_bag::{
     Attributes, Branch, Content, Edit, Label, Name, NodeId, Position, ResolverRef, Value,
@@ -11,7 +11,7 @@ use crate::{
     json::Json, request::Request, session::Session, walking::Spot,
 };
 
-/// What is to be set.
+/// The arguments of a set.
 pub(crate) struct Setting<'r> {
     pub(crate) value: Given,
     pub(crate) attributes: Option<Vec<(Name, Value)>>,
@@ -22,7 +22,8 @@ pub(crate) struct Setting<'r> {
     pub(crate) overwrite: bool,
     pub(crate) fired: bool,
     pub(crate) silent: bool,
-    /// That a node was made is told twice: the reference does so where one is made for attributes.
+    /// Whether the node's creation is reported twice, as the reference implementation does when it creates a node for
+    /// attributes.
     pub(crate) told_twice: bool,
     pub(crate) reason: Option<&'r str>,
 }
@@ -45,11 +46,11 @@ impl Setting<'_> {
     }
 }
 
-/// Where a path to be written leads.
+/// The result of looking up the path of a write.
 struct Aim {
-    /// The last node on the way that is there.
+    /// The deepest existing node on the path.
     spot: NodeId,
-    /// The labels below it that are not.
+    /// The remaining labels of the path, whose nodes do not exist.
     missing: Vec<Label>,
 }
 
@@ -107,13 +108,14 @@ impl Session {
             (_, false) => self.set_new(handle, &aim, names, &setting),
         };
         if done.is_err() {
-            // A request that fails has changed nothing, though it made more than one edit.
+            // Roll back, so that a failed request changes nothing even if it has already made some edits.
             self.handle_mut(handle)?.bag = before.into();
         }
         done
     }
 
-    // The last step has to be a label; those before it may be of any form where there is a node.
+    // Looks up the path of a write. The last step must be a label. Earlier steps may be of any kind if they match an
+    // existing node.
     fn aim(&self, handle: &str, path: &Path<'_>, overwrite: bool) -> Result<Aim, ErrorClass> {
         let mut spot = Spot {
             handle: handle.to_owned(),
@@ -169,7 +171,7 @@ impl Session {
         }
     }
 
-    // `path?a`: these attributes of a node that is there.
+    // Handles `path?a`: writes the named attributes of an existing node.
     fn set_named(
         &mut self,
         handle: &str,
@@ -192,7 +194,7 @@ impl Session {
         }
     }
 
-    /// Writes attributes alone, and tells of it.
+    /// Writes only attributes, and notifies subscribers.
     pub(crate) fn write_attributes(
         &mut self,
         handle: &str,
@@ -215,7 +217,7 @@ impl Session {
         let changes = own.bag.edit(edit)?;
         if !silent {
             let cause = Cause {
-                // This is what the reference says for every such write.
+                // The reference implementation reports this reason for every such write.
                 reason: Some("True"),
                 fired: false,
                 attributes_only: true,
@@ -292,7 +294,7 @@ impl Session {
         }
     }
 
-    /// Writes what a node holds, whatever resolver is there, and tells of it.
+    /// Writes the content of a node even if it has a resolver, and notifies subscribers.
     #[expect(clippy::too_many_arguments, reason = "one write has that many sides")]
     pub(crate) fn write(
         &mut self,
@@ -335,7 +337,7 @@ impl Session {
         Ok(())
     }
 
-    // A fired value is gone as soon as it was told.
+    // Clears a fired value once subscribers have been notified.
     fn quench(&mut self, handle: &str, node: NodeId) -> Result<(), ErrorClass> {
         let own = self.handle_mut(handle)?;
         own.write_quietly(node, Some(Content::Value(Value::Null)), None)?;
@@ -374,7 +376,7 @@ impl Session {
             path = path.child(label)?;
         }
         let mut changes = Vec::new();
-        // To have children it first has to become a bag.
+        // The node must become a bag before it can have children.
         if !found.is_bag() && (found.resolver().is_some() || resolver.is_some()) {
             let edit = Edit::SetResolver {
                 path: found.path(),
@@ -481,7 +483,7 @@ impl Session {
                 }
             }
         }
-        // Nobody is told, as in the reference.
+        // No subscriber is notified, as in the reference implementation.
         own.bag.edit(Edit::Set {
             path: own.path(spot.node)?,
             content: None,
@@ -530,8 +532,8 @@ fn placed(value: &Given, resolver: Option<ResolverRef>) -> (Content, Option<Reso
     }
 }
 
-// As the reference reads positions: indexes beyond the end are the end, and only a plain number
-// counts from it.
+// Parses a position as the reference implementation does. An index beyond the end means the end. Only a plain number
+// can count backwards from the end.
 fn position(
     position: Option<&Json>,
     siblings: u64,

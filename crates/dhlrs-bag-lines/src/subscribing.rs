@@ -26,7 +26,7 @@ impl Session {
     pub(crate) fn op_sub(&mut self, request: &Request<'_>) -> Answer {
         let name: Arc<str> = request.text("name")?.into();
         let veto = self.veto(&name)?;
-        // One name has one will, wherever it subscribes.
+        // All subscriptions with the same subscriber name share one veto flag.
         veto.store(request.flag("veto", false), Ordering::Relaxed);
         let phases = match request.get("kinds") {
             None => vec![Phase::Update, Phase::Insert, Phase::Delete],
@@ -114,7 +114,7 @@ impl Session {
         done()
     }
 
-    // All or nothing: what was done in the bag is undone. What was done around it stays.
+    // Rolls back all changes inside the transaction's bag. Changes outside that bag remain.
     fn undo(&mut self, ended: &OpenTransaction) -> Result<(), ErrorClass> {
         let Ok(own) = self.handle_mut(&ended.handle) else {
             return Ok(());
@@ -122,7 +122,7 @@ impl Session {
         if ended.bag == NodeId::ROOT {
             own.bag = ended.before.clone().into();
             own.content_gone();
-            // The ids of what is gone are given again.
+            // The ids of removed nodes will be reused.
             own.forget_tags();
             return Ok(());
         }

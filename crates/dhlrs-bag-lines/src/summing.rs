@@ -1,7 +1,7 @@
-//! `sum`: Python's numbers, added.
+//! `sum`, with Python's arithmetic.
 //!
-//! Not `Select::sum`: that makes a Float of what does not fit, while here an integer is told whole, a
-//! Decimal and a Float have no sum, and `strict` minds what is no number.
+//! `Select::sum` is unsuitable, because it falls back to a Float on overflow. Here an integer sum is exact, a Decimal
+//! cannot be added to a Float, and `strict` rejects non-numbers.
 
 use dhlrs_bag::{Decimal, Value};
 
@@ -14,7 +14,7 @@ use crate::{
     writer::Writer,
 };
 
-/// A sum so far, of the type that the summands make it.
+/// A running sum. Its type depends on the types of the values added so far.
 enum Sum {
     Int(i128),
     Float(f64),
@@ -73,7 +73,7 @@ fn total(rows: Vec<Vec<Cell>>, strict: bool) -> Result<String, ErrorClass> {
     let mut writer = Writer::new();
     match sum {
         _ if strict && is_missing => writer.null(),
-        // Of any length: it only goes out.
+        // The sum is only printed, so it may have any size.
         Sum::Int(sum) => writer.int(sum),
         Sum::Float(sum) => writer.float(sum),
         Sum::Decimal(mantissa, scale) => {

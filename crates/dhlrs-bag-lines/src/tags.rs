@@ -1,5 +1,5 @@
-//! The names of the elements that nodes were read from, where their labels are others: a bag has no
-//! label twice, a document has.
+//! Remembers the XML element names of nodes whose labels differ from those names. Element names can repeat in a
+//! document, but labels must be unique in a bag.
 
 use std::sync::Arc;
 
@@ -9,11 +9,11 @@ use quick_xml::{Reader, XmlVersion, events::Event};
 
 use crate::{error::ErrorClass, json::Json, session::Session, walking::Spot};
 
-/// Names by the paths of their nodes below a bag.
+/// Element names, each paired with the path of its node relative to a bag.
 pub(crate) type Tags = Vec<(Path<'static>, Arc<str>)>;
 
 impl Session {
-    /// Names the nodes of a bag that was read from a document.
+    /// Records the element names for the nodes of a bag that was read from XML.
     pub(crate) fn tag_elements(&mut self, handle: &str, xml: &str) -> Result<(), ErrorClass> {
         let own = self.handle_mut(handle)?;
         let mut elements = elements(xml).into_iter().peekable();
@@ -33,7 +33,7 @@ impl Session {
         Ok(())
     }
 
-    /// What comes from a bag of the session as `{"$ref":…}` keeps its names.
+    /// Preserves the tags of nodes that are copied from another bag of the session with `{"$ref":…}`.
     pub(crate) fn keep_tags(
         &mut self,
         given: &Json,
@@ -82,7 +82,7 @@ impl Session {
     }
 }
 
-// The name of each element and the label that it asks for, of a document that was read already.
+// Returns the name and the requested label of each element in a document that has already been validated.
 fn elements(xml: &str) -> Vec<(String, String)> {
     let mut reader = Reader::from_str(xml);
     let mut elements = Vec::new();

@@ -1,4 +1,4 @@
-//! TYTX and JSON as Genro Bag writes them, letter for letter.
+//! Writes TYTX and JSON exactly as Genro Bag does.
 
 use dhlrs_bag::{Attributes, BagNode, Label, Name, Timestamp, Value};
 
@@ -11,15 +11,15 @@ use crate::{
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// Texts that end like typed ones are marked.
+    /// TYTX, in which a string that ends in a type code is explicitly marked as a string.
     Tytx,
     TypedJson,
     /// As `json.dumps` writes it: with spaces, in ASCII, and without types.
     Plain,
 }
 
-/// Values in the spelling of the reference, which is Python's: `1e+22`, `Infinity`, a Null that is kept
-/// as an attribute. `dhlrs-bag` writes what other readers of JSON take as well.
+/// Formats values as the Python reference implementation does, including `1e+22`, `Infinity` and Null attributes. In
+/// contrast, `dhlrs-bag` writes a form that other JSON readers accept too.
 pub(crate) struct Spelling {
     out: String,
     form: Form,
@@ -78,7 +78,7 @@ impl Spelling {
             Value::Decimal(number) => self.typed(&format!("{}::N", python_decimal(number))),
             Value::Timestamp(time) => self.typed(&format!("{}::DHZ", in_ms(*time))),
             Value::Bytes(bytes) => self.typed(&format!("{}::RAW", base64(bytes.as_slice()))),
-            // A list holds no list.
+            // Lists cannot be nested.
             Value::List(_) => {}
         }
     }
@@ -119,7 +119,7 @@ impl Spelling {
     }
 }
 
-// Thousandths of a second are the finest that go there.
+// Formats a timestamp with millisecond precision, the finest that Genro Bag writes.
 fn in_ms(time: Timestamp) -> String {
     const NS_PER_MS: i64 = 1_000_000;
     const MS_PER_S: i64 = 1000;
@@ -129,7 +129,7 @@ fn in_ms(time: Timestamp) -> String {
     format!("{seconds}.{:03}Z", ms.rem_euclid(MS_PER_S))
 }
 
-/// A bag as rows, their parents as labels or as numbers.
+/// Encodes a bag as TYTX rows. Each row identifies its parent by labels, or by number if `compact` is set.
 pub(crate) fn tytx(bag: BagNode<'_>, compact: bool) -> Result<String, ErrorClass> {
     let mut tytx = Spelling::new(Form::Tytx);
     // The labels of the open bags, and their numbers.
@@ -179,8 +179,7 @@ fn labels(open: &[(&Label, usize)]) -> String {
     list.out
 }
 
-/// The nodes as `[{"label","value","attr"}…]`; in the plain form a value that JSON has no type for is
-/// refused.
+/// Encodes the nodes as `[{"label","value","attr"}…]`; in the plain form a value that JSON has no type for is refused.
 pub(crate) fn nodes_json(bag: BagNode<'_>, form: Form) -> Result<String, ErrorClass> {
     let mut json = Spelling::new(form);
     let mut open: Vec<BagNode<'_>> = Vec::new();

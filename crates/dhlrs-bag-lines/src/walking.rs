@@ -1,4 +1,4 @@
-//! How a path leads through the bags of a session, and through what resolvers give on the way.
+//! Path lookup through the bags of a session, and through resolved values along the path.
 
 use dhlrs_bag::{Name, NodeId, Value};
 use dhlrs_path::{Path, Step};
@@ -14,13 +14,13 @@ pub(crate) struct Spot {
     pub(crate) node: NodeId,
 }
 
-/// A label as it stands in a path.
+/// Escapes a label for use in a path.
 pub(crate) fn escaped(label: &str) -> String {
     Step::Label(label.into()).to_string()
 }
 
 impl Session {
-    /// The node at a path; `None` where there is none. What stands on the way is resolved or not.
+    /// Returns the node at a path, or `None` if it does not exist. Optionally resolves the nodes along the path.
     pub(crate) fn find(
         &mut self,
         handle: &str,
@@ -35,7 +35,7 @@ impl Session {
         self.find_from(root, path, resolve)
     }
 
-    /// The node at a path that begins in a bag. The bag itself is not resolved.
+    /// Returns the node at a path that begins in a bag. The bag itself is not resolved.
     pub(crate) fn find_from(
         &mut self,
         bag: Spot,
@@ -79,8 +79,8 @@ impl Session {
         found.map(|child| child.id())
     }
 
-    /// The node that a request is about, and nothing for the bag itself; resolving on the way only
-    /// where the request says so.
+    /// Returns the node that a request refers to, or `None` for the bag itself. Resolves along the path only if the
+    /// request enables resolving.
     pub(crate) fn node_of(&mut self, request: &Request<'_>) -> Result<Option<Spot>, ErrorClass> {
         let path = request.path()?;
         let resolve = !request.flag("static", true);
@@ -97,7 +97,7 @@ impl Session {
         Ok(spot.filter(|_| !path.is_root() && path.query().is_none()))
     }
 
-    /// The bag that a request is about.
+    /// Returns the bag that a request refers to.
     pub(crate) fn bag_of(&mut self, request: &Request<'_>) -> Result<Spot, ErrorClass> {
         let handle = request.handle()?;
         self.handle(&handle)?;
@@ -116,7 +116,7 @@ impl Session {
         }
     }
 
-    /// Names and values of the arguments of a read.
+    /// Returns the names and values of a read's arguments.
     pub(crate) fn arguments(
         &mut self,
         request: &Request<'_>,

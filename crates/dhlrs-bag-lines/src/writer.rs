@@ -1,4 +1,4 @@
-//! JSON as it goes out, spelled as Python's `json` does, so that digests of it agree.
+//! Writes JSON exactly as Python's `json` module does, so that digests of both outputs match.
 
 use dhlrs_bag::{Attributes, BagNode, Decimal, Value, formats::text_to_json};
 
@@ -6,14 +6,14 @@ use crate::{attributes::given, counter, instant, json::Json};
 
 /// Writes JSON into a string.
 ///
-/// Where a request answers with a list of rows, the reference encodes the rows twice, so that each
-/// object in them comes as `{"$d":…}`: `twice`.
+/// If a reply is a list of rows, the reference implementation encodes the rows twice, so each object in a row appears
+/// as `{"$d":…}`. `twice` reproduces this.
 pub(crate) struct Writer {
     out: String,
     twice: bool,
 }
 
-/// What `write` writes.
+/// Returns the output of `write`.
 pub(crate) fn written(write: impl FnOnce(&mut Writer)) -> String {
     let mut writer = Writer::new();
     write(&mut writer);
@@ -48,7 +48,7 @@ impl Writer {
         self.out.push_str(text);
     }
 
-    /// A comma, unless the array or object has only begun.
+    /// Writes a comma, except before the first item of an array or object.
     pub(crate) fn comma(&mut self) {
         if !self.out.is_empty() && !self.out.ends_with(['[', '{', ':', ',']) {
             self.out.push(',');
@@ -82,7 +82,7 @@ impl Writer {
         self.raw("]");
     }
 
-    /// Writes what is there, or `null`.
+    /// Writes the item, or `null` if it is absent.
     pub(crate) fn or_null<T>(&mut self, item: Option<T>, write: impl FnOnce(&mut Self, T)) {
         match item {
             Some(item) => write(self, item),
@@ -136,12 +136,12 @@ impl Writer {
                 self.tagged("$dt", &text);
             }
             Value::Decimal(number) => self.tagged("$dec", &python_decimal(number)),
-            // A list holds no list.
+            // Lists cannot be nested.
             Value::List(list) => self.list(list.items(), Self::value),
         }
     }
 
-    /// The attributes as an object, sorted by name.
+    /// Writes the attributes as an object, sorted by name.
     pub(crate) fn attributes(&mut self, attributes: &Attributes) {
         let mut sorted: Vec<_> = attributes.iter().collect();
         sorted.sort_unstable_by(|a, b| a.0.cmp(b.0));
@@ -153,7 +153,7 @@ impl Writer {
         self.end_object();
     }
 
-    /// `{"$d":{…}}` of attributes.
+    /// Writes attributes as `{"$d":{…}}`.
     pub(crate) fn attribute_map(&mut self, attributes: &Attributes) {
         self.begin_object();
         self.key("$d");
@@ -161,7 +161,7 @@ impl Writer {
         self.end_object();
     }
 
-    /// What a node holds, without asking its resolver.
+    /// Writes the content of a node, without calling its resolver.
     pub(crate) fn held(&mut self, node: BagNode<'_>) {
         match node.value() {
             Some(value) => self.value(value),
@@ -169,7 +169,7 @@ impl Writer {
         }
     }
 
-    /// `{"$bag":[…]}`, with everything in it.
+    /// Writes a bag with all its descendants as `{"$bag":[…]}`.
     pub(crate) fn bag(&mut self, bag: BagNode<'_>) {
         self.begin_object();
         self.key("$bag");
@@ -222,7 +222,7 @@ impl Writer {
         self.raw("]");
     }
 
-    /// `{"$node":[…]}`.
+    /// Writes a node as `{"$node":[…]}`.
     pub(crate) fn node(&mut self, node: BagNode<'_>) {
         self.begin_object();
         self.key("$node");
@@ -234,7 +234,7 @@ impl Writer {
         self.end_object();
     }
 
-    /// A value of the request, given back; its objects come as maps, unless they are to be echoed.
+    /// Writes a value taken from the request. Objects are written as maps, or unchanged if `echo` is set.
     pub(crate) fn json(&mut self, json: &Json, echo: bool) {
         let (begin, end) = match echo {
             true => ("{", "}"),
@@ -287,17 +287,18 @@ impl Writer {
         }
     }
 
-    /// What was encoded already, encoded again.
+    /// Encodes already encoded JSON a second time.
     pub(crate) fn encode_again(&mut self, json: &str) {
         match Json::parse(json) {
             Some(json) => self.json(&json, !self.twice),
-            // Deeper than any request; nothing that is written here is broken otherwise.
+            // This writer produces only valid JSON, so parsing fails only if the nesting exceeds the limit for
+            // requests.
             None => self.raw(json),
         }
     }
 }
 
-/// A JSON string; `ascii` writes what is beyond ASCII as `\uXXXX`.
+/// A JSON string; `ascii` writes non-ASCII characters as `\uXXXX`.
 pub(crate) fn write_string(out: &mut String, text: &str, ascii: bool) {
     let json = text_to_json(text);
     if !ascii {
@@ -312,7 +313,7 @@ pub(crate) fn write_string(out: &mut String, text: &str, ascii: bool) {
     }
 }
 
-/// The shortest text that reads back as the number, as Python's `repr` writes it.
+/// Returns the shortest text that reads back as the number, as Python's `repr` writes it.
 pub(crate) fn python_float(value: f64) -> String {
     if value.is_nan() {
         return "nan".to_owned();
@@ -320,7 +321,7 @@ pub(crate) fn python_float(value: f64) -> String {
     if value.is_infinite() {
         return if value > 0.0 { "inf" } else { "-inf" }.to_owned();
     }
-    // `1.2345e-7`: the shortest digits, and where the point is.
+    // Scientific notation, such as `1.2345e-7`, yields the shortest digits and the position of the decimal point.
     let scientific = format!("{value:e}");
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or_default();
@@ -336,7 +337,7 @@ pub(crate) fn python_float(value: f64) -> String {
     format!("{mantissa}e{sign}{:02}", exponent.unsigned_abs())
 }
 
-/// A number as Python's `json` writes it.
+/// Formats a number as Python's `json` module does.
 pub(crate) fn python_json_float(value: f64) -> String {
     match value {
         value if value.is_nan() => "NaN".to_owned(),
@@ -346,11 +347,11 @@ pub(crate) fn python_json_float(value: f64) -> String {
     }
 }
 
-/// A decimal as Python's `str` writes it: far behind the point, with an exponent.
+/// Formats a decimal like Python's `str`, which uses an exponent for very small numbers.
 pub(crate) fn python_decimal(number: &Decimal) -> String {
     let digits = number.mantissa().unsigned_abs().to_string();
     let scale = usize::from(number.scale());
-    // How many digits stand before the point; below zero, how many zeros behind it.
+    // The number of digits before the decimal point. If negative, the number of zeros after it.
     let before = digits.len() as i64 - scale as i64;
     if before > -6 {
         return number.to_string();

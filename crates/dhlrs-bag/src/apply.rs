@@ -1,4 +1,4 @@
-//! Apply: ops are carried out, nothing is decided, and nothing can fail.
+//! Applies ops. This step makes no decisions and cannot fail.
 
 use dhlrs_path::Path;
 
@@ -9,16 +9,16 @@ use crate::{
     tree::{Place, ROOT_SLOT},
 };
 
-/// Carries out ops on a tree, with or without a report of what changed.
+/// Applies ops to a tree, optionally reporting the changes.
 pub(crate) struct Applier<'a> {
     tree: &'a mut Tree,
     revision: u64,
     report: Option<Vec<Change>>,
-    /// The ids for all rows of the op's branch. Empty: they follow one another.
+    /// The ids of all rows of the op's branch. Empty: the ids are consecutive.
     pub(crate) row_ids: &'a [NodeId],
 }
 
-/// What a write did to a node's attributes.
+/// The effect of a write on a node's attributes.
 struct AttributesWritten {
     after: Attributes,
     changes: Vec<AttributeChange>,
@@ -34,7 +34,8 @@ impl<'a> Applier<'a> {
         }
     }
 
-    /// Most ops make one change, and a watch window keeps many short lists of them.
+    /// Reserves space for one change per op, which is the usual case. Spare capacity would waste memory, because a
+    /// replay window retains many change lists.
     pub(crate) fn reporting(tree: &'a mut Tree, revision: u64, ops: usize) -> Self {
         Self {
             tree,
@@ -50,7 +51,7 @@ impl<'a> Applier<'a> {
 
     pub(crate) fn run(&mut self, ops: &[Op]) {
         for op in ops {
-            // An op whose nodes are not there has no effect.
+            // An op has no effect if the nodes that it refers to do not exist.
             let _: Option<()> = self.op(op);
         }
     }
@@ -140,7 +141,7 @@ impl<'a> Applier<'a> {
                 self.tree.add_in(parent, View::Stored, place, hash, slot)
             }
             Some(there) if !self.tree.slot(there).is_overlay() => return None,
-            // What was only shown so far gets something stored beneath it.
+            // A node that existed only in an overlay now gets stored content beneath the overlay.
             Some(there) => {
                 let is_free = |row: &Row| {
                     let label = &row.label;
@@ -184,7 +185,8 @@ impl<'a> Applier<'a> {
         Some(())
     }
 
-    // Makes an ordinary node of one that is only an overlay; that stays before it, or goes.
+    // Turns an overlay-only node into a stored node. With `overlay_stays`, the overlay is kept on
+    // top of it.
     fn put_beneath(&mut self, at: u32, slot: Slot, overlay_stays: bool) {
         let id = slot.id;
         let mut shown = Held::Scalar(Value::Null);
@@ -196,7 +198,7 @@ impl<'a> Applier<'a> {
         self.tree.reidentify(at, id);
         let is_bag = self.tree.slot(at).held.children().is_some();
         match (overlay_stays, is_bag) {
-            // What is shown in the bag stands among what will be stored in it.
+            // The bag keeps its overlay children, alongside the stored children that will be added.
             (true, true) => self.tree.edit(at, |own| own.held = shown),
             (true, false) => self.tree.edit(at, |own| {
                 own.edit_extra(|extra| extra.overlay = Some(shown))
@@ -268,7 +270,7 @@ impl<'a> Applier<'a> {
             .edit(at, |slot| slot.edit_extra(|extra| extra.attributes = after));
         if is_moved {
             self.tree.index_item(bag, View::Stored, at);
-            // A guard on `#N` must see that the step may name another item.
+            // Update the bag's revision: `#N` may now refer to a different item, and a precondition must detect that.
             self.touch(bag);
         }
         Some(written)
@@ -453,7 +455,7 @@ impl<'a> Applier<'a> {
         }
     }
 
-    /// Notes that ids are used, and says whether one of them is taken.
+    /// Marks ids as used. Returns whether any of them was already taken.
     fn use_ids(&mut self, first: NodeId, count: usize) -> bool {
         let count = count.saturating_sub(self.row_ids.len()) as u64;
         match first.counter() {
@@ -513,7 +515,7 @@ fn attributes_after(before: &Attributes, write: &AttributesWrite) -> AttributesW
 }
 
 impl AttributesWrite {
-    /// What the attributes are after the write.
+    /// Returns the attributes after the write.
     pub(crate) fn over(&self, before: &Attributes) -> Attributes {
         match self {
             Self::Replace(attributes) => attributes.clone().without_nulls(),

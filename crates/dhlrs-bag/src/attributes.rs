@@ -1,4 +1,4 @@
-//! Attributes: equal in any order, listed in the order in which they came.
+//! Attribute maps. They iterate in insertion order, but equality ignores the order.
 
 use std::{cmp::Ordering, fmt, hash};
 
@@ -7,14 +7,13 @@ use crate::{
     value::{prefixed_bytes, varint_bytes},
 };
 
-/// The most attributes a node may have.
+/// The maximum number of attributes a node may have.
 pub const ATTRIBUTES_MAX: usize = 256;
 
 /// A small map from names to values that keeps the order of insertion.
 ///
-/// Equality and hash look at the names in sorted order, not at the order of insertion. A look-up
-/// compares names one after the other; a node has at most [`ATTRIBUTES_MAX`] attributes, judged
-/// where an edit is ordered.
+/// Equality and hash ignore the order of insertion. A look-up is a linear search; a node has at most [`ATTRIBUTES_MAX`]
+/// attributes, a limit that is checked when an edit is validated.
 #[derive(Clone, Default)]
 pub struct Attributes {
     // Invariant: names are unique.
@@ -22,14 +21,14 @@ pub struct Attributes {
 }
 
 impl Attributes {
-    /// No attributes.
+    /// Creates an empty attribute map.
     pub const fn new() -> Self {
         Self {
             entries: Vec::new(),
         }
     }
 
-    /// Those in their order; `None` if a name is there twice. O(n log n).
+    /// Builds the map from ordered entries; `None` if a name occurs twice. O(n log n).
     #[cfg(feature = "serde")]
     pub(crate) fn of(entries: Vec<(Name, Value)>) -> Option<Self> {
         let attributes = Self { entries };
@@ -39,24 +38,24 @@ impl Attributes {
         is_distinct.then_some(attributes)
     }
 
-    /// How many there are.
+    /// Returns the number of attributes.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there is none.
+    /// Returns whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// The value of `name`.
+    /// Returns the value of `name`.
     pub fn get(&self, name: &str) -> Option<&Value> {
         self.entries
             .iter()
             .find_map(|(own, value)| (own == name).then_some(value))
     }
 
-    /// Gives `name` a value and hands back the one it had. A new name goes last.
+    /// Sets `name` and returns its previous value. A new name is appended.
     pub fn insert(&mut self, name: Name, value: Value) -> Option<Value> {
         match self.entries.iter_mut().find(|(own, _)| *own == name) {
             Some((_, old)) => Some(std::mem::replace(old, value)),
@@ -67,7 +66,7 @@ impl Attributes {
         }
     }
 
-    /// Takes `name` away and hands back its value.
+    /// Removes `name` and returns its value.
     pub fn remove(&mut self, name: &str) -> Option<Value> {
         let at = self.entries.iter().position(|(own, _)| own == name)?;
         Some(self.entries.remove(at).1)
@@ -78,7 +77,7 @@ impl Attributes {
         self.entries.iter().map(|(name, value)| (name, value))
     }
 
-    /// How many bytes they take in the postcard encoding of this crate.
+    /// Returns the size of the attributes in this crate's postcard encoding, in bytes.
     pub fn encoded_bytes(&self) -> usize {
         let entries = self.entries.iter();
         let bytes = |(name, value): &(Name, Value)| {
@@ -87,7 +86,7 @@ impl Attributes {
         varint_bytes(self.len() as u128) + entries.map(bytes).sum::<usize>()
     }
 
-    /// Writes `other` over this map; a Null in it takes the name away.
+    /// Merges `other` into this map. A Null removes the attribute.
     #[doc(hidden)]
     pub fn merge(&mut self, other: &Self) {
         for (name, value) in &other.entries {
@@ -99,7 +98,7 @@ impl Attributes {
         }
     }
 
-    /// The same map without the names that are Null.
+    /// Returns this map without the attributes whose value is Null.
     pub(crate) fn without_nulls(mut self) -> Self {
         self.entries.retain(|(_, value)| !value.is_null());
         self
@@ -134,7 +133,7 @@ impl fmt::Debug for Attributes {
 }
 
 impl FromIterator<(Name, Value)> for Attributes {
-    /// Of two equal names the later value counts.
+    /// If a name occurs twice, the later value wins.
     fn from_iter<I: IntoIterator<Item = (Name, Value)>>(entries: I) -> Self {
         let mut attributes = Self::new();
         for (name, value) in entries {

@@ -1,4 +1,4 @@
-//! The tree with its writer: edits go through judgement to ops, and ops to changes.
+//! The writable tree: edits are validated and become ops, and applying ops produces changes.
 
 use std::ops::Deref;
 
@@ -13,16 +13,16 @@ use crate::{
 
 /// A tree that can be written: ordered children under unique labels, values, attributes.
 ///
-/// Every write is an [`Edit`] that is judged by [`order`](Self::order) and executed by [`apply`](Self::apply);
-/// [`edit`](Self::edit), [`set`](Self::set) and their like do both, for use within one process. [`Tree`] has the methods
-/// that read.
+/// Every write is an [`Edit`] that is validated by [`order`](Self::order) and executed by [`apply`](Self::apply);
+/// [`edit`](Self::edit), [`set`](Self::set) and similar methods do both, for use within one process. [`Tree`] has the
+/// methods that read.
 ///
 /// Taking a [`Snapshot`] or beginning a [`Draft`](crate::Draft) is O(1); the first write to a page
 /// after that copies the page.
 #[derive(Debug)]
 pub struct Bag {
     tree: Tree,
-    // Drafts know by these two whether their bag is still what it was when they began.
+    // Drafts use this field and the next to detect whether their bag has changed since they began.
     pub(crate) lineage: Arc<()>,
     pub(crate) generation: u64,
     pub(crate) recording: Option<Recording>,
@@ -32,13 +32,13 @@ impl Bag {
     /// The seed of the label index when none is given.
     pub const SEED: u64 = 0x6468_6c72_735f_6261;
 
-    /// A bag with nothing in it.
+    /// Creates an empty bag.
     pub fn new() -> Self {
         Self::with_seed(Self::SEED)
     }
 
-    /// A bag whose label index is seeded; take a random seed where labels come from strangers.
-    /// Nothing that can be seen depends on it.
+    /// Creates a bag with a seeded label index. Use a random seed if labels are untrusted. The seed does not affect
+    /// observable behaviour.
     pub fn with_seed(seed: u64) -> Self {
         Self::of(Tree::new(seed))
     }
@@ -52,27 +52,27 @@ impl Bag {
         }
     }
 
-    /// The tree as it is now, for good. O(1).
+    /// Returns an immutable snapshot of the current tree. O(1).
     pub fn snapshot(&self) -> Snapshot {
         Snapshot::new(self.tree.clone())
     }
 
-    /// Judges an edit against the present tree, and returns the ops that execute it. Changes nothing.
+    /// Validates an edit against the current tree, and returns the ops that execute the edit. Changes nothing.
     ///
-    /// An edit without effect gives no ops, or ops whose `apply` gives no change. The ops hold for
-    /// this state only: apply them before anything else is ordered.
+    /// An edit without effect returns no ops, or ops that cause no change. The ops are valid only for the current
+    /// state: apply them before calling `order` again.
     ///
     /// # Errors
-    /// When the edit cannot be done; see [`EditErrorKind`].
+    /// Fails if the edit is invalid for the current tree; see [`EditErrorKind`].
     pub fn order(&self, edit: &GuardedEdit) -> Result<Vec<Op>, EditError> {
         order::judge(&self.tree, edit)
     }
 
-    /// Judges edits one after the other, each on the state that those before it leave; all or
-    /// nothing, and changes nothing yet.
+    /// Validates edits in sequence, each against the result of the earlier edits. Either all are accepted or none.
+    /// Changes nothing.
     ///
     /// # Errors
-    /// With the first edit that cannot be done.
+    /// Returns the error of the first invalid edit.
     pub fn order_all(&self, edits: &[GuardedEdit]) -> Result<Vec<Op>, TransactionError> {
         let refused = |index| move |error| TransactionError { index, error };
         if let [edit] = edits {
@@ -89,19 +89,20 @@ impl Bag {
         Ok(all)
     }
 
-    /// Executes ordered ops, and returns the changes, in order.
+    /// Executes validated ops, and returns the resulting changes in order.
     ///
-    /// Cannot fail, and has the same effect wherever the same ops were applied before: in the bag, in its copy, and in a bag
-    /// that was restored from its image. `revision` becomes that of every node that changes. Ops without effect give no
-    /// change; only [`Op::Invalidate`] always gives one.
+    /// Cannot fail. The same sequence of ops always has the same effect, whether in this bag, in a replica, or in a bag
+    /// that was restored from its image. Every node that changes gets `revision`. Ops without effect report no change,
+    /// except that [`Op::Invalidate`] always reports one.
     pub fn apply(&mut self, ops: &[Op], revision: u64) -> Vec<Change> {
         self.apply_with(ops, &[], revision)
     }
 
-    /// Like [`apply`](Self::apply) for one op and then [`identify`](Self::identify) for its branch, in one pass.
+    /// Combines two calls in one pass: [`apply`](Self::apply) for one op, then [`identify`](Self::identify) for the
+    /// branch that the op writes.
     ///
-    /// For replicas: `ids` has another id for each row, which no node outside of the op's own has. These and the op's own
-    /// ids are hashes. Not for drafts.
+    /// Intended for replicas, not for drafts. `ids` must contain a distinct id for each row. No node outside the op may
+    /// already use one of these ids. Both `ids` and the ids in the op are hashes rather than counter values.
     #[doc(hidden)]
     pub fn apply_identified(&mut self, op: &Op, ids: &[NodeId], revision: u64) -> Vec<Change> {
         self.apply_with(std::slice::from_ref(op), ids, revision)
@@ -116,10 +117,10 @@ impl Bag {
         changes
     }
 
-    /// Gives the nodes in a bag, in pre-order, these ids instead of those that followed the bag's.
+    /// Assigns these ids to the descendants of a bag in pre-order, replacing their consecutive ids.
     ///
-    /// For a caller that made the bag as one branch and has ids that do not follow one another. An id that is taken, and one
-    /// too many, is passed over. O(n).
+    /// Call this method after inserting a whole branch, if the branch's nodes need ids that are not consecutive.
+    /// Surplus ids and ids already in use are skipped. O(n).
     pub fn identify(&mut self, bag: NodeId, ids: impl IntoIterator<Item = NodeId>) {
         let tree = self.tree_mut();
         let Some(bag) = tree.by_id(bag) else { return };
@@ -149,7 +150,7 @@ impl Bag {
         }
     }
 
-    /// The revision of the next edit. All edits of a draft share one.
+    /// Returns the revision number of the next edit. All edits of a draft share the same revision.
     pub(crate) fn next_revision(&self) -> u64 {
         match &self.recording {
             Some(recording) => recording.revision,
@@ -157,10 +158,10 @@ impl Bag {
         }
     }
 
-    /// Orders an edit and applies it, as the next revision.
+    /// Validates an edit and applies it as the next revision.
     ///
     /// # Errors
-    /// Those of [`order`](Self::order); nothing has changed then.
+    /// Returns the errors of [`order`](Self::order). On error, the bag is unchanged.
     pub fn edit(&mut self, edit: impl Into<GuardedEdit>) -> Result<Vec<Change>, EditError> {
         let mut edit = edit.into();
         if let Some(changes) = self.edit_directly(&mut edit) {
@@ -170,20 +171,20 @@ impl Bag {
         Ok(self.apply(&ops, self.next_revision()))
     }
 
-    /// Orders edits and applies them all, as the next revision, or none of them.
+    /// Validates the edits and applies them atomically as the next revision.
     ///
     /// # Errors
-    /// Those of [`order_all`](Self::order_all); nothing has changed then.
+    /// Returns the errors of [`order_all`](Self::order_all). On error, the bag is unchanged.
     pub fn edit_all(&mut self, edits: &[GuardedEdit]) -> Result<Vec<Change>, TransactionError> {
         let ops = self.order_all(edits)?;
         Ok(self.apply(&ops, self.next_revision()))
     }
 
-    /// Writes a value or a branch to a path, and makes the bags on the way; with `path?a`, an attribute. The changes are not
-    /// reported.
+    /// Writes a value or a branch to a path, creating missing parent bags. With `path?a`, writes an attribute. The
+    /// changes are not reported.
     ///
     /// # Errors
-    /// `BadPath` for a text that is no path, and those of [`order`](Self::order).
+    /// `BadPath` for an invalid path, and the errors of [`order`](Self::order).
     pub fn set(&mut self, path: &str, content: impl Into<Content>) -> Result<(), EditError> {
         let path = Path::parse(path).map_err(EditError::from_path)?;
         let content = match content.into() {
@@ -199,10 +200,10 @@ impl Bag {
         Ok(())
     }
 
-    /// Writes one attribute; Null removes it. A missing node is made and holds Null.
+    /// Writes one attribute; Null removes it. A missing node is created with the value Null.
     ///
     /// # Errors
-    /// `BadPath` for a text that is no path or no name, and those of [`order`](Self::order).
+    /// `BadPath` for an invalid path or name, and the errors of [`order`](Self::order).
     pub fn set_attribute(
         &mut self,
         path: &str,
@@ -224,10 +225,10 @@ impl Bag {
         Ok(())
     }
 
-    /// Takes a node away, or with `path?a` an attribute, and says whether there was one.
+    /// Removes a node, or an attribute with `path?a`. Returns whether it existed.
     ///
     /// # Errors
-    /// `BadPath` for a text that is no path, and those of [`order`](Self::order).
+    /// `BadPath` for an invalid path, and the errors of [`order`](Self::order).
     pub fn remove(&mut self, path: &str) -> Result<bool, EditError> {
         let path = Path::parse(path).map_err(EditError::from_path)?;
         let edit = Edit::Remove {
@@ -241,7 +242,7 @@ impl Bag {
     /// Removes a bag node or an attribute, and returns its content. `None` if it is missing.
     ///
     /// # Errors
-    /// `BadPath` for a text that is no path, and those of [`order`](Self::order).
+    /// `BadPath` for an invalid path, and the errors of [`order`](Self::order).
     pub fn pop(&mut self, path: &str) -> Result<Option<Content>, EditError> {
         let parsed = Path::parse(path).map_err(EditError::from_path)?;
         let content = match parsed.query() {
@@ -283,7 +284,7 @@ impl Default for Bag {
 }
 
 impl Clone for Bag {
-    /// A bag of its own with the same content, ids and revisions. O(1).
+    /// Returns an independent bag with the same content, ids and revisions. O(1).
     fn clone(&self) -> Self {
         Self {
             recording: self.recording.clone(),
@@ -293,14 +294,14 @@ impl Clone for Bag {
 }
 
 impl From<Snapshot> for Bag {
-    /// A bag that goes on from the snapshot. O(1).
+    /// Creates a writable bag from the snapshot. O(1).
     fn from(snapshot: Snapshot) -> Self {
         Self::of(snapshot.into_tree())
     }
 }
 
 impl PartialEq for Bag {
-    /// As trees are equal.
+    /// Compares the two trees.
     fn eq(&self, other: &Self) -> bool {
         self.tree == other.tree
     }

@@ -1,4 +1,4 @@
-//! A branch is flat rows, so that a deep one can neither be built wrongly nor overflow a stack.
+//! Branches are stored as flat rows, so that a deep branch cannot be malformed or overflow the stack.
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
@@ -10,20 +10,20 @@ use crate::{
     value::{prefixed_bytes, varint_bytes},
 };
 
-/// The most nodes a [`Branch`] may have.
+/// The maximum number of nodes a [`Branch`] may have.
 pub const BRANCH_NODES_MAX: usize = 1 << 20;
 
-/// The most bytes a node's label, value, attributes and resolver may encode to together: the largest value, and 4 KiB for
-/// the rest.
+/// The maximum combined encoded size of a node's label, value, attributes and resolver, in bytes. It allows the largest
+/// value plus 4 KiB for the other fields.
 pub const NODE_BYTES_MAX: usize = VALUE_BYTES_MAX + 4 * 1024;
 
-/// A whole subtree as flat rows in pre-order, so that nothing recurses over it.
+/// A whole subtree, stored as flat rows in pre-order so that it can be processed without recursion.
 ///
-/// The rows are the *content* of a bag. The bag's own label, attributes and resolver are given where the branch is used.
-/// Clones share the rows.
+/// The rows are the *content* of a bag. The bag's own label, attributes and resolver are not part of the branch, and
+/// are supplied separately. Clones share the rows.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Branch {
-    // Invariant: as `Shape::push` checks it. `None` if there are no rows.
+    // Invariant: the rows pass the checks of `Shape::push`. `None` if there are no rows.
     rows: Option<Arc<Vec<Row>>>,
 }
 
@@ -39,19 +39,19 @@ impl fmt::Debug for Branch {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Row {
-    /// 0 for a direct child of the branch, one more for each bag between.
+    /// The nesting depth within the branch: 0 for a direct child, 1 for a grandchild, and so on.
     pub depth: u16,
-    /// Unique in its bag.
+    /// The node's label, unique among its siblings.
     pub label: Label,
-    /// `None` is a bag, whose children are the deeper rows that follow.
+    /// The node's value. `None` means that the node is a bag, whose children are the deeper rows that follow.
     pub value: Option<Value>,
     /// The node's attributes.
     pub attributes: Attributes,
-    /// The resolver that stands in for the node's value.
+    /// The resolver that supplies the node's value.
     pub resolver: Option<ResolverRef>,
 }
 
-/// A row whose fields are still where they are kept.
+/// A row with borrowed fields.
 #[derive(Clone, Copy)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(crate) struct RowRef<'a> {
@@ -73,7 +73,7 @@ pub enum Content {
 }
 
 impl Row {
-    /// A row that holds a value and nothing else.
+    /// Creates a row with a value, and without attributes or a resolver.
     pub fn value(depth: u16, label: Label, value: impl Into<Value>) -> Self {
         Self {
             depth,
@@ -84,7 +84,7 @@ impl Row {
         }
     }
 
-    /// A row that opens a bag.
+    /// Creates the row for a bag. The rows of the bag's children follow this row.
     pub fn bag(depth: u16, label: Label) -> Self {
         Self {
             depth,
@@ -95,7 +95,8 @@ impl Row {
         }
     }
 
-    /// Whether a node may hold it: no value over [`VALUE_BYTES_MAX`], and all of it within [`NODE_BYTES_MAX`].
+    /// Returns whether the row is within the limits of a node: [`VALUE_BYTES_MAX`] for each value, and
+    /// [`NODE_BYTES_MAX`] in total.
     pub fn fits(&self) -> bool {
         node_fits(
             &self.label,
@@ -105,8 +106,8 @@ impl Row {
         )
     }
 
-    /// How many bytes label, value, attributes and resolver take in the postcard encoding of this crate.
-    /// [`NODE_BYTES_MAX`](crate::NODE_BYTES_MAX) bounds this number.
+    /// Returns the combined size in bytes of the label, value, attributes and resolver in the postcard encoding of this
+    /// crate. [`NODE_BYTES_MAX`](crate::NODE_BYTES_MAX) bounds this number.
     pub fn encoded_bytes(&self) -> usize {
         node_bytes(
             &self.label,
@@ -156,7 +157,7 @@ impl<'a> From<&'a Row> for RowRef<'a> {
 }
 
 impl Branch {
-    /// No rows: the inside of an empty bag.
+    /// Creates a branch without rows, which represents an empty bag.
     pub const fn new() -> Self {
         Self { rows: None }
     }
@@ -167,12 +168,12 @@ impl Branch {
         }
     }
 
-    /// Checks `rows` and keeps them.
+    /// Validates `rows` and builds a branch from them.
     ///
     /// # Errors
-    /// See [`BranchErrorKind`]; the error names the first row that cannot stand where it is.
+    /// See [`BranchErrorKind`]; the error identifies the first invalid row.
     pub fn from_rows(rows: impl IntoIterator<Item = Row>) -> Result<Self, BranchError> {
-        // The rows of a `Vec` stay where they are.
+        // Collecting from a `Vec` reuses its allocation.
         let rows: Vec<Row> = rows.into_iter().take(BRANCH_NODES_MAX + 1).collect();
         let mut shape = Shape::default();
         for (count, row) in rows.iter().enumerate() {
@@ -186,22 +187,22 @@ impl Branch {
         self.rows.as_deref().map_or(&[], Vec::as_slice)
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes in the branch.
     pub fn len(&self) -> usize {
         self.rows().len()
     }
 
-    /// Whether there is none.
+    /// Returns whether the branch has no rows.
     pub fn is_empty(&self) -> bool {
         self.rows.is_none()
     }
 
-    /// The rows, given away.
+    /// Converts the branch into its rows.
     pub fn into_rows(self) -> Vec<Row> {
         self.rows.map(Arc::unwrap_or_clone).unwrap_or_default()
     }
 
-    /// How many bytes the branch takes in the postcard encoding of this crate.
+    /// Returns the size of the branch in this crate's postcard encoding, in bytes.
     pub fn encoded_bytes(&self) -> usize {
         let rows = self.rows().iter();
         let bytes = |row: &Row| varint_bytes(u128::from(row.depth)) + row.encoded_bytes();
@@ -209,7 +210,7 @@ impl Branch {
     }
 }
 
-/// Builds a [`Branch`] row by row, and refuses a row that cannot stand where it is.
+/// Builds a [`Branch`] row by row, and rejects a row that is invalid at its position.
 #[derive(Debug, Default)]
 pub struct BranchBuilder {
     rows: Vec<Row>,
@@ -217,22 +218,22 @@ pub struct BranchBuilder {
 }
 
 impl BranchBuilder {
-    /// An empty branch.
+    /// Creates an empty builder.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds the next row. O(log n) in the width of its bag.
+    /// Adds the next row. O(log n) in the number of the row's siblings.
     ///
     /// # Errors
-    /// See [`BranchErrorKind`]; the branch is as it was before.
+    /// See [`BranchErrorKind`]. On error, the branch is unchanged.
     pub fn push(&mut self, row: Row) -> Result<(), BranchError> {
         self.shape.push(&self.rows, &row)?;
         self.rows.push(row);
         Ok(())
     }
 
-    /// The branch.
+    /// Returns the finished branch.
     pub fn finish(self) -> Branch {
         Branch::of_checked(self.rows)
     }
@@ -241,7 +242,7 @@ impl BranchBuilder {
 /// Checks the depths and labels of rows, one after the other.
 #[derive(Debug, Default)]
 struct Shape {
-    /// The labels of each bag that the last row is in, outermost first.
+    /// The child labels seen so far. There is one set for each ancestor bag of the last row, outermost first.
     open: Vec<BTreeSet<Label>>,
 }
 
@@ -278,8 +279,8 @@ impl Shape {
 }
 
 impl Branch {
-    /// The branch of rows that were read from a tree, so that their depths and labels need no check. `None` if they exceed
-    /// [`BRANCH_NODES_MAX`] or [`DEPTH_MAX`].
+    /// Builds a branch from rows that were read from a tree, whose depths and labels need no check. Returns `None` if
+    /// the rows exceed [`BRANCH_NODES_MAX`] or [`DEPTH_MAX`].
     #[doc(hidden)]
     pub fn of_tree_rows(rows: Vec<Row>) -> Option<Self> {
         let is_shallow = rows.iter().all(|row| usize::from(row.depth) < DEPTH_MAX);

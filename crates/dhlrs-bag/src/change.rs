@@ -1,4 +1,4 @@
-//! What subscribers are told: enough that none of them has to look into the tree.
+//! Change notifications. They carry enough data that subscribers need not read the tree.
 
 use dhlrs_path::Path;
 
@@ -12,19 +12,19 @@ pub struct Change {
     pub kind: ChangeKind,
     /// The node.
     pub id: NodeId,
-    /// Its path after the change, in labels; of a removed node, the path it had.
+    /// The node's path after the change, with a label for each step. For a removed node, the path before the removal.
     #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
     pub path: Path<'static>,
-    /// The path before a move or a rename, in labels.
+    /// The node's path before a move or a rename, with a label for each step.
     #[cfg_attr(feature = "serde", serde(with = "crate::coding::optional_path"))]
     pub old_path: Option<Path<'static>>,
-    /// The bags that `path` leads through: the containing one first, the root last.
+    /// The ancestor bags of `path`, from the parent up to the root.
     #[cfg_attr(
         feature = "serde",
         serde(deserialize_with = "crate::coding::bounded::<_, _, { dhlrs_path::DEPTH_MAX }>")
     )]
     pub ancestors: Vec<NodeId>,
-    /// The bags that `old_path` led through, when it led through others.
+    /// The ancestor bags of `old_path`, if they differ from those of `path`.
     #[cfg_attr(
         feature = "serde",
         serde(deserialize_with = "crate::coding::bounded::<_, _, { dhlrs_path::DEPTH_MAX }>")
@@ -34,20 +34,21 @@ pub struct Change {
     pub old: Shown,
     /// The content after the change.
     pub new: Shown,
-    /// The attributes that changed, by name.
+    /// The attributes that changed, each with its name.
     pub attributes: Vec<AttributeChange>,
-    /// Its place in its bag after an insert or a move; before a remove, its last one.
+    /// The node's index in its bag after an insert or a move, or before a remove.
     pub index: Option<u64>,
-    /// Its place before a move.
+    /// The node's index before a move.
     pub old_index: Option<u64>,
-    /// It was made or became a bag because something below it was set.
+    /// Whether the node was created, or became a bag, because a path below it was set.
     pub autocreated: bool,
-    /// Whether the cached result of its resolver was dropped on demand. This takes no revision.
+    /// Whether the cached result of the node's resolver was explicitly invalidated. Invalidation does not create a
+    /// revision.
     pub invalidated: bool,
 }
 
 impl Change {
-    /// Whether everything at and below the path (and the old path) is touched, not only the node.
+    /// Returns whether the change affects the whole subtree at `path` (and at `old_path`), rather than only the node.
     pub fn is_of_branch(&self) -> bool {
         match self.kind {
             ChangeKind::Move | ChangeKind::Rename => true,
@@ -61,27 +62,27 @@ impl Change {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum ChangeKind {
-    /// A node was made.
+    /// A node was created.
     Insert,
-    /// Its content changed, between scalar and bag too, or its resolver.
+    /// The node's content or resolver changed. This includes a change between scalar and bag.
     Value,
-    /// Its attributes changed.
+    /// The node's attributes changed.
     Attributes,
-    /// Content or resolver, and attributes, changed in one write.
+    /// One write changed both the node's attributes and its content or resolver.
     ValueAndAttributes,
-    /// It was taken away with everything in it.
+    /// The node was removed with its descendants.
     Remove,
-    /// It went elsewhere.
+    /// The node was moved.
     Move,
-    /// It got another label where it stands.
+    /// The node got a new label, and kept its position.
     Rename,
-    /// Its children were sorted.
+    /// The node's children were sorted.
     Sort,
-    /// Everything in a bag gave way to something else, or to nothing.
+    /// The whole content of a bag was replaced or cleared.
     Replace,
-    /// Its overlay changed: a resolver answered, a derived value was computed or forgotten.
+    /// The node's overlay changed: a resolver returned, or a derived value was computed or discarded.
     Resolve,
-    /// Replicas disagreed about it.
+    /// Replicas made conflicting changes to the node.
     Conflict,
 }
 
@@ -101,8 +102,8 @@ impl ChangeKind {
         Self::Conflict,
     ];
 
-    /// The word for it: `insert`, `value`, `attrs`, `value+attrs`, `remove`, `move`, `rename`,
-    /// `sort`, `replace`, `resolve`, `conflict`.
+    /// Returns the name of the kind: `insert`, `value`, `attrs`, `value+attrs`, `remove`, `move`, `rename`, `sort`,
+    /// `replace`, `resolve`, `conflict`.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Insert => "insert",
@@ -126,37 +127,37 @@ impl std::fmt::Display for ChangeKind {
     }
 }
 
-/// The content of a bag node in a [`Change`]. A branch is given by its size alone.
+/// The content of a bag node in a [`Change`]. For a bag, only the size is reported.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Shown {
-    /// The node is not there.
+    /// The node does not exist.
     Absent,
     /// A scalar or a list.
     Scalar(Value),
     /// A bag.
     Branch {
-        /// How many nodes are in it, at every depth.
+        /// The number of the bag's descendants.
         nodes: u64,
     },
 }
 
 impl Shown {
-    /// Whether it is a bag.
+    /// Returns whether the content is a bag.
     pub const fn is_branch(&self) -> bool {
         matches!(self, Self::Branch { .. })
     }
 }
 
-/// One attribute before and after.
+/// The old and the new value of a changed attribute.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct AttributeChange {
-    /// Its name.
+    /// The attribute's name.
     pub name: Name,
-    /// Its value before; `None` when it was not there.
+    /// The previous value; `None` if the attribute did not exist.
     pub old: Option<Value>,
-    /// Its value now; `None` when it is gone.
+    /// The new value; `None` if the attribute was removed.
     pub new: Option<Value>,
 }
 
@@ -164,10 +165,10 @@ pub struct AttributeChange {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Changes {
-    /// Where it came from.
+    /// The origin of the revision.
     pub meta: Meta,
     /// The changes, in order.
     pub list: Vec<Change>,
-    /// Whether they came as one transaction.
+    /// Whether the changes were made in one transaction.
     pub transaction: bool,
 }

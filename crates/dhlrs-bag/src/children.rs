@@ -1,5 +1,4 @@
-//! The children of a bag: few of them in one array, many in an index by label and a tree of their
-//! order.
+//! The children of a bag. A small bag uses one array; a large bag uses a label index and an order tree.
 
 use std::sync::OnceLock;
 
@@ -10,16 +9,16 @@ use crate::{
     sequence::{LEAF_CHILDREN_MAX, Sequences},
 };
 
-/// The most children that are kept in one array: as many as one leaf of their order would hold.
+/// The maximum number of children that are kept in one array. This equals the capacity of one leaf of an order tree.
 pub(crate) const FEW_MAX: usize = LEAF_CHILDREN_MAX;
 
-/// The children of a bag, by label and in order.
+/// The children of a bag, accessible by label and by position.
 #[derive(Clone)]
 pub(crate) struct Children {
     pub(crate) listed: Listed,
-    /// Slots of the arena that wait for further children.
+    /// Arena slots reserved for future children.
     pub(crate) room: Room,
-    /// Their order as a list, once it was needed.
+    /// The order of the children as list items, computed on first use.
     pub(crate) items: OnceLock<Box<ItemIndex>>,
 }
 
@@ -29,24 +28,26 @@ pub(crate) enum Listed {
     Many(Many),
 }
 
-/// At most [`FEW_MAX`] children. Their slots name no leaf.
+/// The representation for at most [`FEW_MAX`] children. There is no order tree, so the children do not record an order
+/// tree leaf.
 #[derive(Clone, Default)]
 pub(crate) struct Few {
-    // The children in order, then the hashes of their labels in the same order: a search by label
-    // and a walk go over one stretch of memory each, and a copy is one.
+    // The children in order, followed by the hashes of their labels in the same order. A label search, a walk and a
+    // clone each touch one contiguous range of memory.
     numbers: Vec<u32>,
 }
 
-/// Any number of children.
+/// The representation for any number of children: a label index and an order tree.
 #[derive(Clone)]
 pub(crate) struct Many {
-    /// A tree of `Sequences`.
+    /// The root of the children's order tree in `Sequences`.
     pub(crate) order: u32,
     pub(crate) len: u32,
     pub(crate) labels: Index,
 }
 
-/// Slots beside one another, so that children that come one by one lie together.
+/// A range of arena slots reserved for a bag's future children. The reservation keeps siblings adjacent in memory, even
+/// if they are added one at a time.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Room {
     pub(crate) next: u32,
@@ -71,7 +72,7 @@ impl Children {
         }
     }
 
-    /// The child under `hash` that `is` the one, and its index where there are few.
+    /// Finds the child with `hash` that satisfies `is`. In a small bag, also returns its index.
     #[inline]
     pub(crate) fn find(
         &self,
@@ -99,7 +100,7 @@ impl Children {
         }
     }
 
-    /// The first children in order, and the leaf that they are in; of few it is `NONE`.
+    /// Returns the first leaf of the order tree and the children in that leaf. In a small bag, the leaf is `NONE`.
     #[inline]
     pub(crate) fn first_leaf<'s>(&'s self, sequences: &'s Sequences) -> (u32, &'s [u32]) {
         match &self.listed {
@@ -111,8 +112,8 @@ impl Children {
         }
     }
 
-    /// The leaf with the child of this index, what is in it, and the child's place there; at the
-    /// end, that of the last leaf.
+    /// Looks up the child at `index` in the order tree. Returns the child's leaf, all children in that leaf, and the
+    /// child's position among them. An index at the end yields the last leaf.
     pub(crate) fn leaf_at<'s>(
         &'s self,
         sequences: &'s Sequences,
@@ -135,7 +136,7 @@ impl Children {
         }
     }
 
-    /// All of them, in order.
+    /// Returns all children, in order.
     pub(crate) fn list<'s>(
         &'s self,
         sequences: &'s Sequences,
@@ -162,7 +163,7 @@ impl Few {
         self.numbers.len() / 2
     }
 
-    /// The children, and the hashes of their labels.
+    /// Returns the children, and the hashes of their labels.
     #[inline]
     pub(crate) fn split(&self) -> (&[u32], &[u32]) {
         self.numbers.split_at(self.numbers.len() / 2)
@@ -178,7 +179,7 @@ impl Few {
         position(self.list(), child)
     }
 
-    /// There are fewer than [`FEW_MAX`].
+    /// Inserts a child. The list must contain fewer than [`FEW_MAX`] children.
     pub(crate) fn insert(&mut self, place: usize, child: u32, hash: u32) {
         let len = self.len();
         let place = place.min(len);
@@ -193,7 +194,7 @@ impl Few {
         }
     }
 
-    /// Notes another hash of a child's label.
+    /// Updates the hash of a child's label.
     pub(crate) fn relabel(&mut self, child: u32, hash: u32) {
         let len = self.len();
         let place = self.place_of(child);
@@ -204,9 +205,9 @@ impl Few {
 }
 
 impl Room {
-    /// Of a bag that has so many children, the slots that it takes at a time: at most a quarter of
-    /// what it has. Many share pages with what else is new, or a write after a snapshot would copy
-    /// one more that is far.
+    /// Returns how many arena slots a bag with this many children reserves at a time. A large bag reserves no extra
+    /// slots, so its new children share a page with other new nodes. Otherwise a write after a snapshot would have to
+    /// copy one more page.
     pub(crate) fn of(children: usize) -> u32 {
         match children {
             12..32 => 4,
@@ -223,19 +224,19 @@ impl Room {
     }
 }
 
-/// The first place of a number.
+/// Returns the index of the first occurrence of `number`.
 #[inline]
 fn position(numbers: &[u32], number: u32) -> Option<usize> {
     const BLOCK: usize = 8;
     let (blocks, _) = numbers.as_chunks::<BLOCK>();
-    // Without an early end within a block: so it is compared at once.
+    // No early exit within a block, so that the comparison can be vectorised.
     let is_here = |own: &[u32; BLOCK]| own.iter().fold(false, |is, own| is | (*own == number));
     let passed = blocks.iter().take_while(|own| !is_here(own)).count() * BLOCK;
     let mut rest = numbers.get(passed..)?.iter();
     Some(passed + rest.position(|own| *own == number)?)
 }
 
-/// The place of a number that `is` the one.
+/// Returns the position of a number that satisfies `is`.
 #[inline]
 pub(crate) fn find_position(
     numbers: &[u32],

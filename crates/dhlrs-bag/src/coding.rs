@@ -1,5 +1,5 @@
-//! How the nouns of this crate travel through serde: paths and positions as text, and nothing is
-//! taken in without the check that its constructor makes.
+//! Serde support for this crate's types. Paths and positions are encoded as strings. Deserialization applies the
+//! same checks as the constructors.
 
 use std::{fmt, marker::PhantomData, str::FromStr};
 
@@ -13,12 +13,12 @@ use crate::{
     Row, Text, Timestamp, VALUE_BYTES_MAX, Value,
 };
 
-/// What typed access knows the scalars of this crate by; in other codings these names say nothing.
+/// The names by which typed access recognises this crate's scalars. Other encodings ignore them.
 pub(crate) const DECIMAL: &str = "dhlrs_bag::Decimal";
 pub(crate) const TIMESTAMP: &str = "dhlrs_bag::Timestamp";
 pub(crate) const VALUE: &str = "dhlrs_bag::Value";
 
-// The longest text that `FromStr` is tried on; labels, names and paths are shorter.
+// The maximum length in bytes of a string that is passed to `FromStr`. Valid labels, names and paths are shorter.
 const PARSED_BYTES_MAX: usize = 4 * dhlrs_path::PATH_BYTES_MAX;
 
 struct Parsed<T>(PhantomData<T>);
@@ -42,7 +42,7 @@ fn parsed<'de, D: Deserializer<'de>, T: FromStr<Err: fmt::Display>>(d: D) -> Res
     d.deserialize_str(Parsed(PhantomData))
 }
 
-// A text that may be absent. `Option<Via<T>>` lets serde do the optional part.
+// Wraps a type that is encoded as a string, so that serde can handle an optional value as `Option<Via<T>>`.
 struct Via<T>(T);
 
 impl<'de, T: FromStr<Err: fmt::Display>> Deserialize<'de> for Via<T> {
@@ -89,7 +89,7 @@ pub(crate) mod optional_text {
 
 pub(crate) use optional_text as optional_path;
 
-// The text of a value: long ones are refused before they are copied.
+// Deserializes a string. A string longer than `BYTES_MAX` is rejected before it is copied.
 struct TextVisitor<const BYTES_MAX: usize>;
 
 impl<const BYTES_MAX: usize> Visitor<'_> for TextVisitor<BYTES_MAX> {
@@ -145,14 +145,14 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Visitor<'de> for BoundedVisitor
     }
 }
 
-/// At most `MAX` elements; memory grows with what has arrived, not with what is announced.
+/// Decodes at most `MAX` elements. Memory grows with the data received, not with the declared length.
 pub(crate) fn bounded<'de, D: Deserializer<'de>, T: Deserialize<'de>, const MAX: usize>(
     d: D,
 ) -> Result<Vec<T>, D::Error> {
     d.deserialize_seq(BoundedVisitor::<T, MAX>(PhantomData))
 }
 
-/// The reason of a [`Meta`](crate::Meta).
+/// Deserializes the `reason` field of a [`Meta`](crate::Meta).
 pub(crate) fn reason<'de, D: Deserializer<'de>>(d: D) -> Result<Option<Text>, D::Error> {
     struct Reason(Text);
 
@@ -256,7 +256,7 @@ impl<'de> Deserialize<'de> for Decimal {
                 Ok(Decimal::of_u64(number))
             }
 
-            // What it prints as, where serde had to buffer it.
+            // Parses the string form, which is used when serde had to buffer the value.
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Decimal, E> {
                 text.parse().map_err(E::custom)
             }
@@ -293,11 +293,12 @@ impl<'de> Deserialize<'de> for Timestamp {
 
             fn visit_u64<E: de::Error>(self, ns: u64) -> Result<Timestamp, E> {
                 let ns = i64::try_from(ns);
-                let ns = ns.map_err(|_| E::custom("nanoseconds beyond 64 bits with a sign"))?;
+                let ns = ns
+                    .map_err(|_| E::custom("the nanoseconds do not fit a signed 64-bit integer"))?;
                 Ok(Timestamp::from_ns(ns))
             }
 
-            // What it prints as, where serde had to buffer it.
+            // Parses the string form, which is used when serde had to buffer the value.
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Timestamp, E> {
                 text.parse().map_err(E::custom)
             }
@@ -307,8 +308,8 @@ impl<'de> Deserialize<'de> for Timestamp {
     }
 }
 
-// The variants of a value under the same numbers; an item of a list has no variant for lists, so
-// that decoding cannot recurse.
+// Mirrors the variants of a value, with the same indexes. A list item has no list variant, so decoding cannot
+// recurse.
 macro_rules! wire_value {
     ($name:ident $(, $list:ident($items:ty))?) => {
         #[derive(Deserialize)]
@@ -360,7 +361,7 @@ impl<'de> Deserialize<'de> for WireList {
 
 impl Serialize for Value {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
-        // As `WireValue` would write it, without a copy.
+        // Produces the same encoding as `WireValue`, without copying the value.
         match self {
             Self::Null => s.serialize_unit_variant(VALUE, 0, "Null"),
             Self::Bool(value) => s.serialize_newtype_variant(VALUE, 1, "Bool", value),
@@ -399,13 +400,14 @@ impl<'de> Deserialize<'de> for Attributes {
             }
 
             fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Attributes, A::Error> {
-                // How many there may be is judged where an edit is ordered: what was written apart may come to more.
+                // The number of attributes is checked when an edit is validated, not during decoding: merged concurrent
+                // writes may exceed the limit.
                 let mut entries = Vec::new();
                 while let Some(entry) = seq.next_element()? {
                     entries.push(entry);
                 }
                 Attributes::of(entries)
-                    .ok_or_else(|| de::Error::custom("an attribute is there twice"))
+                    .ok_or_else(|| de::Error::custom("an attribute appears twice"))
             }
         }
 

@@ -1,35 +1,35 @@
-//! Decimals that keep their scale, with one spelling each.
+//! Decimals that preserve their scale and have one canonical string form.
 
 use std::{fmt, hash, str::FromStr};
 
 use crate::{ValueError, ValueErrorKind};
 
-// Of a mantissa of 96 bits.
+// The maximum number of digits in a 96-bit mantissa.
 const DIGITS_MAX: usize = 29;
 
-/// A decimal number of 96 bits with a scale of 0 to 28, which is kept: 1.5 and 1.50 differ.
+/// A decimal number with a 96-bit mantissa and a scale of 0 to 28. The scale is preserved, so 1.5 and 1.50 differ.
 #[derive(Clone, Copy, Debug)]
 pub struct Decimal(
-    // Invariant: zero has no sign, so that each number has one spelling.
+    // Invariant: zero has no sign, so that each number has one string form.
     rust_decimal::Decimal,
 );
 
 impl Decimal {
-    /// `mantissa` with its last `scale` digits behind the point.
+    /// Creates a decimal from `mantissa`, whose last `scale` digits follow the decimal point.
     ///
     /// # Errors
-    /// When the mantissa needs more than 96 bits or the scale is above 28.
+    /// Fails if the mantissa needs more than 96 bits or the scale is above 28.
     pub fn new(mantissa: i128, scale: u8) -> Result<Self, ValueError> {
         rust_decimal::Decimal::try_from_i128_with_scale(mantissa, u32::from(scale))
             .map(Self)
             .map_err(|_| ValueError::new(ValueErrorKind::BadDecimal))
     }
 
-    /// Also reads the spellings of other programs: `1E-7`, `1e2` (which is 100), `.5`, `-5.`. [`FromStr`] takes the one
-    /// spelling that is printed.
+    /// Parses a decimal, and also accepts the notations that other programs use: `1E-7`, `1e2` (which is 100), `.5`,
+    /// `-5.`. [`FromStr`] accepts only the form that `Display` prints.
     ///
     /// # Errors
-    /// When it is no number, or [`Decimal::new`] refuses it.
+    /// Fails if the string is not a number, or [`Decimal::new`] refuses it.
     pub fn from_scientific(text: &str) -> Result<Self, ValueError> {
         if let Ok(number) = text.parse() {
             return Ok(number);
@@ -45,7 +45,7 @@ impl Decimal {
         }
         let scale = i64::try_from(fraction.len()).map_err(|_| bad())?;
         let scale = scale.checked_sub(exponent).ok_or_else(bad)?;
-        // More zeros than a mantissa has digits are not even written.
+        // Avoid writing out more zeros than a mantissa has digits.
         let zeros = usize::try_from(scale.saturating_neg()).unwrap_or_default();
         if zeros > DIGITS_MAX {
             return Err(bad());
@@ -56,17 +56,17 @@ impl Decimal {
         Self::new(mantissa, scale)
     }
 
-    /// All digits as one integer.
+    /// Returns all digits as one integer.
     pub const fn mantissa(&self) -> i128 {
         self.0.mantissa()
     }
 
-    /// How many of the digits are behind the point.
+    /// The number of digits after the decimal point.
     pub const fn scale(&self) -> u8 {
         self.0.scale() as u8
     }
 
-    // With a second `From` of an integer, `Decimal::from(1)` would not compile.
+    // This is not a `From` impl, because a second integer `From` would make `Decimal::from(1)` fail to compile.
     pub(crate) fn of_u64(number: u64) -> Self {
         Self(rust_decimal::Decimal::from(number))
     }
@@ -102,7 +102,7 @@ impl FromStr for Decimal {
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let digits = text.strip_prefix('-').unwrap_or(text);
         let (whole, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
-        // The library also takes "+1", "1_000" and ".5"; a decimal has one spelling only.
+        // `rust_decimal` also accepts "+1", "1_000" and ".5", but a decimal must have exactly one string form.
         let plain =
             |digits: &str| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
         if !plain(whole) || !plain(fraction) {

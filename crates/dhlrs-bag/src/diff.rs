@@ -1,4 +1,4 @@
-//! What turns one tree into another, and what undoes it.
+//! Diff and undo: the ops that turn one tree into another, and back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,18 +12,19 @@ use crate::{
 };
 
 impl Tree {
-    /// The ops that turn this tree into another: `apply(diff(a, b), a) == b`.
+    /// Returns the ops that turn this tree into another: `apply(diff(a, b), a) == b`.
     ///
-    /// Children are matched by label, and where none has it, by id, which is a rename; a node that
-    /// went to another bag is removed here and made there. No more siblings move than have to. The
-    /// ops hold for this state only. Overlays do not count. O(n log n) in the size of both.
+    /// Children are matched by label, or failing that by id, which yields a rename. A node that moved to another bag is
+    /// removed and recreated. As few siblings as possible are moved. The ops are valid only for the current state.
+    /// Overlays are ignored. O(n log n) in the size of both trees.
     pub fn diff(&self, to: &Tree) -> Vec<Op> {
         self.diff_slots(to, [ROOT_SLOT; 2], None)
     }
 
-    /// Like [`Tree::diff`], for one node that both trees have. `None`: one of them lacks it.
+    /// Like [`Tree::diff`], but only for the node `id`. Returns `None` if either tree lacks the node.
     ///
-    /// A bag is written whole if it becomes empty, or if its removed and new children would take the ops beyond `ops_max`.
+    /// A bag's content is replaced as a whole if the bag becomes empty, or if removing and adding children individually
+    /// would exceed `ops_max` ops.
     #[doc(hidden)]
     pub fn diff_at(&self, to: &Tree, id: NodeId, ops_max: usize) -> Option<Vec<Op>> {
         Some(self.diff_slots(to, [self.by_id(id)?, to.by_id(id)?], Some(ops_max)))
@@ -44,8 +45,8 @@ impl Tree {
         differ.ops
     }
 
-    /// The ops that undo `ops`, which are about to be applied to this tree: removed bag nodes come back under their old ids.
-    /// Overlays do not come back.
+    /// Returns the ops that undo `ops`. Call this before applying `ops` to this tree. Removed bag nodes are restored
+    /// with their old ids; overlays are not restored.
     ///
     /// O(n) in the bag nodes that the ops remove.
     pub fn undo(&self, ops: &[Op]) -> Vec<Op> {
@@ -97,7 +98,7 @@ impl Tree {
         undone.unwrap_or_default()
     }
 
-    // What a node holds now, as a write; what is in a bag comes after it, node by node.
+    // Returns the ops that write a node's current content. The children of a bag follow, node by node.
     fn write_back(&self, at: u32, with_content: bool) -> Vec<Op> {
         let slot = self.slot(at);
         let content = with_content.then(|| Placed {
@@ -149,10 +150,10 @@ impl Tree {
 }
 
 impl Bag {
-    /// Makes this bag equal to another tree and returns the changes: [`Tree::diff`], applied.
+    /// Makes this bag equal to another tree by applying [`Tree::diff`], and returns the changes.
     ///
-    /// A node that is equal in both trees keeps its id and revision. `revision` becomes that of every node that changes. O(n
-    /// log n) in the size of both.
+    /// A node that is equal in both trees keeps its id and revision. Every changed node gets `revision`. O(n log n) in
+    /// the size of both trees.
     pub fn patch(&mut self, to: &Tree, revision: u64) -> Vec<Change> {
         let ops = self.diff(to);
         self.apply(&ops, revision)
@@ -164,20 +165,20 @@ struct Differ<'a> {
     to: &'a Tree,
     next_id: u64,
     ops: Vec<Op>,
-    /// The limit of [`Tree::diff_at`]. `None`: no bag is written whole.
+    /// The op limit passed to [`Tree::diff_at`]. `None`: bags are never replaced as a whole.
     ops_max: Option<usize>,
 }
 
-/// A bag of both trees, or one that was just made and is to be filled.
+/// A bag that exists in both trees, or a newly created bag whose children must still be added.
 struct Pair {
-    /// In the tree that is changed.
+    /// The bag's id in the tree being changed.
     id: NodeId,
     from: Option<u32>,
     to: u32,
 }
 
 impl Differ<'_> {
-    /// Makes the children of a bag those of the other.
+    /// Adds the ops that give a bag the same children as the corresponding bag in the target tree.
     fn bag(&mut self, pair: &Pair, left: &mut Vec<Pair>) {
         let (from, to) = (self.from, self.to);
         let there = pair.from.map_or_else(Vec::new, |at| from.stored_list(at));
@@ -236,8 +237,8 @@ impl Differ<'_> {
         });
     }
 
-    /// For each child that is wanted the one that is there. None is taken twice: labels are unique,
-    /// and an id matches only where both labels are without a match.
+    /// Finds the existing child that matches each child in the target tree. No child is matched twice: labels are
+    /// unique, and ids are compared only if neither label has a match.
     fn matched(&self, pair: &Pair, wanted: &[u32]) -> Vec<Option<u32>> {
         let Some(bag) = pair.from else {
             return vec![None; wanted.len()];
@@ -259,7 +260,8 @@ impl Differ<'_> {
         matched.collect()
     }
 
-    /// Makes a node hold what the other holds, but for what is in a bag; that is left.
+    /// Adds the ops that copy the content of the node `other` to the node `own`. The caller handles the children of a
+    /// bag.
     fn node(&mut self, own: u32, other: u32) -> Option<Pair> {
         let (from, to) = (self.from.slot(own), self.to.slot(other));
         let id = from.id;
@@ -346,7 +348,7 @@ impl Differ<'_> {
     }
 }
 
-/// What a node holds, without what is in a bag.
+/// Returns the content of a node, without the children if it is a bag.
 fn hollow(slot: &Slot) -> Content {
     match &slot.held {
         Held::Scalar(value) => Content::Value(value.clone()),
@@ -366,9 +368,9 @@ fn count(content: &Content) -> usize {
     }
 }
 
-/// The places of a longest sequence of rising numbers, in order.
+/// Returns the indices of a longest increasing subsequence, in order.
 pub fn longest_rising<T: Ord>(numbers: &[T]) -> Vec<usize> {
-    // Of the sequences of each length, the one that ends lowest, by the place of its end.
+    // For each length, the index of the smallest last element of a subsequence.
     let mut ends: Vec<usize> = Vec::new();
     let mut before: Vec<Option<usize>> = Vec::with_capacity(numbers.len());
     let number = |place: &usize| numbers.get(*place);

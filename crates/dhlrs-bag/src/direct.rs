@@ -1,5 +1,5 @@
-//! The usual set, by one search: a scalar to a path of labels, without the detour through ops. What
-//! comes of it is what order and apply would make of it.
+//! Fast path for setting a scalar at a path of labels: one lookup and no ops. The result is the same as that of `order`
+//! followed by `apply`.
 
 use dhlrs_path::Path;
 use smol_str::SmolStr;
@@ -14,16 +14,17 @@ use crate::{
     tree::{FoundChild, Place, ROOT_SLOT},
 };
 
-/// Where a path of labels leads.
+/// The result of looking up a path of labels.
 enum Found<'t, 'p> {
     Node(FoundChild<'t>),
-    /// A bag, the first label that is missing in it and its hash.
+    /// The path does not exist. The fields are the deepest existing bag on the path, the missing label, and the label's
+    /// hash.
     Missing(u32, &'p str, u32),
     Scalar,
 }
 
 impl Bag {
-    /// Sets a path, or hands the value back when the case is another.
+    /// Fast path for setting a value. Hands `value` back if the fast path does not apply.
     pub(crate) fn set_directly(&mut self, path: &Path<'_>, value: Value) -> Option<Value> {
         let Some(mut labels) = self.direct_labels(path) else {
             return Some(value);
@@ -40,7 +41,7 @@ impl Bag {
                 None
             }
             Found::Missing(..) if value.encoded_bytes() > FITTING_BYTES_MAX => Some(value),
-            // The path is within its limits, and so are the places that it names.
+            // The path satisfies the length and depth limits, so the nodes created along it do too.
             Found::Missing(bag, label, hash) => {
                 self.make(bag, label, hash, labels, value);
                 None
@@ -48,7 +49,7 @@ impl Bag {
         }
     }
 
-    /// Writes an attribute that is there, and says whether the case was this one.
+    /// Fast path that overwrites an existing attribute. Returns whether the fast path was taken.
     pub(crate) fn set_attribute_directly(
         &mut self,
         path: &Path<'_>,
@@ -87,8 +88,8 @@ impl Bag {
         true
     }
 
-    /// Does an edit that writes a scalar in the place of another, and says what changed. It takes
-    /// what it needs out of the edit; one that is another is left as it is.
+    /// Fast path for an edit that replaces one scalar with another. Moves the data out of the edit, and returns the
+    /// changes. Any other edit is left untouched.
     pub(crate) fn edit_directly(&mut self, guarded: &mut GuardedEdit) -> Option<Vec<Change>> {
         let GuardedEdit {
             edit:
@@ -136,7 +137,7 @@ impl Bag {
         }])
     }
 
-    // An overlay on the way would hide what is stored; then it is for `order` to refuse.
+    // An overlay along the path would hide the stored content. That case is left for `order` to reject.
     fn direct_labels<'p>(
         &self,
         path: &'p Path<'_>,
@@ -161,7 +162,7 @@ impl Bag {
         }
     }
 
-    /// Makes the bags on the way, and the node.
+    /// Creates the node and its missing ancestors.
     fn make<'p>(
         &mut self,
         bag: u32,
@@ -192,7 +193,7 @@ fn may_overwrite(slot: &Slot, value: &Value) -> bool {
 }
 
 impl Tree {
-    /// Goes along the labels as far as they are there, and names the bags on the way.
+    /// Follows the labels as far as they exist, and records the bags visited.
     #[inline]
     fn find<'p>(
         &self,
@@ -218,13 +219,13 @@ impl Tree {
         Found::Node(found)
     }
 
-    /// Makes a node and puts it last in a bag that has no child of this label.
+    /// Creates a node and appends it to `bag`, which must not already have a child with this label.
     fn append(&mut self, bag: u32, label: &str, hash: u32, held: Held) -> u32 {
         let id = NodeId::counted(self.next_id);
         self.next_id += 1;
         let slot = Slot {
             id,
-            // The steps of a path have passed the same check.
+            // The label was already validated when the path was parsed.
             label: Label::unchecked(SmolStr::new(label)),
             held,
             revision: self.revision,

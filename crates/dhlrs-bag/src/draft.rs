@@ -1,4 +1,4 @@
-//! Transactions in process: an O(1) fork that reaches its bag whole or not at all.
+//! In-process transactions: an O(1) fork that is committed to its bag atomically.
 
 use std::ops::{Deref, DerefMut};
 
@@ -6,10 +6,10 @@ use triomphe::Arc;
 
 use crate::{Bag, Change, CommitError, Op};
 
-/// A bag to try edits on. [`Bag::commit`] applies all of them to the original bag; otherwise none reaches it.
+/// A private copy of a bag that collects the edits of a transaction. [`Bag::commit`] applies all the edits to the
+/// original bag. Without a commit, the original is unchanged.
 ///
-/// Beginning one is O(1), and a draft can begin drafts of its own. Overlays that are set on a draft
-/// stay with it.
+/// Beginning a draft is O(1), and drafts can be nested. Overlays that are set on a draft are not committed.
 #[derive(Debug)]
 pub struct Draft {
     bag: Bag,
@@ -17,7 +17,7 @@ pub struct Draft {
     generation: u64,
 }
 
-/// What a draft has done so far.
+/// The effects of a draft so far.
 #[derive(Clone, Debug)]
 pub(crate) struct Recording {
     pub(crate) ops: Vec<Op>,
@@ -43,8 +43,8 @@ impl Bag {
     /// Applies the edits of a draft as one revision, and returns the changes.
     ///
     /// # Errors
-    /// When this bag has changed since the draft began, or is not the bag it began with. Nothing
-    /// has changed then, and the draft is gone.
+    /// Fails if this bag has changed since the draft began, or if the draft belongs to another bag. On error, the bag
+    /// is unchanged and the draft is discarded.
     pub fn commit(&mut self, draft: Draft) -> Result<Vec<Change>, CommitError> {
         let is_own = Arc::ptr_eq(&self.lineage, &draft.lineage);
         match draft.bag.recording {

@@ -1,4 +1,4 @@
-//! Edits name paths and positions, so whoever asks need not know the tree they meet.
+//! Edits use paths and positions, so the caller need not know the current state of the tree.
 
 use dhlrs_path::Path;
 
@@ -7,95 +7,97 @@ use crate::{
     fit::{check_attributes, check_rows, check_value},
 };
 
-/// A requested change of a tree, in paths and positions. It may be refused.
+/// A requested change to a tree, expressed with paths and positions. Validation may reject an edit.
 ///
-/// [`Bag::order`](crate::Bag::order) judges it and turns it into [`Op`](crate::Op)s. A `Path` here
-/// may have steps of any form; where a node is made, the missing steps must be labels.
+/// [`Bag::order`](crate::Bag::order) validates an edit and turns it into [`Op`](crate::Op)s. The edit's paths may
+/// contain any kind of step, but the steps for nodes that are to be created must be labels.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Edit {
-    /// Writes a node, and makes it and the bags on the way where they are missing.
+    /// Writes a node, creating it and its ancestors if they are missing.
     ///
-    /// With `path?a` and a value it writes the attribute `a` instead.
+    /// If the path has the form `path?a`, the value is written to the attribute `a` instead.
     Set {
-        /// The node.
+        /// The path of the node.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
-        /// The new content. `None` keeps the present content; a bag node that is created so holds Null.
+        /// The new content. With `None`, an existing node keeps its content, and a new node gets the value Null.
         content: Option<Content>,
-        /// All its attributes from now on. `None` keeps those that are there.
+        /// Replaces all of the node's attributes. `None` keeps the existing attributes.
         attributes: Option<Attributes>,
-        /// Where a new node goes; a node that exists stays where it is.
+        /// The position of a new node among its siblings. An existing node is not moved.
         position: Option<Position>,
-        /// Write through scalars on the way: they become bags.
+        /// Whether to replace scalars along the path with bags.
         overwrite: bool,
     },
-    /// Writes some attributes of a node; Null removes one. A missing node is made and holds Null.
+    /// Writes the given attributes of a node. A Null value removes the attribute. A missing node is created with the
+    /// value Null.
     SetAttributes {
-        /// The node.
+        /// The path of the node.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
         /// The attributes to write.
         attributes: Attributes,
     },
-    /// Puts a resolver on a node, or takes it away; the only way to write content to such a node.
+    /// Sets or removes a node's resolver. This is the only way to write content to a node with a resolver.
     SetResolver {
-        /// The node; made where it is missing.
+        /// The path of the node, which is created if it is missing.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
-        /// The resolver from now on.
+        /// The new resolver.
         resolver: Option<ResolverRef>,
         /// The content that the bag node stores beneath the resolver.
         content: Option<Content>,
-        /// All its attributes from now on.
+        /// If set, replaces all of the node's attributes.
         attributes: Option<Attributes>,
-        /// Where a new node goes.
+        /// The position of a new node among its siblings.
         position: Option<Position>,
     },
-    /// Takes a node away with everything in it; with `path?a`, an attribute; with `path?`, all.
+    /// Removes a node with its descendants. `path?a` removes one attribute, and `path?` all attributes.
     ///
-    /// A missing node is no error: nothing changes.
+    /// A missing node is not an error: nothing changes.
     Remove {
-        /// The node.
+        /// The path of the node.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
     },
-    /// Moves a node with everything in it.
+    /// Moves a node with its descendants.
     Move {
-        /// The node.
+        /// The current path of the node.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
-        /// Its full new path; the bag that it names must exist.
+        /// The node's full new path. Its parent bag must exist.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         to: Path<'static>,
-        /// Where it goes; by default it stays where it is, or goes last in another bag.
+        /// The new position. By default the node keeps its position within the same bag, and is appended to a different
+        /// bag.
         position: Option<Position>,
     },
-    /// Gives a node another label.
+    /// Changes the label of a node.
     Rename {
-        /// The node.
+        /// The current path of the node.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
         /// The new label.
         label: Label,
     },
-    /// Sorts the children of a bag; equal ones keep their order.
+    /// Sorts the children of a bag. The sort is stable.
     Sort {
-        /// The bag.
+        /// The path of the bag.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
         /// The sort key.
         by: SortKey,
     },
-    /// Takes away everything in a bag.
+    /// Removes all children of a bag.
     Clear {
-        /// The bag.
+        /// The path of the bag.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
     },
-    /// Puts other content in the place of everything in a bag.
+    /// Replaces the entire content of a bag.
     Replace {
-        /// The bag.
+        /// The path of the bag.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
         /// The new content of the bag.
@@ -103,31 +105,32 @@ pub enum Edit {
     },
     /// Merges a branch into a bag: existing bag nodes are overwritten, and missing ones are created.
     ///
-    /// An empty List or Text counts as an empty bag where it meets a bag, because documents spell
-    /// both alike: it becomes the bag that is laid over it, and laid over a bag it changes nothing.
+    /// Documents can represent an empty bag and an empty List or Text in the same way, so a merge treats them alike.
+    /// Merging a bag into an empty List or Text replaces the value; merging an empty List or Text into a bag changes
+    /// nothing.
     Merge {
-        /// The bag; made where it is missing.
+        /// The path of the bag, which is created if it is missing.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
         /// The branch that is merged into the bag.
         branch: Branch,
     },
-    /// Drops the cached result of a resolver. Writes nothing, and takes no revision.
+    /// Drops the cached result of a resolver. Writes nothing, and does not create a revision.
     Invalidate {
-        /// The node.
+        /// The path of the node.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
     },
-    /// Turns a node's overlay into ordinary nodes; its resolver goes.
+    /// Turns a node's overlay into stored nodes, and removes its resolver.
     Materialise {
-        /// The node.
+        /// The path of the node.
         #[cfg_attr(feature = "serde", serde(with = "crate::coding::path"))]
         path: Path<'static>,
     },
 }
 
 impl Edit {
-    /// A plain `Set` of content.
+    /// Creates a `Set` edit that writes only the content.
     pub fn set(path: Path<'static>, content: impl Into<Content>) -> Self {
         Self::Set {
             path,
@@ -138,8 +141,8 @@ impl Edit {
         }
     }
 
-    /// Checks the limits of the edit's values, attributes and rows, which hold in every tree. An edit beyond them cannot be
-    /// sent, because the decoder refuses it. `O(size)`.
+    /// Checks the size limits of the edit's values, attributes and rows. Limits that depend on a tree are not checked.
+    /// An edit that fails this check cannot be sent, because the decoder rejects it. `O(size)`.
     ///
     /// # Errors
     /// `TooLarge`, `TooManyAttributes` or `Limit`, with the edit's path.
@@ -171,7 +174,7 @@ impl Edit {
         fits.map_err(|kind| EditError::new(kind, self.path().clone()))
     }
 
-    /// The node it is about.
+    /// The path of the edited node.
     pub fn path(&self) -> &Path<'static> {
         match self {
             Self::Set { path, .. }
@@ -190,16 +193,16 @@ impl Edit {
     }
 }
 
-/// The condition of an edit. The process that orders the edit judges it.
+/// The precondition of an edit, for compare-and-swap. It is checked by the process that validates the edit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Precondition {
-    /// The node is missing.
+    /// The node must not exist.
     Missing,
-    /// The node exists.
+    /// The node must exist.
     Present,
-    /// The node exists and its last change (value, attributes, resolver, label, place; a child
-    /// added, removed, moved, renamed) is not after this revision.
+    /// The node must exist, and must not have changed after this revision. This covers its value, attributes, resolver,
+    /// label and position, and adding, removing, moving or renaming a child.
     Revision(u64),
 }
 
@@ -209,7 +212,7 @@ pub enum Precondition {
 pub struct GuardedEdit {
     /// The requested edit.
     pub edit: Edit,
-    /// Judged for the node that the edit's path names.
+    /// The precondition, which is checked against the node at the edit's path.
     pub precondition: Option<Precondition>,
 }
 
@@ -222,14 +225,14 @@ impl From<Edit> for GuardedEdit {
     }
 }
 
-/// The most terms a [`SortKey`] may have.
+/// The maximum number of terms a [`SortKey`] may have.
 pub const SORT_TERMS_MAX: usize = 16;
 
-/// The order of a sort: the first term in which two children differ decides.
+/// A sort order. Two children are ordered by the first term in which they differ.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct SortKey {
-    /// The terms, the weightiest first; those beyond [`SORT_TERMS_MAX`] are refused.
+    /// The terms, most significant first. More than [`SORT_TERMS_MAX`] are rejected.
     #[cfg_attr(
         feature = "serde",
         serde(deserialize_with = "crate::coding::bounded::<_, _, SORT_TERMS_MAX>")
@@ -243,9 +246,9 @@ pub struct SortKey {
 pub struct SortTerm {
     /// The compared field.
     pub field: SortField,
-    /// Greatest first.
+    /// Whether to sort in descending order.
     pub descending: bool,
-    /// Texts and labels are compared in lower case.
+    /// Whether strings and labels are converted to lower case before they are compared.
     pub ignore_case: bool,
 }
 
@@ -257,7 +260,7 @@ pub enum SortField {
     Label,
     /// The value; bags sort last.
     Value,
-    /// An attribute; a missing one sorts as Null.
+    /// An attribute's value. A missing attribute sorts as Null.
     Attribute(Name),
 }
 

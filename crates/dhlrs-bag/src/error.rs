@@ -1,4 +1,4 @@
-//! Why something is refused: a kind for code, and for people the place and the limit.
+//! Errors: a kind for programs, and a message with the location and the limit for people.
 
 use std::{error, fmt};
 
@@ -22,35 +22,36 @@ pub struct EditError {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum EditErrorKind {
-    /// A node that the edit needs is not there.
+    /// A node that the edit requires does not exist.
     Missing,
-    /// Another node has that path already.
+    /// A node already exists at the target path.
     Exists,
     /// A bag cannot be moved into itself.
     Cycle,
-    /// The precondition does not hold. Read again, then decide.
+    /// The precondition failed. Read the current state before retrying.
     PreconditionFailed,
-    /// A scalar stands on the way; `overwrite` makes a bag of it.
+    /// The path passes through a scalar. `overwrite` replaces the scalar with a bag.
     ThroughScalar,
-    /// The position names a sibling or an index that is not there.
+    /// The position refers to a sibling or an index that does not exist.
     BadPosition,
-    /// Only a bag can be sorted, cleared or replaced; only a bag or a Null can be moved into.
+    /// The target of a sort, clear or replace must be a bag. The new parent in a move must be a bag or Null.
     NotABag,
     /// A value, or a node with its attributes, is too large.
     TooLarge,
-    /// The node, or one below it, would be too deep.
+    /// The node or a descendant would exceed the depth limit.
     TooDeep,
-    /// The path of the node, or of one below it, would be too long.
+    /// The path of the node or of a descendant would be too long.
     PathTooLong,
     /// The node would have too many attributes.
     TooManyAttributes,
-    /// The node has a resolver; replace or remove that in the same edit.
+    /// The node has a resolver. To write content, replace or remove the resolver in the same edit.
     ResolverGuard,
-    /// The node is an overlay or lies below one; materialise that first.
+    /// The node is an overlay or is inside an overlay. Materialise the overlay first.
     UnderOverlay,
-    /// The path cannot be used so: a query where none belongs, the root where a node is meant.
+    /// The path is invalid for this edit: it has an unexpected query, or refers to the root where
+    /// another node is required.
     BadPath,
-    /// Something else is beyond its limit.
+    /// A limit that has no error kind of its own was exceeded.
     Limit,
 }
 
@@ -76,20 +77,20 @@ impl EditError {
         self.kind
     }
 
-    /// The node that is in the way, not always the one that was asked for.
+    /// The path of the node that caused the error. It may differ from the requested path.
     pub const fn path(&self) -> &Path<'static> {
         &self.path
     }
 
-    // What a path cannot be used for, if it is one.
+    // Describes why an otherwise valid path cannot be used here.
     fn misuse(&self) -> &'static str {
         if self.path.query().is_some() {
-            "this names attributes: only one at a time can be written, and only bag nodes can be moved, renamed or \
-             invalidated"
+            "this path selects attributes: only one at a time can be written, and only bag nodes can be moved, \
+             renamed or invalidated"
         } else if self.path.is_root() {
-            "takes no value and no resolver, and cannot be moved, renamed or removed"
+            "cannot have a value or a resolver, and cannot be moved, renamed or removed"
         } else {
-            "its last step must be a label, and nothing is above the root"
+            "the last step of the path must be a label, and the path cannot lead above the root"
         }
     }
 }
@@ -110,15 +111,15 @@ impl fmt::Display for EditError {
             EditErrorKind::PreconditionFailed => f.write_str("the precondition does not hold"),
             EditErrorKind::ThroughScalar => f.write_str("holds a scalar and has no children"),
             EditErrorKind::BadPosition => {
-                f.write_str("the position names a sibling that is not there")
+                f.write_str("the position refers to a sibling that does not exist")
             }
-            EditErrorKind::NotABag => {
-                f.write_str("holds a value and is no bag; choose a bag, or remove the value first")
-            }
+            EditErrorKind::NotABag => f.write_str(
+                "holds a value and is not a bag; choose a bag, or remove the value first",
+            ),
             EditErrorKind::TooLarge => write!(
                 f,
-                "too large: a value may take {VALUE_BYTES_MAX} bytes, \
-                 a node with its attributes {NODE_BYTES_MAX}"
+                "too large: a value is limited to {VALUE_BYTES_MAX} bytes, a node with its \
+                 attributes to {NODE_BYTES_MAX}"
             ),
             EditErrorKind::TooDeep => write!(f, "too deep, limit {DEPTH_MAX}"),
             EditErrorKind::PathTooLong => write!(f, "path too long, limit {PATH_BYTES_MAX} bytes"),
@@ -134,7 +135,7 @@ impl fmt::Display for EditError {
             EditErrorKind::BadPath => f.write_str(self.misuse()),
             EditErrorKind::Limit => write!(
                 f,
-                "beyond a limit: {BRANCH_NODES_MAX} nodes a branch, {SORT_TERMS_MAX} sort terms"
+                "exceeds a limit: {BRANCH_NODES_MAX} nodes per branch, {SORT_TERMS_MAX} sort terms"
             ),
         }
     }
@@ -146,12 +147,12 @@ impl error::Error for EditError {
     }
 }
 
-/// Why a transaction was refused: one of its edits was. Nothing has changed.
+/// A transaction was rejected because one of its edits failed. Nothing has changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TransactionError {
-    /// Which edit, from 0.
+    /// The zero-based index of the failed edit.
     pub index: usize,
-    /// Why.
+    /// The error of the failed edit.
     pub error: EditError,
 }
 
@@ -167,7 +168,7 @@ impl error::Error for TransactionError {
     }
 }
 
-/// Why a draft was not committed: its bag has changed since it began, or is not its bag.
+/// A draft could not be committed: the bag has changed since the draft began, or the draft belongs to another bag.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CommitError;
 
@@ -179,7 +180,7 @@ impl fmt::Display for CommitError {
 
 impl error::Error for CommitError {}
 
-/// Why something is no [`Value`](crate::Value).
+/// Why data is not a valid [`Value`](crate::Value).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ValueError {
     kind: ValueErrorKind,
@@ -191,11 +192,11 @@ pub struct ValueError {
 pub enum ValueErrorKind {
     /// A list has too many items.
     ListTooLong,
-    /// A list holds a list.
+    /// A list contains another list, which is not allowed.
     NestedList,
-    /// Not a decimal number, or one with too many digits.
+    /// The input is not a decimal number, or has too many digits.
     BadDecimal,
-    /// Not a time of RFC 3339.
+    /// The string is not a valid RFC 3339 timestamp.
     BadTimestamp,
     /// A time before [`Timestamp::MIN`] or after [`Timestamp::MAX`].
     TimestampOutOfRange,
@@ -223,7 +224,7 @@ impl fmt::Display for ValueError {
             ValueErrorKind::BadTimestamp => f.write_str("not a time like 2026-01-31T12:00:00Z"),
             ValueErrorKind::TimestampOutOfRange => write!(
                 f,
-                "a time out of range: from {} to {} it can be stored",
+                "a time out of range: only times from {} to {} can be stored",
                 Timestamp::MIN,
                 Timestamp::MAX
             ),
@@ -233,7 +234,7 @@ impl fmt::Display for ValueError {
 
 impl error::Error for ValueError {}
 
-/// Why a row cannot stand where it is in a branch.
+/// Why a row is invalid at its position in a branch.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BranchError {
     kind: BranchErrorKind,
@@ -245,15 +246,15 @@ pub struct BranchError {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum BranchErrorKind {
-    /// The bag has a node of that label already.
+    /// The bag already has a child with the row's label.
     DuplicateLabel,
     /// The row is more than one level deeper than the one before it.
     DepthSkipped,
-    /// The row before it holds a value, so it has no children.
+    /// The row is nested under the previous row, which is a value and cannot have children.
     BelowValue,
-    /// Deeper than a tree may be.
+    /// The row exceeds the maximum depth of a tree.
     TooDeep,
-    /// The branch is full.
+    /// The branch already has the maximum number of nodes.
     TooManyNodes,
 }
 
@@ -267,7 +268,7 @@ impl BranchError {
         self.kind
     }
 
-    /// Which row, from 0.
+    /// Returns the index of the invalid row, counted from 0.
     pub const fn row(&self) -> usize {
         self.row
     }
@@ -277,8 +278,10 @@ impl fmt::Display for BranchError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "row {} ({:?}): ", self.row, self.label)?;
         match self.kind {
-            BranchErrorKind::DuplicateLabel => f.write_str("its bag has that label already"),
-            BranchErrorKind::DepthSkipped => f.write_str("a level is missing above it"),
+            BranchErrorKind::DuplicateLabel => {
+                f.write_str("the label already exists in the parent bag")
+            }
+            BranchErrorKind::DepthSkipped => f.write_str("its depth skips a level"),
             BranchErrorKind::BelowValue => f.write_str("the row above it holds a value"),
             BranchErrorKind::TooDeep => write!(f, "too deep, limit {DEPTH_MAX}"),
             BranchErrorKind::TooManyNodes => write!(f, "too many nodes, limit {BRANCH_NODES_MAX}"),
@@ -288,23 +291,23 @@ impl fmt::Display for BranchError {
 
 impl error::Error for BranchError {}
 
-/// Why a text is no [`Position`](crate::Position).
+/// Why a string is not a valid [`Position`](crate::Position).
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum PositionError {
-    /// It begins with none of `<`, `>`, `#`.
+    /// The string does not begin with `<`, `>` or `#`.
     Form,
-    /// The index is no whole number without leading zeros.
+    /// The index is not an integer, or has leading zeros.
     Index,
-    /// The sibling's label is none.
+    /// The sibling's label is invalid.
     Label(ParsePathError),
 }
 
 impl fmt::Display for PositionError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Form => f.write_str("a position is <, >, #n, <label, >label, <#n or >#n"),
-            Self::Index => f.write_str("an index is a whole number such as 0, 12 or -1"),
+            Self::Form => f.write_str("a position must be <, >, #n, <label, >label, <#n or >#n"),
+            Self::Index => f.write_str("an index must be an integer such as 0, 12 or -1"),
             Self::Label(_) => f.write_str("the sibling's label is not valid"),
         }
     }
@@ -319,19 +322,19 @@ impl error::Error for PositionError {
     }
 }
 
-/// Why a text is no [`Column`](crate::Column).
+/// Why a string is not a valid [`Column`](crate::Column).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ColumnError {
-    /// It is none of the forms that there are.
+    /// The string has none of the known forms.
     Form,
-    /// The name of the attribute is none.
+    /// The attribute name is invalid.
     Name(ParsePathError),
 }
 
 impl fmt::Display for ColumnError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Form => "a column is #k, #v, #a, #a.NAME, #p or #n",
+            Self::Form => "a column must be #k, #v, #a, #a.NAME, #p or #n",
             Self::Name(_) => "the attribute's name is not valid",
         })
     }
@@ -346,19 +349,19 @@ impl error::Error for ColumnError {
     }
 }
 
-/// A text is no [`MsgId`](crate::MsgId).
+/// The string is not a valid [`MsgId`](crate::MsgId).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MsgIdError;
 
 impl fmt::Display for MsgIdError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a message id is 32 hex digits, a hyphen and a counter")
+        f.write_str("a message id must be 32 hex digits, a hyphen and a counter")
     }
 }
 
 impl error::Error for MsgIdError {}
 
-/// Why rows are no image of a tree.
+/// Why rows are not a valid image of a tree.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImageError {
     kind: ImageErrorKind,
@@ -369,15 +372,15 @@ pub struct ImageError {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum ImageErrorKind {
-    /// The first row must be the root, and no other may be.
+    /// The first row is not the root, or a later row is a root.
     Root,
-    /// The row's depth does not follow from the row before it, or is beyond the limit.
+    /// The row's depth is inconsistent with the previous row, or exceeds the limit.
     Depth,
-    /// The bag has a node of that label already.
+    /// The bag already has a child with the row's label.
     DuplicateLabel,
-    /// A node of that id came before, or the id is of the space of overlays.
+    /// The id is a duplicate, or is in the range reserved for overlays.
     BadId,
-    /// The counter of the image has not yet given out the row's id.
+    /// According to the image's id counter, the row's id has not been allocated yet.
     Counter,
 }
 
@@ -391,7 +394,7 @@ impl ImageError {
         self.kind
     }
 
-    /// Which row, from 0.
+    /// Returns the index of the invalid row, counted from 0.
     pub const fn row(&self) -> usize {
         self.row
     }
@@ -401,11 +404,11 @@ impl fmt::Display for ImageError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "row {} of the image: ", self.row)?;
         f.write_str(match self.kind {
-            ImageErrorKind::Root => "the root must come first, and once",
+            ImageErrorKind::Root => "the root must come first, and only once",
             ImageErrorKind::Depth => "its depth does not follow from the row before it",
-            ImageErrorKind::DuplicateLabel => "its bag has that label already",
-            ImageErrorKind::BadId => "its id is taken or reserved",
-            ImageErrorKind::Counter => "its id is beyond the counter",
+            ImageErrorKind::DuplicateLabel => "the label already exists in the parent bag",
+            ImageErrorKind::BadId => "its id is already in use or reserved",
+            ImageErrorKind::Counter => "its id exceeds the id counter",
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Whether something fits where it is to go: depth, printed path, size of a node.
+//! Limit checks for new content: depth, printed path length and node size.
 
 use dhlrs_path::{DEPTH_MAX, LABEL_BYTES_MAX, PATH_BYTES_MAX};
 
@@ -8,10 +8,10 @@ use crate::{
     walk::Cursor,
 };
 
-/// A value of no more bytes fits in a node beside any label.
+/// A value up to this size fits in a node with any label.
 pub(crate) const FITTING_BYTES_MAX: usize = VALUE_BYTES_MAX - LABEL_BYTES_MAX - 64;
 
-/// A place in a tree: how deep it is, and how long its path prints.
+/// A position in a tree: its depth, and the printed length of its path.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fit {
     depth: usize,
@@ -19,7 +19,7 @@ pub(crate) struct Fit {
 }
 
 impl Fit {
-    /// The place of a node.
+    /// Returns the position of a node.
     pub(crate) fn of(tree: &Tree, at: u32) -> Self {
         let mut fit = Self {
             depth: 0,
@@ -32,7 +32,7 @@ impl Fit {
         fit
     }
 
-    /// The place of a child.
+    /// Returns the position of a child.
     pub(crate) fn child(self, label: &Label) -> Self {
         let dot = usize::from(self.depth > 0);
         Self {
@@ -41,7 +41,7 @@ impl Fit {
         }
     }
 
-    /// The place of a node under these labels.
+    /// Returns the position of the descendant that `labels` lead to.
     pub(crate) fn below(self, labels: &[Label]) -> Self {
         labels.iter().fold(self, Self::child)
     }
@@ -56,7 +56,7 @@ impl Fit {
         Ok(())
     }
 
-    /// Whether a node with this content fits here.
+    /// Checks that a node with this content stays within the limits at this position.
     pub(crate) fn check_content(self, content: &Content) -> Result<(), EditErrorKind> {
         self.check()?;
         match content {
@@ -77,7 +77,7 @@ impl Fit {
         Ok(())
     }
 
-    /// Whether a node and everything in it fits here, coming from its present place.
+    /// Checks that a node and its descendants stay within the limits when moved to this position.
     pub(crate) fn check_moved(self, tree: &Tree, at: u32) -> Result<(), EditErrorKind> {
         self.check()?;
         let from = Self::of(tree, at);
@@ -97,7 +97,7 @@ impl Fit {
 }
 
 pub(crate) fn check_value(value: &Value) -> Result<(), EditErrorKind> {
-    // What people count: a text or bytes without their length and type.
+    // Report the size that users expect: strings and bytes without their length prefix and type tag.
     let bytes = match value {
         Value::Text(text) => text.len(),
         Value::Bytes(bytes) => bytes.as_slice().len(),
@@ -119,14 +119,14 @@ pub(crate) fn check_attributes(attributes: Option<&Attributes>) -> Result<(), Ed
     }
 }
 
-/// Whether a node may take so many bytes with these values in them.
+/// Returns whether a node of this size, with these values, is within the limit.
 pub(crate) fn bytes_fit<'v>(bytes: usize, mut values: impl Iterator<Item = &'v Value>) -> bool {
-    // Within the limit of one value each of them is.
+    // If the total is within the limit for one value, no single value can exceed it.
     bytes <= VALUE_BYTES_MAX
         || (bytes <= NODE_BYTES_MAX && values.all(|value| check_value(value).is_ok()))
 }
 
-/// Whether a node may hold all of this.
+/// Checks the combined parts of a node against the node limits.
 pub(crate) fn node_fits(
     label: &Label,
     value: Option<&Value>,

@@ -1,27 +1,28 @@
-//! Interchange: trees as documents, and documents as trees.
+//! Converts trees to and from document formats.
 //!
 //! | format | feature | keeps |
 //! |---|---|---|
 //! | plain JSON | `json` | labels, order, the types of JSON; the rest is listed in `Losses` |
 //! | typed JSON | `json` | everything |
 //! | plain XML | `xml` | labels, order, values and attributes as text; the rest is listed |
-//! | typed XML | `xml` | everything, but for characters that XML has not in labels: those are listed |
+//! | typed XML | `xml` | everything except label characters that XML forbids, which are listed in `Losses` |
 //! | CSV, to read | `csv` | a table: each row is a bag of Texts, labelled by the header |
-//! | JSON Lines, to read | `json` | as plain JSON: `JsonLines` makes one list of them |
+//! | JSON Lines, to read | `json` | as plain JSON: `JsonLines` turns the lines into one list |
 //! | MessagePack | `messagepack` | everything |
-//! | TYTX | `tytx` | everything; Genro's typed texts, for trees that go there and come from there |
-//! | postcard | `postcard` | everything, in the least time; the native form |
+//! | TYTX | `tytx` | everything; Genro's typed format, for exchanging trees with Genro |
+//! | postcard | `postcard` | everything; the native and fastest format |
 //!
-//! *Everything* is labels, order, values with their types, attributes (of the root too), and
-//! resolvers by name and parameters. Ids, revisions and overlays are part of no format.
+//! In the table, *everything* means labels, order, values with their types, attributes (of the root too), and resolvers
+//! by name and parameters. No format includes ids, revisions or overlays.
 //!
-//! Readers take UTF-8. `Utf8Reader`, of the feature `encodings`, converts other encodings to it, and `DocumentForm`
-//! recognises the format of a file. The features `csv` and `xml` include both.
+//! Readers expect UTF-8. With the feature `encodings`, `Utf8Reader` converts other encodings to UTF-8, and
+//! `DocumentForm` detects the format of a file. The features `csv` and `xml` also enable these two types.
 //!
-//! Readers never recurse, and take trees of the full depth. They refuse input beyond their [`ReadLimits`] or beyond the
-//! limits of a bag node, with a [`FormatError`] that gives the position. `Item`s are for documents too large for memory:
-//! rows to merge as they come. To detect duplicates, such a reader keeps the labels of the open bags: some 50 bytes for each
-//! child that an open bag has had, less than half of the child's memory in a tree.
+//! Readers never recurse, and accept trees of the maximum depth. Input that exceeds the [`ReadLimits`] or the limits of
+//! a bag node is rejected with a [`FormatError`] that reports the position. For a document too large for memory, a
+//! streaming reader yields `Item`s, which can be merged as they arrive. To detect duplicates, a streaming reader keeps
+//! the child labels of each open bag. That costs about 50 bytes per child, less than half of the child's memory in a
+//! tree.
 
 mod assemble;
 #[cfg(feature = "json")]

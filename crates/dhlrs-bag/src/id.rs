@@ -1,12 +1,12 @@
-//! Node ids, in two spaces: what is logged never meets the id of a mere overlay.
+//! Node ids. Logged nodes and overlay nodes use separate id spaces.
 
 use std::{cmp::Ordering, fmt};
 
 /// The identity of one node: 16 opaque bytes that survive rename, sort and move.
 ///
-/// In an owned store it is a counter, which [`Bag`](crate::Bag) keeps and never uses twice; in a
-/// replicated store it is derived from the events. Nodes that exist only as an overlay have ids of
-/// a space of their own, which no op that is logged depends on.
+/// In an owned store, ids come from a counter in the [`Bag`](crate::Bag) and are never reused. In a replicated store,
+/// ids are derived from the events. Overlay-only nodes use a separate id space, so logged ops never depend on their
+/// ids.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeId([u8; 16]);
@@ -15,7 +15,7 @@ impl NodeId {
     /// The root of every tree.
     pub const ROOT: Self = Self([0; 16]);
 
-    /// The id that these bytes spell.
+    /// Creates an id from its bytes.
     #[inline]
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)
@@ -39,7 +39,7 @@ impl NodeId {
         u128::from_be_bytes(self.0) & OVERLAY_SPACE == OVERLAY_SPACE
     }
 
-    /// Of an overlay where nothing is stored, and not of what is inside it.
+    /// Returns the id of an overlay at a path where nothing is stored. Its descendants have other ids.
     pub(crate) const fn lone_overlay(counter: u64) -> Self {
         Self((LONE_SPACE | counter as u128).to_be_bytes())
     }
@@ -49,7 +49,7 @@ impl NodeId {
         bits & LONE_SPACE == LONE_SPACE && !self.is_way()
     }
 
-    /// Of a bag that is there only because an overlay is in it.
+    /// Returns the id of a bag that exists only because it contains an overlay.
     pub(crate) const fn way(counter: u64) -> Self {
         Self((WAY_SPACE | counter as u128).to_be_bytes())
     }
@@ -58,7 +58,7 @@ impl NodeId {
         u128::from_be_bytes(self.0) & WAY_SPACE == WAY_SPACE
     }
 
-    /// The id `n` places further on; a branch that is placed at once takes consecutive ids.
+    /// Returns this id plus `n`. A branch that is inserted as a whole gets consecutive ids.
     pub(crate) const fn plus(&self, n: u64) -> Self {
         Self(
             u128::from_be_bytes(self.0)
@@ -67,7 +67,7 @@ impl NodeId {
         )
     }
 
-    /// The counter behind a counted id.
+    /// Returns the counter value, if this id was generated from a counter.
     pub(crate) const fn counter(&self) -> Option<u64> {
         let number = u128::from_be_bytes(self.0);
         if number <= u64::MAX as u128 {
@@ -83,7 +83,8 @@ const WAY_SPACE: u128 = OVERLAY_SPACE | 1 << 63;
 const LONE_SPACE: u128 = OVERLAY_SPACE | 1 << 62;
 
 impl Ord for NodeId {
-    /// As bytes, compared as one number: an ordered map of ids does little else.
+    /// Byte order, computed as one integer comparison because it dominates the cost of ordered
+    /// maps.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))

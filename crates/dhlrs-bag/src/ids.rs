@@ -1,5 +1,5 @@
-//! From node ids to slots. Counted ids are near one another, so a radix tree of small leaves has
-//! them at 4 bytes each; ids of replicated stores, and counted ones that are far apart, are hashed.
+//! Maps node ids to arena slots. Dense counter ids are stored in a radix tree with small leaves, at 4 bytes each.
+//! Sparse counter ids and the ids of replicated stores are hashed.
 
 use triomphe::Arc;
 
@@ -14,10 +14,10 @@ const LEAF: usize = 1 << LEAF_BITS;
 const FAN_BITS: u32 = 4;
 const FAN: usize = 1 << FAN_BITS;
 
-/// Counted ids go into the radix tree up to so many for each node that there is. Beyond, a leaf
-/// could stand for one node only, and ids read from a stranger's image would cost what they like.
+/// A counter id is stored in the radix tree only if it is within this multiple of the node count. With sparser ids,
+/// each leaf could hold a single node, so an untrusted image could waste arbitrary memory.
 const SPREAD_MAX: u64 = 8;
-/// Counted ids that are near whatever else there is.
+/// The number of counter ids that are always treated as dense, regardless of the tree's size.
 const NEAR_IDS: u64 = 1024;
 
 #[derive(Clone)]
@@ -29,7 +29,7 @@ pub(crate) struct Ids {
     hashed_len: u64,
 }
 
-/// Counted ids one after the other, in slots one after the other.
+/// A range of consecutive counter ids whose nodes occupy consecutive arena slots.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Run {
     first: u64,
@@ -59,7 +59,7 @@ impl Ids {
         }
     }
 
-    /// The slot of an id. `hash` is asked for, and `is` decides, only where ids are hashed.
+    /// Returns the arena slot of the node with this id. `hash` and `is` are called only for hashed ids.
     pub(crate) fn find(
         &self,
         id: NodeId,
@@ -94,7 +94,7 @@ impl Ids {
         }
     }
 
-    /// Adds an id that is not there yet, to a tree of so many nodes.
+    /// Adds a new id. `nodes` is the size of the tree.
     pub(crate) fn insert(&mut self, id: NodeId, slot: u32, nodes: u64, hash: impl FnOnce() -> u32) {
         match Run::begin(id, slot, nodes) {
             Some(run) => self.insert_run(run),
@@ -105,7 +105,7 @@ impl Ids {
         }
     }
 
-    /// Adds ids that are not there yet.
+    /// Adds a run of ids that are not in the map yet.
     pub(crate) fn insert_run(&mut self, mut run: Run) {
         while run.len > 0 {
             let place = run.first as usize % LEAF;
@@ -121,7 +121,7 @@ impl Ids {
         }
     }
 
-    // The leaf of a counted id, made where there is none.
+    // Returns the leaf for a counter id, and creates the leaf if it is missing.
     fn leaf_of(&mut self, counter: u64) -> (&mut [u32; LEAF], &mut u32) {
         while beyond(counter, self.height) {
             if let Some(root) = self.root.take() {
@@ -146,7 +146,7 @@ impl Ids {
         }
     }
 
-    /// Removes the id of this slot, and returns `false` if it is a hashed one, which stays.
+    /// Removes a node's id from the radix tree. For a hashed id, removes nothing and returns `false`.
     pub(crate) fn remove_if_counted(&mut self, id: NodeId, slot: u32) -> bool {
         let counter = id.counter().filter(|id| self.counted(*id) == Some(slot));
         if let Some(counter) = counter {
@@ -155,9 +155,9 @@ impl Ids {
         counter.is_some()
     }
 
-    /// Removes hashed ids, each given as its hash and its slot.
+    /// Removes hashed ids. Each entry is the hash of an id and the node's arena slot.
     pub(crate) fn remove_hashed(&mut self, entries: &mut [(u32, u32)]) {
-        // In this order, each table of the index is fetched from memory once.
+        // Sort by hash, so that each table of the index is fetched from memory only once.
         entries.sort_unstable_by_key(|(hash, _)| *hash);
         for (hash, slot) in entries {
             Arc::make_mut(&mut self.hashed).remove(*hash, *slot);
@@ -166,8 +166,7 @@ impl Ids {
     }
 
     fn remove_counted(&mut self, counter: u64) {
-        // A node that this empties goes, so that ids that are gone take no room: the highest one
-        // with nothing beside the way down.
+        // Free the highest radix node that contains only this id, so that removed ids use no memory.
         let mut place = &mut self.root;
         let mut level = self.height;
         while !is_alone(place.as_deref(), counter, level) {
@@ -192,7 +191,7 @@ impl Ids {
 }
 
 impl Run {
-    /// A run of one, if the id is near those of a tree of so many nodes.
+    /// Starts an id range with one id. Returns `None` unless the id counts as dense for a tree of `nodes` nodes.
     pub(crate) fn begin(id: NodeId, slot: u32, nodes: u64) -> Option<Self> {
         let near = nodes.saturating_mul(SPREAD_MAX).saturating_add(NEAR_IDS);
         let first = id.counter().filter(|counter| *counter <= near)?;
@@ -203,7 +202,8 @@ impl Run {
         })
     }
 
-    /// Takes the next id, if it is that and in the next slot.
+    /// Extends the id range by one if both `id` and `slot` are next in sequence. Returns whether the range was
+    /// extended.
     #[inline]
     pub(crate) fn extend(&mut self, id: NodeId, slot: u32) -> bool {
         let next = self.first + u64::from(self.len);
@@ -218,7 +218,7 @@ impl Run {
     }
 }
 
-// Whether nothing but this id is in a node.
+// Returns whether the radix node contains no id other than this id.
 fn is_alone(node: Option<&Radix>, counter: u64, level: u32) -> bool {
     let (mut node, mut level) = (node, level);
     loop {
@@ -239,7 +239,7 @@ fn beyond(counter: u64, height: u32) -> bool {
     bits < u64::BITS && counter >> bits != 0
 }
 
-// Which of the nodes below an inner one: the lowest of these has level 1.
+// The child index within an inner node. The lowest inner nodes are at level 1.
 fn digit(counter: u64, level: u32) -> usize {
     let shift = LEAF_BITS + level.saturating_sub(1) * FAN_BITS;
     (counter >> shift.min(u64::BITS - 1)) as usize % FAN

@@ -1,4 +1,4 @@
-//! Images: all of a tree that a checkpoint keeps, so that later ops find the same ids in it.
+//! Images: the tree state that a checkpoint stores. Ids are preserved, so that later ops still apply.
 
 use crate::{
     Attributes, Bag, ImageError, ImageErrorKind, Label, NodeId, ResolverRef, Tree, Value,
@@ -9,27 +9,27 @@ use crate::{
     walk::Cursor,
 };
 
-/// One node of an image: all of it that is logged.
+/// One node of an image, with all of the node's logged state.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ImageRow {
-    /// 0 for the root, one more for each bag around.
+    /// The number of the node's ancestors; 0 for the root.
     pub depth: u16,
     /// The node's id.
     pub id: NodeId,
-    /// Its label; the root has none.
+    /// The node's label; `None` for the root.
     pub label: Option<Label>,
-    /// `None` is a bag, whose children are the deeper rows that follow.
+    /// The node's value. `None` means that the node is a bag, whose children are the deeper rows that follow.
     pub value: Option<Value>,
-    /// Its attributes.
+    /// The node's attributes.
     pub attributes: Attributes,
-    /// Its resolver.
+    /// The node's resolver.
     pub resolver: Option<ResolverRef>,
-    /// The revision of its last change.
+    /// The revision of the node's last change.
     pub revision: u64,
 }
 
-/// The counters that an image has beside its rows.
+/// The counters that an image stores in addition to its rows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ImageCounters {
@@ -39,8 +39,8 @@ pub struct ImageCounters {
     pub next_id: u64,
 }
 
-/// A tree as rows in pre-order, the root first, overlays left out; [`Bag::restore`] makes an equal
-/// tree of them, with equal ids, revisions and counters.
+/// The rows of a tree in pre-order, starting with the root and excluding overlays. [`Bag::restore`] rebuilds the tree
+/// from these rows, with the same ids, revisions and counters.
 #[derive(Clone)]
 pub struct Image<'a> {
     tree: &'a Tree,
@@ -48,7 +48,7 @@ pub struct Image<'a> {
     cursor: Cursor<'a>,
 }
 
-/// Where an [`Image`] stands, kept while nothing is borrowed.
+/// The saved position of an [`Image`]. It does not borrow the tree.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImagePosition {
     root_is_due: bool,
@@ -56,7 +56,7 @@ pub struct ImagePosition {
 }
 
 impl Tree {
-    /// The image of this tree.
+    /// Returns the image of this tree.
     pub fn image(&self) -> Image<'_> {
         Image {
             tree: self,
@@ -65,7 +65,7 @@ impl Tree {
         }
     }
 
-    /// The counters that belong to the rows of [`Tree::image`].
+    /// Returns the counters that belong to the rows of [`Tree::image`].
     pub fn image_counters(&self) -> ImageCounters {
         ImageCounters {
             revision: self.revision,
@@ -75,7 +75,7 @@ impl Tree {
 }
 
 impl Image<'_> {
-    /// Where the image stands.
+    /// The current position, for resuming later.
     pub fn pause(&self) -> ImagePosition {
         ImagePosition {
             root_is_due: self.root_is_due,
@@ -83,7 +83,7 @@ impl Image<'_> {
         }
     }
 
-    /// The image from there on, of the same snapshot.
+    /// Resumes at `position`, which must come from the same snapshot.
     pub fn resume(mut self, position: &ImagePosition) -> Self {
         self.root_is_due = position.root_is_due;
         self.cursor.resume(&position.walk);
@@ -116,7 +116,7 @@ impl Iterator for Image<'_> {
     }
 }
 
-/// Takes in the rows of an image one by one.
+/// Restores a bag from the rows of an image, one row at a time.
 #[derive(Debug)]
 pub struct Restore {
     tree: Tree,
@@ -126,7 +126,7 @@ pub struct Restore {
 }
 
 impl Restore {
-    /// Begins with nothing; `seed` is that of [`Bag::with_seed`].
+    /// Starts a restore. See [`Bag::with_seed`] for the meaning of `seed`.
     pub fn new(counters: ImageCounters, seed: u64) -> Self {
         let mut tree = Tree::new(seed);
         Self {
@@ -137,10 +137,10 @@ impl Restore {
         }
     }
 
-    /// Takes in the next row.
+    /// Adds the next row.
     ///
     /// # Errors
-    /// When the row cannot stand there; see [`ImageErrorKind`].
+    /// Fails if the row is invalid at this position; see [`ImageErrorKind`].
     pub fn push(&mut self, row: ImageRow) -> Result<(), ImageError> {
         let refuse = |kind| Err(ImageError::new(kind, self.rows));
         let depth = usize::from(row.depth);
@@ -158,7 +158,7 @@ impl Restore {
         if self.rows == 0 || depth == 0 {
             return refuse(ImageErrorKind::Root);
         }
-        // What was moved on several replicas at once may stand deeper than any of them could have put it.
+        // Concurrent moves on several replicas can nest a node deeper than any single replica allows.
         if depth > self.loader.depth() {
             return refuse(ImageErrorKind::Depth);
         }
@@ -182,10 +182,10 @@ impl Restore {
         Ok(())
     }
 
-    /// The bag.
+    /// Returns the restored bag.
     ///
     /// # Errors
-    /// When there was no row.
+    /// Fails if no row was pushed.
     pub fn finish(mut self) -> Result<Bag, ImageError> {
         if self.rows == 0 {
             return Err(ImageError::new(ImageErrorKind::Root, 0));
@@ -198,10 +198,10 @@ impl Restore {
 }
 
 impl Bag {
-    /// The bag that this is an image of: equal in content, ids, revisions and counters.
+    /// Restores a bag from its image, with the same content, ids, revisions and counters.
     ///
     /// # Errors
-    /// When the rows are no image; see [`ImageErrorKind`].
+    /// Fails if the rows are not a valid image; see [`ImageErrorKind`].
     pub fn restore(
         counters: ImageCounters,
         rows: impl IntoIterator<Item = ImageRow>,

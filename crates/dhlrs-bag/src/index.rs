@@ -1,10 +1,10 @@
-//! A persistent hash index from a hash of 32 bits to slots: one small table, or a radix of sixteen
-//! where it is wide, so that a write after a snapshot copies one small table and its spine.
+//! A copy-on-write index from 32-bit hashes to arena slots. A small index is one table, and a large index is a 16-way
+//! radix tree of tables. A write after a snapshot therefore copies only one table and its ancestors.
 
 use hashbrown::{HashTable, hash_table};
 use triomphe::Arc;
 
-// What a table of 512 places takes. A write after a snapshot copies 4.5 KiB then, as much as a page.
+// The capacity of a table with 512 buckets. A write after a snapshot then copies 4.5 KiB, the size of a page.
 const TABLE_ENTRIES_MAX: usize = 448;
 const RADIX_BITS: u32 = 4;
 const FAN: usize = 1 << RADIX_BITS;
@@ -38,19 +38,19 @@ impl Index {
         Self::Table(HashTable::new())
     }
 
-    /// Has room for so many, up to what one small table takes.
+    /// Reserves capacity for `entries`, up to the size of one small table.
     pub(crate) fn with_room(entries: usize) -> Self {
         Self::Table(HashTable::with_capacity(entries.min(TABLE_ENTRIES_MAX)))
     }
 
-    /// Gives back room that nothing is in.
+    /// Releases unused capacity.
     pub(crate) fn shrink(&mut self) {
         if let Self::Table(table) = self {
             table.shrink_to_fit(|entry| spread(entry.hash));
         }
     }
 
-    /// The slot under `hash` that `is` the one.
+    /// Finds the arena slot that is indexed under `hash` and satisfies the predicate `is`.
     #[inline]
     pub(crate) fn find(&self, hash: u32, mut is: impl FnMut(u32) -> bool) -> Option<u32> {
         let mut node = self;
@@ -70,7 +70,7 @@ impl Index {
         }
     }
 
-    /// Adds a slot unless there is one under `hash` that `is` the same, and says whether it did.
+    /// Adds a slot, unless an existing slot with `hash` satisfies `is`. Returns whether the slot was added.
     pub(crate) fn insert_new(
         &mut self,
         hash: u32,
@@ -96,7 +96,7 @@ impl Index {
         is_new
     }
 
-    /// Adds a slot that is not in it yet.
+    /// Adds a slot that is not in the index yet.
     pub(crate) fn insert(&mut self, hash: u32, slot: u32) {
         let mut node = self;
         let mut digits = hash;
@@ -143,7 +143,7 @@ fn split(table: &HashTable<Entry>, bits_used: u32) -> Index {
     Index::Radix(Box::new(parts.map(|part| Arc::new(Index::Table(part)))))
 }
 
-// A table looks at the lowest and the seven highest of 64 bits.
+// The hash table uses the lowest bits and the top seven bits of a 64-bit hash.
 fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }

@@ -9,7 +9,7 @@
 //! bag.set("orders.o1?priority", 3)?;
 //! let before = bag.snapshot();
 //!
-//! // An edit is judged first, and what it comes to is applied then: here, or to a copy elsewhere.
+//! // An edit is validated first. The resulting ops are then applied, here or on a replica.
 //! let paid = Edit::set(Path::parse("orders.#0.status")?.into_owned(), "paid");
 //! let ops: Vec<Op> = bag.order(&paid.into())?;
 //! let changes = bag.apply(&ops, 3);
@@ -20,16 +20,16 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! - **Reading** ([`Tree`], [`BagNode`]) works alike on a [`Bag`] and on a [`Snapshot`]. Nothing scans a bag: a label is
-//!   found in O(1), an index in O(log n).
-//! - **Writing** is an [`Edit`] in paths and positions, judged by [`Bag::order`], which may refuse
-//!   it, then [`Op`]s in node ids for [`Bag::apply`], which cannot fail and reports [`Change`]s.
-//! - **Comparing** ([`Tree::diff`], [`Tree::undo`]) gives ops as well; [`Bag::patch`] makes one tree
-//!   of another.
-//! - **Overlays** ([`Bag::set_overlay`]) are shown and never stored.
-//! - The feature `serde` encodes the types that are sent and logged; decoding makes the checks of the constructors. It also
-//!   reads and writes values of any serde type ([`Tree::get_as`], [`Bag::set_from`]).
-//! - The features `json`, `xml`, `messagepack`, `postcard` and `tytx` are documents ([`formats`]).
+//! - **Reading** ([`Tree`], [`BagNode`]) works the same on a [`Bag`] and on a [`Snapshot`]. Lookups never scan a bag: a
+//!   label is found in O(1), an index in O(log n).
+//! - **Writing** has two steps. [`Bag::order`] validates an [`Edit`], which uses paths and positions, and either
+//!   rejects it or returns [`Op`]s, which use node ids. [`Bag::apply`] applies the ops and reports [`Change`]s; it
+//!   cannot fail.
+//! - **Comparing** ([`Tree::diff`], [`Tree::undo`]) also returns ops. [`Bag::patch`] turns one tree into another.
+//! - **Overlays** ([`Bag::set_overlay`]) are values that readers see, but that are never persisted.
+//! - The feature `serde` encodes the types that are sent and logged; decoding validates them as the constructors do.
+//!   The feature also reads and writes values of any serde type ([`Tree::get_as`], [`Bag::set_from`]).
+//! - The features `json`, `xml`, `messagepack`, `postcard` and `tytx` add document formats ([`formats`]).
 //!
 //! No IO, no clock, no random source, no recursion. Other crates count revisions, keep logs and notify subscribers.
 

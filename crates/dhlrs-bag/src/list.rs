@@ -1,7 +1,7 @@
-//! The order of the items of a marked list, which can differ from that of the tree.
+//! The item order of a bag that is marked as a list. This order can differ from the order of the children in the tree.
 //!
-//! Replicas interleave concurrent children, and mirrors and forwards do not carry the order of the tree. So each item has a
-//! rank, which follows from its label and its attributes.
+//! A list cannot rely on the order of a bag's children: replicas interleave concurrent insertions, and mirrors and
+//! forwards do not preserve that order. So each item has a rank, a sort key derived from its label and its attributes.
 
 mod index;
 pub(crate) mod numbers;

@@ -1,4 +1,4 @@
-//! Children are listed in their bag: put in, taken out, given another label or another order.
+//! Maintains the child list of a bag: insertion, removal, renaming and reordering.
 
 use crate::{
     Label, Tree,
@@ -19,7 +19,8 @@ impl Tree {
         }
     }
 
-    /// Makes a node in a bag that has no child of its label; `parent` and `leaf` are filled in.
+    /// Creates a node in a bag, and sets the node's `parent` and `leaf`. The bag must not already have a child with the
+    /// same label.
     pub(crate) fn add_in(
         &mut self,
         bag: u32,
@@ -46,8 +47,8 @@ impl Tree {
         at
     }
 
-    /// Lists a child in a bag, maybe before the child is there, and says in which leaf it is. Notes
-    /// what room the bag has left, if that is another.
+    /// Adds a child to a bag's ordered list of children, and returns the child's leaf in the order tree. The child node
+    /// need not exist yet. If `room` is set, it replaces the bag's reserved arena slots.
     fn list_child(
         &mut self,
         bag: u32,
@@ -112,7 +113,7 @@ impl Tree {
         Some(leaf)
     }
 
-    /// Makes many children of few, and says what their order is.
+    /// Converts a small list of children to the large representation, and returns the new order.
     fn widen(&mut self, bag: u32, view: View, (list, hashes): (&[u32], &[u32])) -> Option<u32> {
         let slots = &mut self.slots;
         let order = self.sequences.build(list, &mut place_slots(slots));
@@ -126,7 +127,7 @@ impl Tree {
         Some(order)
     }
 
-    /// Takes a node out of its bag; it keeps what is in it.
+    /// Detaches a node from its bag. The node keeps its children.
     pub(crate) fn detach(&mut self, child: u32) {
         let view = self.view_of(child);
         let slot = self.slot(child);
@@ -180,7 +181,7 @@ impl Tree {
         self.index_item(parent, view, at);
     }
 
-    /// Gives the stored children of a bag another order.
+    /// Reorders the stored children of a bag.
     pub(crate) fn reorder(&mut self, at: u32, order: &[u32]) {
         let sorted = match self.children(at, View::Stored).map(|own| &own.listed) {
             None => return,
@@ -201,8 +202,8 @@ impl Tree {
         }
     }
 
-    /// A slot for the next child of a bag: one of the bag's own, so that siblings lie together, or
-    /// else any that is free. What room is left to the bag then, if that is another.
+    /// Allocates an arena slot for the next child of a bag. Prefers the bag's reserved slots, so that siblings are
+    /// adjacent, and otherwise uses any free slot. Also returns the bag's remaining reservation if it changed.
     fn claim_in(&mut self, bag: u32, view: View) -> (u32, Option<Room>) {
         let children = self.children(bag, view);
         let (len, own) = children.map_or((0, Room::default()), |own| (own.len(), own.room));
@@ -214,7 +215,7 @@ impl Tree {
         }
         if room.left == 0 {
             let left = Room::of(len);
-            // 2^32 nodes take 400 GiB; the process is gone before the numbers are.
+            // 2^32 nodes need 400 GiB, so memory runs out before slot numbers do.
             let next = self.slots.grow(left).unwrap_or(NONE);
             room = Room { next, left };
         }

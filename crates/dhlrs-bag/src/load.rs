@@ -1,5 +1,5 @@
-//! Bulk load: nodes come in pre-order and go last into their bags, so that each bag's order and
-//! index are made as it fills and put in place once, when it ends.
+//! Bulk load: nodes arrive in pre-order and are appended to their bags. A bag's child order and label index are built
+//! as the children arrive, and are attached to the bag after its last child.
 
 use std::fmt;
 
@@ -15,45 +15,45 @@ use crate::{
     slot::{Extra, Held, Slot, View},
 };
 
-/// Puts nodes into a tree that nobody reads before [`Loader::finish`].
+/// Bulk-loads nodes into a tree. The tree must not be read before [`Loader::finish`].
 pub(crate) struct Loader {
-    // Of each depth that was come by; those from `depth` on are over and kept for their room.
+    // One entry per depth visited. Entries from `depth` on are finished, and kept to reuse their allocations.
     bags: Vec<Filling>,
     depth: usize,
     ids: Run,
 }
 
-/// A node to put in.
+/// A node to be loaded.
 pub(crate) struct Loaded {
     pub(crate) id: NodeId,
     pub(crate) label: Label,
-    /// `None` is a bag.
+    /// The node's value; `None` for a bag.
     pub(crate) value: Option<Value>,
     pub(crate) extra: Option<Arc<Extra>>,
     pub(crate) revision: u64,
 }
 
-/// A bag in the midst of its children.
+/// A bag whose children are being loaded.
 struct Filling {
     bag: u32,
     view: View,
     len: u32,
-    /// How many the bag before had: bags beside one another are often alike.
+    /// The child count of the previous bag, as a size hint: adjacent bags are often similar.
     expected: usize,
     room: Room,
-    /// The hashes of the labels of few, as they come.
+    /// The label hashes of a small bag, in insertion order.
     hashes: Vec<u32>,
-    /// The labels of many.
+    /// The label index of a large bag.
     labels: Index,
-    /// The leaf that is being filled, and what is in it; few children are in none.
+    /// The leaf that is being filled with `children`. Small bags use no leaf.
     leaf: u32,
     children: Vec<u32>,
-    /// The leaves before it.
+    /// The leaves before the current leaf.
     leaves: Vec<u32>,
 }
 
 impl Loader {
-    /// Begins to put nodes behind what is in `bag`.
+    /// Begins to append nodes to `bag`.
     pub(crate) fn new(tree: &mut Tree, bag: u32, view: View) -> Self {
         let mut filling = Filling::new();
         filling.begin(bag, view);
@@ -77,27 +77,28 @@ impl Loader {
         }
     }
 
-    /// How many bags the next node may go into: 1, and one more for each that is open.
+    /// Returns the number of bags that could be the next node's parent: 1 for the target bag, plus each open bag below
+    /// it.
     pub(crate) fn depth(&self) -> usize {
         self.depth
     }
 
-    /// The bag that the next node may go into `depth` bags below the first.
+    /// Returns the open bag that is `depth` levels below the target bag.
     #[cfg(feature = "json")]
     pub(crate) fn bag(&self, depth: usize) -> Option<u32> {
         let open = self.bags.get(..self.depth)?;
         open.get(depth).map(|filling| filling.bag)
     }
 
-    /// Whether a node was put in with this id.
+    /// Returns whether a node with this id has been loaded.
     pub(crate) fn has(&self, tree: &Tree, id: NodeId) -> bool {
         self.ids.has(id) || tree.by_id(id).is_some()
     }
 
-    /// Puts a node last into the bag that is open `depth` bags below the first, and ends those
-    /// below that. `false` when the bag has its label, or is not open; nothing is put in then.
+    /// Appends a node to the open bag at `depth`, and closes the deeper bags. Returns `false` and inserts nothing
+    /// if the label is taken or no bag is open at that depth.
     ///
-    /// The id must be one that no other node has.
+    /// The node's id must be unique in the tree.
     pub(crate) fn push(&mut self, tree: &mut Tree, depth: usize, node: Loaded) -> bool {
         self.close_to(tree, depth + 1);
         let Some(filling) = self.bags.get_mut(depth).filter(|_| depth < self.depth) else {
@@ -115,7 +116,7 @@ impl Loader {
         tree.put(Slot {
             id: node.id,
             label: node.label,
-            // A bag holds its children when it ends.
+            // A bag receives its children when it is closed.
             held: Held::Scalar(node.value.unwrap_or(Value::Null)),
             extra: node.extra,
             revision: node.revision,
@@ -129,7 +130,7 @@ impl Loader {
         true
     }
 
-    /// Ends all bags.
+    /// Closes all open bags.
     pub(crate) fn finish(mut self, tree: &mut Tree) {
         self.close_to(tree, 0);
         tree.put_run(self.ids);
@@ -177,7 +178,8 @@ impl Filling {
         self.room = Room::default();
     }
 
-    /// Notes the label of a child that is listed next, unless one that `is` the same is there.
+    /// Records the label of the next child. Returns `false` if `is` identifies an existing child with the same
+    /// label.
     fn note(&mut self, child: u32, hash: u32, is: impl Fn(u32) -> bool) -> bool {
         if self.leaf != NONE {
             return self.labels.insert_new(hash, child, is);
@@ -190,7 +192,7 @@ impl Filling {
         is_new
     }
 
-    /// Lists a child last, and says in which leaf it is.
+    /// Appends a child, and returns its leaf.
     fn list(&mut self, tree: &mut Tree, child: u32) -> u32 {
         if self.leaf == NONE && self.children.len() == FEW_MAX {
             self.widen(tree, child);
@@ -208,7 +210,7 @@ impl Filling {
         self.leaf
     }
 
-    // Makes many of few and of the child that is one too many.
+    // Switches to the large-bag representation, including the child that exceeded the limit.
     fn widen(&mut self, tree: &mut Tree, child: u32) {
         self.labels = Index::with_room(self.expected);
         let children = self.children.iter().chain([&child]);

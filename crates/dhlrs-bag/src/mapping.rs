@@ -1,4 +1,4 @@
-//! What users of maps expect of a bag, each in one call.
+//! Map-style convenience methods of a bag.
 
 use dhlrs_path::Path;
 
@@ -8,10 +8,10 @@ use crate::{
 };
 
 impl Bag {
-    /// Writes a path only where nothing is, and says whether it did.
+    /// Writes to a path only if it does not exist. Returns whether it wrote.
     ///
     /// # Errors
-    /// `BadPath` for a text that is no path, and those of [`order`](Self::order).
+    /// `BadPath` for an invalid path, and the errors of [`order`](Self::order).
     pub fn set_default(
         &mut self,
         path: &str,
@@ -40,12 +40,10 @@ impl Bag {
         }
     }
 
-    /// Takes a node away and hands it back with everything in it, as a branch of one; a missing one
-    /// is `None`.
+    /// Removes a node, and returns it with its descendants as a branch. `None` if it is missing.
     ///
     /// # Errors
-    /// `BadPath` for a text that is no path, has a query or is the root, and those of
-    /// [`order`](Self::order).
+    /// `BadPath` for a path that is invalid, has a query or is the root, and the errors of [`order`](Self::order).
     pub fn pop_node(&mut self, path: &str) -> Result<Option<Branch>, EditError> {
         let path = Path::parse(path).map_err(EditError::from_path)?;
         if path.query().is_some() {
@@ -65,7 +63,7 @@ impl Bag {
                 attributes: node.attributes().clone(),
                 resolver: node.resolver().cloned(),
             };
-            // What stood in a tree keeps the rules of a branch; only a branch can be too long.
+            // Nodes from a tree already satisfy the rules of a branch, except for its size limit.
             let pushed = std::iter::once(own)
                 .chain(inside)
                 .try_for_each(|row| builder.push(row));
@@ -79,10 +77,10 @@ impl Bag {
         Ok(popped.map(|(_, branch)| branch))
     }
 
-    /// Takes away everything in a bag; of an empty path, in the root.
+    /// Removes all children of a bag. The empty path clears the root.
     ///
     /// # Errors
-    /// `BadPath` for a text that is no path, and those of [`order`](Self::order).
+    /// `BadPath` for an invalid path, and the errors of [`order`](Self::order).
     pub fn clear(&mut self, path: &str) -> Result<(), EditError> {
         let path = Path::parse(path)
             .map_err(EditError::from_path)?
@@ -93,8 +91,7 @@ impl Bag {
     /// Merges a branch into a bag: existing bag nodes are overwritten, and missing ones are created.
     ///
     /// # Errors
-    /// `BadPath` for a text that is no path, and those of [`order`](Self::order); nothing has
-    /// changed then.
+    /// `BadPath` for an invalid path, and the errors of [`order`](Self::order). On error, the bag is unchanged.
     pub fn merge(&mut self, path: &str, branch: Branch) -> Result<(), EditError> {
         let path = Path::parse(path)
             .map_err(EditError::from_path)?

@@ -1,4 +1,5 @@
-//! The reserved attributes by which a tree keeps the shape of a JSON document. `docs/reference/documents.md` has the rules.
+//! The reserved attributes that preserve the structure of a JSON document in a tree. See `docs/reference/documents.md`
+//! for the rules.
 
 use std::cmp::Ordering;
 
@@ -8,20 +9,21 @@ pub use crate::list::Rank;
 pub use crate::list::numbers::{by_number, by_numbers, edit_by_numbers, keep_numbers};
 use crate::{Attributes, BagNode, LIST_ITEMS_MAX, Name, Value, slot::View, walk::Open};
 
-/// The attribute of a bag that names its [`Shape`].
+/// The attribute that specifies a bag's [`Shape`].
 pub const SHAPE: &str = "_json";
-/// The attribute that has a key which cannot be a label.
+/// The attribute that stores a JSON key if the key is not a valid label.
 pub const KEY: &str = "_key";
-/// The start of the label of such a key. After a rename, the attribute no longer counts.
+/// The label prefix of a node whose key is stored in `KEY`. If a rename removes the prefix, the attribute is ignored.
 pub const KEY_LABEL: &str = "_key:";
-/// The attribute of a list item that has its label and its [`Rank`].
+/// The attribute that stores a list item's [`Rank`], together with the label for which the rank was written.
 pub const POSITION: &str = "_pos";
-/// The attribute of a list in which a number that is no label names a place; see [`by_numbers`].
+/// The attribute that lets paths address a list's items by number, as in `list.1`. A child whose label is that number
+/// takes precedence; see [`by_numbers`].
 pub const NUMBERS: &str = "_numbers";
-/// The attributes that belong to the form of a document, and are no data.
+/// The attributes that describe the structure of a document rather than its data.
 pub const ALL: [&str; 4] = [SHAPE, KEY, POSITION, NUMBERS];
 
-/// The write of one of these attributes. Null removes it.
+/// Returns an attribute map that writes one reserved attribute. A Null value removes the attribute.
 pub fn attribute(name: &'static str, value: impl Into<Value>) -> Attributes {
     Name::new(name)
         .map(|name| (name, value.into()))
@@ -31,7 +33,7 @@ pub fn attribute(name: &'static str, value: impl Into<Value>) -> Attributes {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
-    /// It counts only while each label [is that of an item](is_item).
+    /// The bag is a list. This applies only while every child has [a valid item label](is_item).
     List,
     Object,
 }
@@ -55,7 +57,8 @@ impl Shape {
 /// The only key of an object that describes an attachment.
 pub const FILE: &str = "$file";
 
-/// The description of the attachment that a bag node stands for. `None`: it has none, or also has content.
+/// Returns the description of the attachment that a bag node represents. `None`: the node has no attachment, or also
+/// has content.
 pub fn file_fields(
     value: Option<&Value>,
     attributes: &Attributes,
@@ -72,7 +75,7 @@ pub fn file_fields(
     Some(fields.map(|(field, name)| (field, attributes.get(name).cloned().unwrap_or_default())))
 }
 
-/// The key of a bag node in its object.
+/// Returns the key of a bag node in its object.
 pub fn key_of<'a>(label: &'a str, attributes: &'a Attributes) -> &'a str {
     match label.starts_with(KEY_LABEL) {
         true => attributes
@@ -88,7 +91,7 @@ pub fn is_number(label: &str) -> bool {
     label.bytes().all(|byte| byte.is_ascii_digit()) && (label.len() == 1 || !label.starts_with('0'))
 }
 
-/// Whether the label is a number, or has the form of those of `append`.
+/// Returns whether the label is a valid item label: a number, or a label of the form that `append` generates.
 pub fn is_item(label: &str) -> bool {
     let fits = |(at, byte)| match at {
         8 | 13 | 18 | 23 => byte == b'-',
@@ -97,7 +100,7 @@ pub fn is_item(label: &str) -> bool {
     is_number(label) || label.len() == 36 && label.bytes().enumerate().all(fits)
 }
 
-/// Numbers by their value, then all other labels by their bytes.
+/// Compares labels. Numeric labels sort first, by value; all other labels follow in byte order.
 pub fn label_order(a: &str, b: &str) -> Ordering {
     let rank = |label: &str| {
         if is_number(label) {
@@ -113,18 +116,18 @@ pub fn rank(item: BagNode<'_>) -> Rank {
     Rank::of(item.label(), item.attributes())
 }
 
-/// Whether the bag has the mark of a list, and that counts.
+/// Whether the bag is marked as a list, and all its children have valid item labels.
 pub fn is_marked_list(bag: BagNode<'_>) -> bool {
     bag.tree.is_marked_list(bag.at, View::Shown)
 }
 
-/// The children of any bag in the order of its JSON.
+/// Returns the children of any bag in the order in which they appear in JSON.
 pub fn children(bag: BagNode<'_>) -> impl Iterator<Item = BagNode<'_>> {
     let mut open = Open::in_list_order(bag.tree, bag.at, View::Shown, 0);
     std::iter::from_fn(move || Some(bag.tree.seen(open.next(bag.tree)?)))
 }
 
-/// The child that `#index` names. Below 0, it counts from the end.
+/// Returns the child that `#index` refers to. An index below 0 counts from the end.
 pub fn child_at(bag: BagNode<'_>, index: i64) -> Option<BagNode<'_>> {
     Some(bag.tree.seen(bag.tree.item_at(bag.at, View::Shown, index)?))
 }
@@ -134,7 +137,7 @@ pub fn index_of(child: BagNode<'_>) -> u64 {
     child.tree.index_of_item(child.at)
 }
 
-/// The path with a label in the place of one step. `None`: it would be too long.
+/// Returns the path with one step replaced by a label. `None`: the path would be too long.
 pub fn with_label(path: &Path<'_>, depth: usize, label: &str) -> Option<Path<'static>> {
     let rest = path.as_str().get(path.head(depth + 1).as_str().len()..)?;
     format!("{}{rest}", path.head(depth).child(label).ok()?)
@@ -142,7 +145,7 @@ pub fn with_label(path: &Path<'_>, depth: usize, label: &str) -> Option<Path<'st
         .ok()
 }
 
-/// The items of a bag that is a list in JSON, by its mark or by its labels.
+/// Returns the bag's items if the bag appears as a list in JSON, because of either a list marker or numeric labels.
 pub fn items(bag: BagNode<'_>) -> Option<Vec<BagNode<'_>>> {
     if Shape::of(bag.attributes()).is_some() {
         return is_marked_list(bag).then(|| children(bag).collect());

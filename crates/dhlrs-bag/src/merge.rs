@@ -1,4 +1,4 @@
-//! One branch laid over another.
+//! Merges a branch into a bag.
 
 use dhlrs_path::Path;
 
@@ -12,26 +12,26 @@ use crate::{
     tree::ROOT_SLOT,
 };
 
-/// The most refusals that [`Merged::first_skipped`] lists.
+/// The maximum number of refusals that [`Merged::first_skipped`] lists.
 pub const MERGE_REFUSALS_MAX: usize = 8;
 
 /// The result of a merge that skips the rows that cannot be merged.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Merged {
-    /// The ops that merge the other rows.
+    /// The ops that merge the accepted rows.
     pub ops: Vec<Op>,
-    /// How many rows are left out: each that is refused, and all in it.
+    /// The number of skipped rows: the rejected rows and their descendants.
     pub skipped: u64,
-    /// Why the first [`MERGE_REFUSALS_MAX`] of them were refused.
+    /// The errors of the first [`MERGE_REFUSALS_MAX`] rejected rows.
     pub first_skipped: Vec<EditError>,
 }
 
 impl Bag {
-    /// As [`order`](Self::order) of an [`Edit::Merge`](crate::Edit::Merge), but a row that is
-    /// refused is left out, with everything in it, and the others are merged.
+    /// Like [`order`](Self::order) for an [`Edit::Merge`](crate::Edit::Merge), but skips each rejected row with its
+    /// descendants, and merges the remaining rows.
     ///
     /// # Errors
-    /// When the bag at the path cannot be merged into.
+    /// Fails if the bag at the path cannot be merged into.
     pub fn order_merge(&self, path: &Path<'static>, branch: &Branch) -> Result<Merged, EditError> {
         let mut judge = Judge::new(self, path);
         let mut merged = Merged::default();
@@ -46,18 +46,18 @@ impl Bag {
     }
 }
 
-/// A bag that rows go into.
+/// A bag into which rows are being merged.
 struct OpenBag {
-    /// Its slot, if it is there already.
+    /// The bag's arena slot, if the bag already exists.
     at: Option<u32>,
     id: NodeId,
-    /// The last stored child, which a new one goes after.
+    /// The last stored child. New children are inserted after it.
     last: Option<NodeId>,
     fit: Fit,
 }
 
 impl Judge<'_> {
-    /// Merges a branch into the bag at a path. Without `skipped` a refusal is the whole merge's.
+    /// Merges a branch into the bag at a path. Without `skipped`, one rejected row fails the whole merge.
     pub(crate) fn merge(
         &mut self,
         path: &Path<'_>,
@@ -101,7 +101,8 @@ impl Judge<'_> {
         Ok(())
     }
 
-    // Makes the bag, and merges into it row by row only to find the rows that do not fit.
+    // Creates the missing target bag with the branch as its content. If `skipped` is given, rows that exceed a limit
+    // are filtered out first.
     fn merge_into_nothing(
         &mut self,
         path: &Path<'_>,
@@ -147,7 +148,7 @@ impl Judge<'_> {
                 continue;
             }
             open.push(fit);
-            // The rows came from a branch, and whole subtrees are left out.
+            // This cannot fail: the rows came from a valid branch, and only whole subtrees were removed.
             let _ = builder.push(row.clone());
         }
         builder.finish()
@@ -192,7 +193,7 @@ impl Judge<'_> {
         });
     }
 
-    /// Merges one row; says whether the rows in it are still to be merged.
+    /// Merges one row. Returns whether the row's descendants still need to be merged.
     fn merge_row(
         &mut self,
         open: &mut Vec<OpenBag>,
@@ -287,8 +288,8 @@ impl Judge<'_> {
     }
 }
 
-/// An empty list of records in JSON and an empty element in XML are read as a List and a Text. Where
-/// one of them meets a bag, it stands for an empty bag.
+/// An empty JSON list is read as a List, and an empty XML element as a Text, although either may represent an empty
+/// bag. When such a value is merged with a bag, the value is treated as an empty bag.
 fn may_be_empty_bag(value: &Value) -> bool {
     match value {
         Value::Text(text) => text.is_empty(),
@@ -297,7 +298,7 @@ fn may_be_empty_bag(value: &Value) -> bool {
     }
 }
 
-/// The path of what these labels lead to, or of the last bag on the way that a path can name.
+/// Returns the path of these labels, or its longest prefix that is a valid path.
 fn deepest(path: &Path<'_>, labels: &[&Label]) -> Path<'static> {
     let mut at = path.clone().into_owned();
     for label in labels {

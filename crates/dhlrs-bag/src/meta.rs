@@ -1,4 +1,5 @@
-//! Where a revision came from: why, from whom, by which message, past which subscribers.
+//! The metadata of a revision: the writer's reason, the originating process and the message id. If subscribers wrote
+//! the revision in reaction to other changes, the metadata also lists those subscribers.
 
 use std::{fmt, str::FromStr};
 
@@ -6,10 +7,10 @@ use dhlrs_path::NodeName;
 
 use crate::{MsgIdError, Text};
 
-/// The most subscribers a [`Meta::cause`] may list.
+/// The maximum number of subscribers a [`Meta::cause`] may list.
 pub const CAUSE_SUBSCRIBERS_MAX: usize = 64;
 
-/// The most bytes a [`Meta::reason`] may have.
+/// The maximum number of bytes a [`Meta::reason`] may have.
 pub const REASON_BYTES_MAX: usize = 1024;
 
 /// Where a revision came from.
@@ -18,35 +19,35 @@ pub const REASON_BYTES_MAX: usize = 1024;
 pub struct Meta {
     /// The store's revision.
     pub revision: u64,
-    /// The reason, in the words of the writer. It is not verified.
+    /// The free-text reason supplied by the writer. It is not verified.
     #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::coding::reason"))]
     pub reason: Option<Text>,
-    /// The process it came from.
+    /// The process from which the revision originated.
     #[cfg_attr(feature = "serde", serde(with = "crate::coding::optional_text"))]
     pub origin: Option<NodeName>,
-    /// The message it came with.
+    /// The id of the message that caused the revision.
     pub msg_id: Option<MsgId>,
-    /// The subscribers it passed on its way; one that is listed does not emit again.
+    /// The chain of subscribers that caused the revision. A listed subscriber does not emit again.
     #[cfg_attr(
         feature = "serde",
         serde(deserialize_with = "crate::coding::bounded::<_, _, CAUSE_SUBSCRIBERS_MAX>")
     )]
     pub cause: Vec<SubscriberId>,
-    /// The origin's hybrid clock: milliseconds, and a counter within one.
+    /// The origin's hybrid logical timestamp: milliseconds, and a counter within that millisecond.
     pub stamp: Option<(u64, u16)>,
 }
 
-/// Names one message of a request session; prints as `SESSION-COUNTER`.
+/// Identifies one message of a request session; prints as `SESSION-COUNTER`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct MsgId {
     /// 16 random bytes, chosen by the receiver of the session.
     pub session: [u8; 16],
-    /// Counts the messages of the session.
+    /// The sequence number of the message within the session.
     pub counter: u64,
 }
 
-/// Names one subscriber on one node.
+/// Identifies one subscriber on one node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct SubscriberId(pub [u8; 16]);

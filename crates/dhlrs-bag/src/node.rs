@@ -1,4 +1,4 @@
-//! Bag nodes for reading, and how paths find them.
+//! Read-only handles to bag nodes, and lookup by path.
 
 use std::fmt;
 
@@ -14,7 +14,7 @@ use crate::{
     walk::Cursor,
 };
 
-/// One node of a tree, for reading: a place in it, as cheap to copy as a few numbers.
+/// A read-only handle to one node of a tree. It is cheap to copy.
 #[derive(Clone, Copy)]
 pub struct BagNode<'a> {
     pub(crate) tree: &'a Tree,
@@ -23,14 +23,14 @@ pub struct BagNode<'a> {
 }
 
 impl Tree {
-    /// The root: a bag without a label.
+    /// Returns the root: a bag without a label.
     pub fn root(&self) -> BagNode<'_> {
         self.seen(ROOT_SLOT)
     }
 
-    /// The node at a path with steps of any form. A query at the end of the path is not looked at.
+    /// Returns the node at a path, which may contain any kind of step. A query at the end of the path is ignored.
     ///
-    /// O(1) a step by label, O(log n) by index; `#a=t` and `#=t` look at the children one by one.
+    /// A label step costs O(1), and an index step O(log n). The steps `#a=t` and `#=t` scan the children.
     pub fn node(&self, path: &Path<'_>) -> Option<BagNode<'_>> {
         if let Some(labels) = path.plain_labels() {
             let mut node = self.root();
@@ -51,13 +51,12 @@ impl Tree {
         self.root().stored_node(path)
     }
 
-    /// The node with this id. O(1).
+    /// Returns the node with this id. O(1).
     pub fn node_by_id(&self, id: NodeId) -> Option<BagNode<'_>> {
         self.by_id(id).map(|at| self.seen(at))
     }
 
-    /// The value at a path; `None` where there is none: a missing node, a bag, a text that is no
-    /// path.
+    /// Returns the value at a path. `None` if the node is missing or is a bag, or if the path is invalid.
     pub fn get(&self, path: &str) -> Option<&Value> {
         let path = Path::parse(path).ok()?;
         match path.query() {
@@ -74,12 +73,12 @@ impl Tree {
         }
     }
 
-    /// How many nodes there are, the root and overlays not counted. O(1).
+    /// Returns the number of nodes, excluding the root and overlays. O(1).
     pub fn len(&self) -> u64 {
         self.node_count()
     }
 
-    /// Whether the tree is its root alone.
+    /// Returns whether the tree contains only the root.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -121,18 +120,18 @@ impl Tree {
         self.path_along(&self.way_to(at))
     }
 
-    /// The node, then the bags around it: the root last.
+    /// Returns the arena slots of the node and its ancestors, ending with the root.
     pub(crate) fn way_to(&self, at: u32) -> Vec<&Slot> {
         let way = std::iter::once(at).chain(self.around(at));
         way.map(|at| self.slot(at)).collect()
     }
 
     pub(crate) fn path_along(&self, way: &[&Slot]) -> Path<'static> {
-        // The last one is the root, which has no label.
+        // The last slot is the root, which has no label.
         let way = way.split_last().map_or(way, |(_, way)| way).iter().rev();
         let is_displaced = way.clone().any(|slot| displaced(slot).is_some());
         let path = is_displaced.then(|| path_of_displaced(way.clone().copied()));
-        // Within the limits that every edit is held to, these are a path.
+        // Every edit enforces the path limits, so these labels form a valid path.
         let labels = || Path::from_labels(way.map(|slot| slot.label.as_str()));
         path.flatten().or_else(|| labels().ok()).unwrap_or_default()
     }
@@ -154,7 +153,7 @@ fn path_of_displaced<'s>(way: impl Iterator<Item = &'s Slot>) -> Option<Path<'st
     Some(path)
 }
 
-/// The label that a node shares with the sibling which keeps it, if its own is `label~ID`.
+/// Returns the original label of a displaced node, whose current label is `label~ID`.
 fn displaced(slot: &Slot) -> Option<&str> {
     const HEX_DIGITS: usize = 32;
     let end = slot.label.len().checked_sub(HEX_DIGITS + 1)?;
@@ -163,32 +162,32 @@ fn displaced(slot: &Slot) -> Option<&str> {
 }
 
 impl<'a> BagNode<'a> {
-    /// Its id.
+    /// Returns the node's id.
     pub fn id(&self) -> NodeId {
         self.slot.id
     }
 
-    /// Its label. The root has none; this is then empty.
+    /// The node's label. It is empty for the root.
     pub fn label(&self) -> &'a Label {
         &self.slot.label
     }
 
-    /// The scalar or list that it shows: its overlay if there is one. `None` for a bag.
+    /// Returns the node's visible scalar or list, which is its overlay if it has one. `None` for a bag.
     pub fn value(&self) -> Option<&'a Value> {
         self.slot.held(View::Shown).scalar()
     }
 
-    /// The stored scalar or list, ignoring any overlay. `None` for a bag.
+    /// Returns the stored scalar or list, ignoring any overlay. `None` for a bag.
     pub fn stored_value(&self) -> Option<&'a Value> {
         self.slot.held.scalar()
     }
 
-    /// Whether it shows a bag.
+    /// Whether the node's visible content is a bag.
     pub fn is_bag(&self) -> bool {
         matches!(self.slot.held(View::Shown), Held::Bag(_))
     }
 
-    /// Its attributes.
+    /// Returns the node's attributes.
     pub fn attributes(&self) -> &'a Attributes {
         self.slot.attributes()
     }
@@ -198,55 +197,55 @@ impl<'a> BagNode<'a> {
         self.attributes().get(name)
     }
 
-    /// The resolver that stands in for its value.
+    /// Returns the resolver that supplies the node's value.
     pub fn resolver(&self) -> Option<&'a ResolverRef> {
         self.slot.resolver()
     }
 
-    /// The revision of its last change: value, attributes, resolver, label, place; a child added,
-    /// removed, moved, renamed.
+    /// Returns the revision of the node's last change. This covers its value, attributes, resolver, label and position,
+    /// and adding, removing, moving or renaming a child.
     pub fn revision(&self) -> u64 {
         self.slot.revision
     }
 
-    /// Whether it exists only as an overlay: nothing of it is logged or exported.
+    /// Returns whether the node exists only as an overlay. Such a node is never logged or exported.
     pub fn is_overlay(&self) -> bool {
         self.slot.is_overlay()
     }
 
-    /// Whether the bag node shows an overlay, with or without stored content beneath it.
+    /// Whether the bag node has an overlay, with or without stored content beneath it.
     pub fn has_overlay(&self) -> bool {
         self.slot.is_overlay() || self.slot.overlay().is_some()
     }
 
-    /// Its place in its bag, from 0; the root's is 0. O(log n).
+    /// The node's index in its bag, from 0. The root has index 0. O(log n).
     pub fn index(&self) -> u64 {
         self.tree.index_of(self.at)
     }
 
-    /// How many children it shows.
+    /// The number of visible children.
     pub fn len(&self) -> u64 {
         let children = self.slot.held(View::Shown).children();
         children.map_or(0, |children| children.len() as u64)
     }
 
-    /// Whether it shows no children.
+    /// Whether the node has no visible children.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// How many nodes are stored in it, at every depth. O(n).
+    /// Returns the number of stored descendants. O(n).
     pub fn nodes(&self) -> u64 {
         self.tree.nodes_in(self.at)
     }
 
-    /// Its children, in order.
+    /// Returns the node's children, in order.
     pub fn children(&self) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
         let tree = self.tree;
         tree.list(self.at, View::Shown).map(|at| tree.seen(at))
     }
 
-    /// The child with this label. O(1).
+    /// Returns the child with this label. O(1).
     #[inline]
     pub fn child(&self, label: &str) -> Option<BagNode<'a>> {
         let children = self.slot.held(View::Shown).children()?;
@@ -259,7 +258,7 @@ impl<'a> BagNode<'a> {
         })
     }
 
-    /// The node at a path that begins here, as [`Tree::stored_node`] finds it.
+    /// Like [`Tree::stored_node`], but the path is relative to this node.
     pub fn stored_node(&self, path: &Path<'_>) -> Option<BagNode<'a>> {
         let mut node = *self;
         if let Some(labels) = path.plain_labels() {
@@ -279,45 +278,45 @@ impl<'a> BagNode<'a> {
         (!node.is_overlay()).then_some(node)
     }
 
-    /// The child with this index; one below 0 counts from the end. O(log n).
+    /// Returns the child at this index. An index below 0 counts from the end. O(log n).
     pub fn child_at(&self, index: i64) -> Option<BagNode<'a>> {
         let at = self.tree.child_at(self.at, View::Shown, index)?;
         Some(self.tree.seen(at))
     }
 
-    /// The bag that it is in; `None` for the root.
+    /// Returns the parent bag; `None` for the root.
     pub fn parent(&self) -> Option<BagNode<'a>> {
         let parent = self.slot.parent;
         (parent != NONE).then(|| self.tree.seen(parent))
     }
 
-    /// The bags around it: the containing one first, the root last.
+    /// Returns the node's ancestors, from the parent up to the root.
     pub fn ancestors(&self) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
         let tree = self.tree;
         tree.around(self.at).map(|at| tree.seen(at))
     }
 
-    /// How many bags are around it; 0 for the root.
+    /// Returns the number of the node's ancestors; 0 for the root.
     pub fn depth(&self) -> usize {
         self.tree.depth(self.at)
     }
 
-    /// Its path, in labels. O(depth).
+    /// Returns the node's path, with a label for each step. O(depth).
     pub fn path(&self) -> Path<'static> {
         self.tree.path_of(self.at)
     }
 
-    /// Everything in it as it shows, in pre-order; not the node itself.
+    /// Walks the visible descendants in pre-order, excluding the node itself.
     pub fn walk(&self) -> Walk<'a> {
         Walk::new(Cursor::new(self.tree, self.at, View::Shown))
     }
 
-    /// All stored descendants in pre-order, ignoring overlays on the bag node and below it.
+    /// Returns all stored descendants in pre-order, ignoring overlays on the bag node and below it.
     pub fn stored_walk(&self) -> Walk<'a> {
         Walk::new(Cursor::new(self.tree, self.at, View::Stored))
     }
 
-    /// Children that are stored, 0 in a leaf. O(1); O(n) in a tree that holds overlays.
+    /// Returns the number of stored children; 0 for a leaf. O(1); O(n) in a tree that holds overlays.
     pub fn stored_len(&self) -> u64 {
         if !self.tree.knows_overlays {
             return self.len();
@@ -328,12 +327,12 @@ impl<'a> BagNode<'a> {
             .count() as u64
     }
 
-    /// Everything stored in it, in pre-order, without overlays: the rows of its branch.
+    /// Returns the stored descendants as branch rows, in pre-order and without overlays.
     pub fn rows(&self) -> Rows<'a> {
         Rows::new(Cursor::new(self.tree, self.at, View::Stored))
     }
 
-    /// The same, without copies.
+    /// Returns the rows, borrowed instead of copied.
     #[cfg(feature = "formats")]
     pub(crate) fn row_refs(&self) -> impl Iterator<Item = RowRef<'a>> + use<'a> {
         let mut rows = self.rows();

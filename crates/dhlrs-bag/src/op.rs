@@ -1,34 +1,34 @@
-//! Ops name ids and siblings, which mean the same on every copy of the tree; indexes would not.
+//! Ops identify nodes by id, and positions by a sibling. Indexes are avoided because they can differ between replicas.
 
 use crate::{Attributes, Content, Label, NodeId, ResolverRef};
 
-/// The most children of a bag that can be sorted.
+/// The maximum number of children of a bag that can be sorted.
 pub const SORTED_CHILDREN_MAX: usize = 1 << 20;
 
-/// A change of a tree that needs no further decision. A store logs ops.
+/// A validated change of a tree. A store logs ops.
 ///
-/// [`Bag::apply`](crate::Bag::apply) has the same effect wherever the same ops came before. A place is named as the sibling
-/// `after` which the node stands; `None` is the first place. An op that names a node which is not there has no effect.
+/// [`Bag::apply`](crate::Bag::apply) is deterministic: the same sequence of ops always has the same effect. A position
+/// is specified by the preceding sibling, `after`; `None` means first. An op on a missing node has no effect.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Op {
-    /// Makes a node.
+    /// Creates a node.
     Insert {
-        /// The bag it goes into.
+        /// The parent bag.
         parent: NodeId,
-        /// The sibling before it.
+        /// The preceding sibling; `None` inserts the node first.
         after: Option<NodeId>,
-        /// Its id. The rows of a branch take the ids that follow, in their order.
+        /// The new node's id. The rows of a branch get the subsequent ids, in row order.
         id: NodeId,
-        /// Its label.
+        /// The new node's label.
         label: Label,
         /// The content of the new bag node.
         content: Content,
-        /// Its attributes.
+        /// The new node's attributes.
         attributes: Attributes,
-        /// Its resolver.
+        /// The new node's resolver.
         resolver: Option<ResolverRef>,
-        /// Made because something below it was set.
+        /// Whether the node is created implicitly, because a path below it was set.
         autocreated: bool,
     },
     /// Writes content, attributes and resolver of a node at once, as one change.
@@ -37,48 +37,48 @@ pub enum Op {
         id: NodeId,
         /// The new content. It replaces the old content and any overlay.
         content: Option<Placed>,
-        /// The change of its attributes.
+        /// The change to the node's attributes.
         attributes: Option<AttributesWrite>,
-        /// The change of its resolver.
+        /// The change to the node's resolver.
         resolver: Option<ResolverWrite>,
-        /// Written because something below it was set.
+        /// Whether the node is written implicitly, because a path below it was set.
         autocreated: bool,
     },
-    /// Takes a node away with everything in it.
+    /// Removes a node with its descendants.
     Remove {
         /// The node.
         id: NodeId,
     },
-    /// Puts a node somewhere else, under another label perhaps.
+    /// Moves a node, and optionally renames it.
     Move {
         /// The node.
         id: NodeId,
-        /// The bag it goes into.
+        /// The new parent bag.
         parent: NodeId,
-        /// The sibling before it.
+        /// The preceding sibling after the move; `None` places the node first.
         after: Option<NodeId>,
-        /// Its label there.
+        /// The node's label after the move.
         label: Label,
     },
-    /// Gives a node another label.
+    /// Changes the label of a node.
     Rename {
         /// The node.
         id: NodeId,
         /// The new label.
         label: Label,
     },
-    /// Gives the children of a bag another order.
+    /// Reorders the children of a bag.
     Sort {
         /// The bag.
         id: NodeId,
-        /// The present places of the children, overlays not counted, in their new order.
+        /// The permutation: the current index of each stored child, listed in the new order. Overlays are not counted.
         #[cfg_attr(
             feature = "serde",
             serde(deserialize_with = "crate::coding::bounded::<_, _, SORTED_CHILDREN_MAX>")
         )]
         order: Vec<u32>,
     },
-    /// Drops the cached result of a resolver. Changes no logged state, and takes no revision.
+    /// Drops the cached result of a resolver. Changes no logged state, and does not create a revision.
     Invalidate {
         /// The node.
         id: NodeId,
@@ -91,7 +91,7 @@ pub enum Op {
 pub struct Placed {
     /// The content.
     pub content: Content,
-    /// The id of the first row of a branch; the other rows take those that follow.
+    /// The id of the first row of a branch. The other rows get the subsequent ids.
     pub first: NodeId,
 }
 
@@ -99,9 +99,9 @@ pub struct Placed {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum AttributesWrite {
-    /// These and no others.
+    /// Replaces all attributes.
     Replace(Attributes),
-    /// These over those that are there; Null removes one.
+    /// Merges into the existing attributes. Null removes an attribute.
     Merge(Attributes),
 }
 
@@ -109,8 +109,8 @@ pub enum AttributesWrite {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum ResolverWrite {
-    /// This one from now on.
+    /// Sets the resolver.
     Put(ResolverRef),
-    /// None from now on.
+    /// Removes the resolver.
     Remove,
 }

@@ -1,5 +1,5 @@
-//! Edits become ops: paths become ids, positions become siblings, and what cannot be done is
-//! refused. Judged is the stored tree; a node that is only an overlay counts as missing in it.
+//! Converts edits to ops: paths become ids, positions become siblings, and invalid edits are rejected. Validation uses
+//! the stored tree, in which a node that exists only as an overlay is missing.
 
 use dhlrs_path::{Path, Step};
 
@@ -13,7 +13,7 @@ use crate::{
     tree::ROOT_SLOT,
 };
 
-/// Judges one edit.
+/// Validates one edit.
 pub(crate) fn judge(tree: &Tree, edit: &GuardedEdit) -> Result<Vec<Op>, EditError> {
     let mut judge = Judge::new(tree, edit.edit.path());
     match judge.guarded(edit) {
@@ -27,11 +27,11 @@ pub(crate) struct Judge<'a> {
     pub(crate) ops: Vec<Op>,
     path: &'a Path<'static>,
     next_id: u64,
-    /// The other path of the edit, once it is what is in the way.
+    /// The edit's other path, if that path caused the error.
     pub(crate) blamed: Option<Path<'static>>,
 }
 
-/// Why an edit is refused, and the node that is in the way, if it is not the edit's own.
+/// The reason why an edit was rejected. `at` is the offending node, if that node is not the edit's target.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Refusal {
     pub(crate) kind: Kind,
@@ -53,13 +53,14 @@ impl Kind {
     }
 }
 
-/// Where a path leads in the stored tree.
+/// The result of looking up a path in the stored tree.
 pub(crate) struct Target {
-    /// The last node on the way that is there.
+    /// The deepest existing node on the path.
     pub(crate) at: u32,
-    /// The labels below it that are not.
+    /// The remaining labels of the path, whose nodes do not exist.
     pub(crate) missing: Vec<Label>,
-    /// The last of these shows as an overlay, if only as a bag that holds one.
+    /// Whether readers can see the target node although it is not stored. The node is then an overlay, or a bag that
+    /// contains an overlay.
     pub(crate) is_shown: bool,
 }
 
@@ -194,7 +195,7 @@ impl<'a> Judge<'a> {
             missing: Vec::new(),
             is_shown: false,
         };
-        // What shows in the place of each missing label.
+        // For each missing label, the overlay node that is visible there, if any.
         let mut shown: Vec<Option<u32>> = Vec::new();
         for step in path.steps() {
             let at = target.at;
@@ -271,7 +272,7 @@ impl<'a> Judge<'a> {
         self.write(at, put)
     }
 
-    /// The bag at a path, whose content may be written.
+    /// Returns the bag at a path, after checking that its content may be written.
     fn bag(&self, path: &Path<'_>) -> Result<u32, Refusal> {
         self.plain(path)?;
         let target = self.target(path)?;
@@ -325,7 +326,7 @@ impl<'a> Judge<'a> {
             .chain(tree.around(node.at))
             .collect();
         let is_way = |at: &u32| tree.slot(*at).id.is_way();
-        // The outermost: what is inside an overlay cannot be stored without what is around it.
+        // Use the outermost overlay: a node inside an overlay cannot be stored without its ancestors.
         let shows = |at: &&u32| tree.seen(**at).has_overlay() && (**at == node.at || !is_way(at));
         let Some(&at) = chain.iter().rfind(shows) else {
             return Ok(());
@@ -347,7 +348,7 @@ impl<'a> Judge<'a> {
             });
             return Ok(());
         }
-        // Bags that only hold overlays become ordinary ones, and their other overlays stay that.
+        // Bags that contain only overlays become stored bags. Their other overlays remain overlays.
         let ways = tree.around(at).take_while(is_way).collect::<Vec<u32>>();
         let outermost = ways.last().copied().unwrap_or(at);
         let mut parent = tree.slot(tree.slot(outermost).parent).id;
@@ -368,7 +369,7 @@ impl<'a> Judge<'a> {
             (parent, after) = (id, None);
         }
         let id = self.ids(1);
-        // The rows take the ids behind the node's own.
+        // The rows get the ids that follow the node's own id.
         let Placed { content, .. } = self.placed(&content);
         self.ops.push(Op::Insert {
             parent,

@@ -1,4 +1,4 @@
-//! What resolvers give and what is derived: shown, never logged.
+//! Overlays: resolved and derived values, which are visible but never logged.
 
 use dhlrs_path::Path;
 
@@ -10,16 +10,16 @@ use crate::{
 };
 
 impl Bag {
-    /// Shows content at a path without storing it: the result of a resolver, or a derived value. `None` removes the overlay.
+    /// Makes content visible at a path without storing it: the result of a resolver, or a derived value. `None` removes
+    /// the overlay.
     ///
-    /// Where nothing is stored, nodes are made that exist only as overlay, bags on the way too.
-    /// Neither they nor the content are in rows, images or ops, and no revision changes. Gives a
-    /// change of kind `Resolve` when something else shows now. Writing below an overlay is refused
-    /// until it is materialised.
+    /// If nothing is stored at the path, the node and its missing parents are created as overlay-only nodes. Overlays
+    /// never appear in rows, images or ops, and change no revision. Returns a change of kind `Resolve` if the visible
+    /// content changed. Writes below an overlay are rejected until the overlay is materialised.
     ///
     /// # Errors
-    /// `BadPath` for the root, a query, or a missing step that is no label; `ThroughScalar` below
-    /// a value; and when the content is beyond the limits of nodes.
+    /// Returns `BadPath` if the path is the root, has a query, or has a missing step that is not a label. Returns
+    /// `ThroughScalar` if the path passes through a value. Also fails if the content exceeds the node limits.
     pub fn set_overlay(
         &mut self,
         path: &Path<'_>,
@@ -117,7 +117,7 @@ impl Tree {
 
     fn hide_overlay(&mut self, at: u32) -> Option<Change> {
         let old = self.shown(at, View::Shown);
-        // A stored branch of the same size can have other content.
+        // Comparing sizes is not enough: a stored branch of the same size can have different content.
         let was_branch =
             self.slot(at).overlay().is_some() && matches!(old, Shown::Branch { nodes: 1.. });
         let mut change = self.change(ChangeKind::Resolve, at);
@@ -143,8 +143,8 @@ impl Tree {
         })
     }
 
-    // Puts what is shown in the place of what was shown. A node that is only an overlay shows what
-    // it holds; the overlay of another one lies before it.
+    // Replaces a node's overlay. A node that exists only as an overlay holds the content directly; on a stored node,
+    // the overlay hides the stored content.
     fn put_overlay(&mut self, at: u32, held: Held) {
         if self.slot(at).is_overlay() {
             let mut old = Held::Scalar(Value::Null);
@@ -153,7 +153,7 @@ impl Tree {
             return;
         }
         self.take_overlay(at);
-        // Nodes that are only overlay and stand among stored ones would be hidden; they go.
+        // Remove overlay-only nodes among the stored children, because they would be hidden.
         let among: Vec<u32> = self.list(at, View::Stored).collect();
         for child in among {
             if self.slot(child).is_overlay() {
@@ -166,7 +166,7 @@ impl Tree {
         });
     }
 
-    /// Takes away what lies before a stored node, if anything does.
+    /// Removes the overlay of a stored node, if it has one.
     pub(crate) fn take_overlay(&mut self, at: u32) {
         if self.slot(at).overlay().is_none() {
             return;
@@ -180,7 +180,7 @@ impl Tree {
         }
     }
 
-    /// Takes away a node that is only an overlay, and the bags around it that this empties.
+    /// Removes an overlay-only node, and the enclosing bags that become empty.
     pub(crate) fn remove_overlay_node(&mut self, at: u32) {
         let mut at = at;
         loop {

@@ -1,17 +1,18 @@
-//! An array of slots in pages, shared between snapshots: cloning is O(1), and the first write to a
-//! page after that copies the page and the three nodes above it.
+//! A paged array whose pages are shared between snapshots. Cloning is O(1). The first write to a page after a clone
+//! copies the page and its three ancestors in the page tree.
 
 use triomphe::Arc;
 
-/// Slots in a page. With its reference count, a page of nodes fills 2,560 bytes, which is a size
-/// class of allocators. A page of 32 would be rounded up by a tenth.
+/// The number of slots in a page. With its reference count, a page of nodes fills 2,560 bytes, which is a size class of
+/// allocators. A page of 32 would be rounded up by a tenth.
 pub(crate) const PAGE: usize = 29;
-// A copy of a node raises the count of owners of each node below it, and these lie far apart in
-// memory. More and narrower levels save a quarter of that write, and add as much to every read.
+// Copying a node of the page tree increments the reference counts of all its children, which lie far apart in memory. A
+// smaller fan-out would make the first write after a snapshot a quarter cheaper, but every read correspondingly more
+// expensive.
 const FAN_BITS: u32 = 5;
 const FAN: usize = 1 << FAN_BITS;
 
-/// No slot.
+/// The sentinel slot number that means "no slot".
 pub(crate) const NONE: u32 = u32::MAX;
 
 type Page<T> = Arc<[T; PAGE]>;
@@ -32,9 +33,9 @@ impl<T> Clone for Pages<T> {
     }
 }
 
-/// What a page holds.
+/// An element of a page.
 pub(crate) trait Item: Clone + Default {
-    /// How many share what a copy of it would share with it.
+    /// The reference count of the data that a clone would share.
     fn shared(&self) -> usize {
         0
     }
@@ -73,7 +74,7 @@ impl<T: Item> Pages<T> {
         Some(&mut Arc::make_mut(page)[(at % PAGE as u32) as usize])
     }
 
-    /// The page that a slot is in, and the number of its first slot.
+    /// Returns the index of the first slot in the page that contains `at`, and the page itself.
     #[inline]
     pub(crate) fn page(&self, at: u32) -> Option<(u32, &[T])> {
         let high = self.top.get(page_number(at) >> (2 * FAN_BITS))?;
@@ -82,12 +83,12 @@ impl<T: Item> Pages<T> {
         Some((at - at % PAGE as u32, page.as_slice()))
     }
 
-    /// How many slots there are, and the number that the next one gets.
+    /// Returns the number of slots, which is also the index of the next new slot.
     pub(crate) fn len(&self) -> u32 {
         self.len
     }
 
-    /// Adds a slot that no other one is; `None` when all numbers are taken.
+    /// Appends a new slot; `None` if slot numbers are exhausted.
     pub(crate) fn push(&mut self, value: T) -> Option<u32> {
         let at = self.len;
         *self.slot_to_be(at)? = value;
@@ -95,7 +96,7 @@ impl<T: Item> Pages<T> {
         Some(at)
     }
 
-    /// Adds empty slots beside one another, no more than a page holds, and says which is the first.
+    /// Adds at most one page of contiguous empty slots, and returns the first.
     pub(crate) fn grow(&mut self, slots: u32) -> Option<u32> {
         let first = self.len;
         let end = first.checked_add(slots)?;
@@ -105,7 +106,7 @@ impl<T: Item> Pages<T> {
         Some(first)
     }
 
-    // A slot on the last page or on the one after it.
+    // Returns a slot that is about to be used. It must be on the last page or on the page that follows.
     fn slot_to_be(&mut self, at: u32) -> Option<&mut T> {
         if at == NONE {
             return None;
@@ -128,8 +129,8 @@ const fn page_number(at: u32) -> usize {
     (at / PAGE as u32) as usize
 }
 
-/// Reads the reference counts that a copy of `node` will raise one by one. Reads of far memory
-/// overlap, and raises do not: a first write in a large tree takes half as long by this.
+/// Prefetches the reference counts that copying `node` will increment. The CPU overlaps cache misses for reads, but not
+/// for atomic increments. In a large tree, prefetching halves the time of the first write after a snapshot.
 pub(crate) fn warm<N, T>(node: &Arc<N>, below: &[Option<Arc<T>>]) {
     if !node.is_unique() {
         let counts = below.iter().flatten().map(Arc::count);

@@ -1,4 +1,4 @@
-//! Positions become siblings; moves and renames are judged.
+//! Converts positions to preceding siblings, and validates moves and renames.
 
 use dhlrs_path::{Path, Step};
 
@@ -11,8 +11,8 @@ use crate::{
 };
 
 impl Judge<'_> {
-    /// The stored sibling that a position in a bag means to stand after. `moving` is a child of the
-    /// bag that is about to take the position, and does not count as a sibling.
+    /// Returns the stored sibling that precedes a position in a bag. `moving` is the child being moved to that
+    /// position, and does not count as a sibling.
     pub(crate) fn after(
         &self,
         position: &Position,
@@ -58,13 +58,14 @@ impl Judge<'_> {
         let Some(before) = index.checked_sub(1).filter(|before| *before >= 0) else {
             return Ok(None);
         };
-        // Behind its own place, the moving node is one of those that are counted.
+        // If the target index is past the moving node's current position, the index also counts the moving node.
         let is_behind = moving.is_some_and(|moving| before as u64 >= tree.index_of_item(moving));
         let sibling = tree.item_at(bag, View::Stored, before + i64::from(is_behind));
         Ok(self.sibling_before(sibling, moving))
     }
 
-    /// This node, or the nearest before it that is stored and does not move. A list counts in its own order.
+    /// Searches backwards from `from`, inclusive, for the nearest sibling that is stored and is not being moved. A list
+    /// uses its own item order.
     fn sibling_before(&self, from: Option<u32>, moving: Option<u32>) -> Option<NodeId> {
         let mut at = from?;
         while self.tree.slot(at).is_overlay() || Some(at) == moving {
@@ -73,7 +74,7 @@ impl Judge<'_> {
         Some(self.tree.slot(at).id)
     }
 
-    /// This node, or the nearest before it in the tree that is stored.
+    /// Searches backwards from `from`, inclusive, for the nearest stored sibling in tree order.
     pub(crate) fn stored_before(&self, from: Option<u32>) -> Option<NodeId> {
         let before = |at: &u32| self.tree.previous(*at);
         std::iter::successors(from, before)
@@ -145,7 +146,7 @@ impl Judge<'_> {
         }
         let becomes_bag = match &bag.held {
             Held::Bag(_) => false,
-            // As a write goes through it.
+            // A Null becomes a bag, just as when a path below the Null is written.
             Held::Scalar(Value::Null) => true,
             Held::Scalar(_) => return Err(Kind::NotABag.at(parent)),
         };

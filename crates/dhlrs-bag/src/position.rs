@@ -1,21 +1,20 @@
-//! Where a node is to stand, as people write it.
+//! The position of a node among its siblings, as users write it.
 
 use std::{fmt, str::FromStr};
 
 use crate::{Label, PositionError};
 
-/// Where a new or a moved node goes among the children of its bag.
+/// The position of a new or moved node among its siblings.
 ///
-/// Spelled `<` (first), `>` (last), `#n` (becomes child n), `<label`, `>label`, `<#n`, `>#n`
-/// (before and after a sibling). An index below 0 counts from the end: `<#-1` is before the last
-/// child, and so is `#-1`.
+/// The string forms are `<` (first), `>` (last), `#n` (becomes child n), `<label`, `>label`, `<#n`, `>#n` (before and
+/// after a sibling). An index below 0 counts from the end: both `<#-1` and `#-1` mean before the last child.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Position {
     /// Before all children.
     First,
     /// After all children.
     Last,
-    /// Such that it becomes the child with this index.
+    /// At this index among the children.
     At(i64),
     /// Before the sibling with this label.
     BeforeLabel(Label),
@@ -61,7 +60,7 @@ impl FromStr for Position {
     }
 }
 
-// As in a path: no plus sign, no leading zero, no `-0`.
+// Parses an index. As in a path, a plus sign, leading zeros and `-0` are invalid.
 fn parse_index(text: &str) -> Result<i64, PositionError> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     let plain = digits.bytes().all(|byte| byte.is_ascii_digit());

@@ -1,4 +1,4 @@
-//! Writes of a node's content, attributes and resolver are judged, whether it is there or not.
+//! Validates writes to the content, attributes and resolver of an existing or new node.
 
 use dhlrs_path::{Path, Query};
 
@@ -12,7 +12,7 @@ use crate::{
     tree::ROOT_SLOT,
 };
 
-/// What is to be put on a node.
+/// The data to write to a node.
 #[derive(Default)]
 pub(crate) struct Put<'e> {
     pub(crate) content: Option<&'e Content>,
@@ -31,7 +31,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Writes a node that is there.
+    /// Writes to an existing node.
     pub(crate) fn write(&mut self, at: u32, put: Put<'_>) -> Result<(), Refusal> {
         let slot = self.tree.slot(at);
         let is_root_value =
@@ -91,7 +91,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Whether the content of a node may be written.
+    /// Checks that the content of a node may be written.
     pub(crate) fn writable(&self, at: u32) -> Result<(), Refusal> {
         let slot = self.tree.slot(at);
         if slot.resolver().is_some() {
@@ -103,7 +103,7 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Makes an empty bag of a node on the way.
+    /// Turns an ancestor node into an empty bag.
     pub(crate) fn make_bag(&mut self, at: u32) {
         let content = Some(self.placed(&Content::Branch(Branch::new())));
         self.ops.push(Op::Write {
@@ -115,7 +115,7 @@ impl Judge<'_> {
         });
     }
 
-    /// Makes a node, and the bags on the way.
+    /// Creates a node and its missing ancestors.
     fn create(&mut self, target: &Target, put: Put<'_>) -> Result<(), Refusal> {
         let at = target.at;
         let slot = self.tree.slot(at);
@@ -210,7 +210,7 @@ impl Judge<'_> {
     }
 }
 
-// `set(path?a, v)` is the write of one attribute.
+// Converts `set(path?a, v)` into a write of the attribute `a`.
 pub(crate) fn attribute_put<'e>(query: &Query<'_>, put: Put<'e>) -> Result<Put<'e>, Refusal> {
     let mut names = query.names();
     let (Some(name), None) = (names.next(), names.next()) else {

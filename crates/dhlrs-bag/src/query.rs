@@ -1,13 +1,12 @@
-//! Patterns over the tree: a set of pattern states goes down the walk, so no branch is seen twice.
+//! Pattern queries. The walk tracks a set of pattern states, so no subtree is visited twice.
 
 use dhlrs_path::{PATTERN_BYTES_MAX, Pattern, PatternStep};
 
 use crate::{BagNode, Tree, WalkPosition, slot::View, tree::ROOT_SLOT, walk::Open};
 
-/// The nodes whose path fits a pattern, in pre-order; never the root.
+/// The nodes whose path matches a pattern, in pre-order; never the root.
 ///
-/// Below a bag where nothing but one label can go on, that child is looked up; elsewhere the
-/// children are looked at one by one.
+/// If only one label can match in a bag, that child is looked up directly. Otherwise the children are scanned.
 pub struct Matches<'a> {
     tree: &'a Tree,
     view: View,
@@ -15,7 +14,7 @@ pub struct Matches<'a> {
     open: Vec<Level<'a>>,
 }
 
-// A bag in the midst of those of its children that may fit.
+// A bag whose candidate children are being scanned.
 struct Level<'a> {
     states: States,
     candidates: Candidates<'a>,
@@ -26,16 +25,16 @@ enum Candidates<'a> {
     One(Option<u32>),
 }
 
-// A pattern of n bytes has at most (n + 1) / 2 steps; one bit a step that is to come, one for the end.
+// A pattern of n bytes has at most (n + 1) / 2 steps. The state needs one bit per step, plus one for the end.
 const STATE_WORDS: usize = (PATTERN_BYTES_MAX / 2 + 2).div_ceil(64);
 
-/// How many steps of the pattern may be behind, as a set.
+/// The set of possible positions in the pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 struct States([u64; STATE_WORDS]);
 
 impl Tree {
-    /// The nodes whose path fits the pattern, as the tree shows, overlays too. A query at the end of the
-    /// pattern is not looked at.
+    /// Returns the visible nodes, including overlays, whose paths match the pattern. A query at the end of the pattern
+    /// is ignored.
     pub fn query<'a>(&'a self, pattern: &'a Pattern) -> Matches<'a> {
         self.matches(pattern, View::Shown)
     }
@@ -60,7 +59,7 @@ impl Tree {
 }
 
 impl<'a> Matches<'a> {
-    /// Where the query stands.
+    /// The current position, for resuming later.
     pub fn pause(&self) -> WalkPosition {
         let next = self.open.iter().map(|level| match &level.candidates {
             Candidates::All(open) => open.next_index(self.tree),
@@ -120,7 +119,7 @@ impl<'a> Matches<'a> {
         }
     }
 
-    // A node that `states` leads to: what may be behind after its label.
+    // Returns the pattern states that follow from `states` after this node's label.
     fn after(&self, states: &States, at: u32) -> States {
         let label = &self.tree.slot(at).label;
         let mut after = States::default();
@@ -137,7 +136,7 @@ impl<'a> Matches<'a> {
         after
     }
 
-    // `**` stands for no step, too.
+    // `**` also matches zero steps.
     fn reach(&self, states: &mut States, state: usize) {
         let mut state = state;
         states.add(state);

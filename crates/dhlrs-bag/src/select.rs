@@ -1,4 +1,4 @@
-//! Selections of what is in a bag, and what is shown of each node: `#k #v #a #a.x #p #n`.
+//! Selects nodes of a bag, and the columns to return for each: `#k #v #a #a.x #p #n`.
 
 use std::{fmt, str::FromStr};
 
@@ -6,7 +6,7 @@ use dhlrs_path::{Path, Pattern};
 
 use crate::{Attributes, BagNode, ColumnError, Decimal, Label, Name, Value, Visited, Walk};
 
-/// Some of the nodes in a bag as they show, in pre-order; all of them unless it is said otherwise.
+/// A selection of the visible nodes in a bag, in pre-order. By default it contains all descendants.
 ///
 /// ```
 /// # use dhlrs_bag::{Bag, Cell, Column, Value};
@@ -37,7 +37,7 @@ enum Kind {
     Branch,
 }
 
-/// The part of a bag node that a digest shows.
+/// The part of a bag node that `Select::digest` returns in one column.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Column {
     /// `#k`: the label.
@@ -48,7 +48,7 @@ pub enum Column {
     Attributes,
     /// `#a.NAME`: one attribute.
     Attribute(Name),
-    /// `#p`: the path, from the bag on in which the nodes were selected.
+    /// `#p`: the path, relative to the bag where the selection started.
     Path,
     /// `#n`: the node.
     Node,
@@ -57,22 +57,22 @@ pub enum Column {
 /// The content of a bag node in a [`Column`].
 #[derive(Clone, PartialEq, Debug)]
 pub enum Cell<'a> {
-    /// Its label.
+    /// The node's label.
     Label(&'a Label),
-    /// Its value; none of a bag.
+    /// The node's value; `None` for a bag.
     Value(Option<&'a Value>),
-    /// Its attributes.
+    /// The node's attributes.
     Attributes(&'a Attributes),
-    /// One attribute, if it has that.
+    /// The value of one attribute; `None` if the node lacks the attribute.
     Attribute(Option<&'a Value>),
-    /// Its path.
+    /// The node's path.
     Path(Path<'static>),
     /// The node.
     Node(BagNode<'a>),
 }
 
 impl<'a> BagNode<'a> {
-    /// Everything in it, to be narrowed down.
+    /// Selects all descendants. The selection can then be filtered.
     pub fn select(&self) -> Select<'a> {
         Select {
             walk: self.walk(),
@@ -86,20 +86,20 @@ impl<'a> BagNode<'a> {
 }
 
 impl<'a> Select<'a> {
-    /// Only nodes that are so many steps away at most: 1 is the children, 0 nothing.
+    /// Selects only nodes at most `depth` steps down: 1 selects the children, and 0 nothing.
     #[must_use]
     pub fn depth(self, depth: usize) -> Self {
         Self { depth, ..self }
     }
 
-    /// Only nodes that show no bag.
+    /// Selects only nodes that are not bags.
     #[must_use]
     pub fn leaves(self) -> Self {
         let kind = Some(Kind::Leaf);
         Self { kind, ..self }
     }
 
-    /// Only bags.
+    /// Selects only nodes that are bags.
     #[must_use]
     pub fn branches(self) -> Self {
         let kind = Some(Kind::Branch);
@@ -114,21 +114,21 @@ impl<'a> Select<'a> {
         Self { pattern, ..self }
     }
 
-    /// Only nodes of which this is true; of several filters, all.
+    /// Keeps only the nodes that satisfy `filter`. If there are several filters, all must pass.
     #[must_use]
     pub fn filtered(mut self, filter: impl Fn(&BagNode<'a>) -> bool + 'a) -> Self {
         self.filters.push(Box::new(filter));
         self
     }
 
-    /// Only the first of those that are left; 0 is nothing.
+    /// Keeps only the first `nodes` matches. 0 selects nothing.
     #[must_use]
     pub fn limit(self, nodes: usize) -> Self {
         let left = Some(nodes);
         Self { left, ..self }
     }
 
-    /// The cells of these columns, one row for each bag node.
+    /// Returns the cells of these columns, one row for each bag node.
     pub fn digest<'c>(
         self,
         columns: &'c [Column],
@@ -140,10 +140,10 @@ impl<'a> Select<'a> {
         })
     }
 
-    /// The sum of one column. `true` counts as 1, and any other cell that is no number as 0.
+    /// Returns the sum of one column. `true` counts as 1, and any other cell that is not a number as 0.
     ///
-    /// An Int, or with a Decimal among the numbers a Decimal, or with a Float a Float; also a Float
-    /// where another sum does not fit its type.
+    /// The result is a Float if any number is a Float, otherwise a Decimal if any is a Decimal, and otherwise an Int. A
+    /// sum that overflows its type is also a Float.
     pub fn sum(mut self, column: &Column) -> Value {
         let mut total = Value::Int(0);
         while let Some(visited) = self.advance() {

@@ -1,16 +1,16 @@
-//! The order of children: counted B+trees whose nodes lie in one arena and know their parents by
-//! number, so that a child's place is found by climbing from the leaf that its slot names. Nothing
-//! is ever compared or re-spaced, and a number means the same in every snapshot.
+//! Stores the order of children in counted B+trees. All B+tree nodes live in one arena, and refer to their parents by
+//! index. A child's slot records its leaf, so the child's position is found by climbing from that leaf. No keys are
+//! compared or renumbered, and an arena index means the same in every snapshot.
 
 use triomphe::Arc;
 
 use crate::pages::{Item, NONE, Pages};
 
-/// The most children of one leaf.
+/// The maximum number of children of one leaf.
 pub(crate) const LEAF_CHILDREN_MAX: usize = 64;
 const INNER_NODES_MAX: usize = 32;
 
-/// Tells the slot of a child which leaf it is in from now on: `placed(child, leaf)`.
+/// A callback that records which B+tree leaf now contains a child: `placed(child, leaf)`.
 pub(crate) trait Placed: FnMut(u32, u32) {}
 
 impl<F: FnMut(u32, u32)> Placed for F {}
@@ -23,7 +23,7 @@ pub(crate) struct Sequences {
 
 #[derive(Clone)]
 struct Bunch {
-    // Of a free node: the next free one.
+    // In a free node, this links to the next free node.
     parent: u32,
     body: Body,
 }
@@ -72,12 +72,12 @@ impl Sequences {
         }
     }
 
-    /// The leaf with the first child, or `NONE`.
+    /// Returns the leaf with the first child, or `NONE`.
     pub(crate) fn first_leaf(&self, root: u32) -> u32 {
         self.outermost(root, |nodes| nodes.first())
     }
 
-    /// The leaf with the last child, or `NONE`.
+    /// Returns the leaf with the last child, or `NONE`.
     pub(crate) fn last_leaf(&self, root: u32) -> u32 {
         self.outermost(root, |nodes| nodes.last())
     }
@@ -90,7 +90,7 @@ impl Sequences {
         node
     }
 
-    /// The leaf after `leaf`, or `NONE`.
+    /// Returns the leaf after `leaf`, or `NONE`.
     pub(crate) fn next_leaf(&self, leaf: u32) -> u32 {
         let mut node = leaf;
         while let Some((parent, at)) = self.place_in_parent(node) {
@@ -102,7 +102,7 @@ impl Sequences {
         NONE
     }
 
-    /// The leaf before `leaf`, or `NONE`.
+    /// Returns the leaf before `leaf`, or `NONE`.
     pub(crate) fn previous_leaf(&self, leaf: u32) -> u32 {
         let mut node = leaf;
         while let Some((parent, at)) = self.place_in_parent(node) {
@@ -115,7 +115,7 @@ impl Sequences {
         NONE
     }
 
-    /// The leaf and the place in it of the child with this index.
+    /// Returns the leaf that contains the child at `index`, and the child's position in that leaf.
     pub(crate) fn at(&self, root: u32, index: u64) -> Option<(u32, usize)> {
         let mut node = root;
         let mut index = usize::try_from(index).ok()?;
@@ -151,7 +151,7 @@ impl Sequences {
         index
     }
 
-    /// Puts `child` into `leaf` at a place; into a new tree when `root` is `NONE`.
+    /// Inserts `child` into `leaf` at a position. Creates a new tree if `root` is `NONE`.
     pub(crate) fn insert(
         &mut self,
         root: &mut u32,
@@ -229,7 +229,7 @@ impl Sequences {
             }
             node = parent;
         }
-        // Of a root with one node below it, that node is the root.
+        // A root with a single child is replaced by that child.
         loop {
             match self.body(*root) {
                 Some(Body::Inner(nodes)) if nodes.len() == 1 => {
@@ -247,7 +247,7 @@ impl Sequences {
         }
     }
 
-    /// A tree of `children`, in this order; `NONE` when there is none.
+    /// Builds a tree of `children` in the given order, and returns its root; `NONE` if `children` is empty.
     pub(crate) fn build(&mut self, children: &[u32], placed: &mut impl Placed) -> u32 {
         let mut level: Vec<u32> = Vec::with_capacity(children.len().div_ceil(LEAF_CHILDREN_MAX));
         for children in children.chunks(LEAF_CHILDREN_MAX) {
@@ -258,19 +258,19 @@ impl Sequences {
         self.join(level)
     }
 
-    /// A leaf without a tree, and without children for now.
+    /// Allocates an empty leaf that does not belong to a tree yet.
     pub(crate) fn empty_leaf(&mut self) -> u32 {
         self.add(Body::Leaf(Vec::new()))
     }
 
-    /// Puts children, at most [`LEAF_CHILDREN_MAX`], into a leaf of [`empty_leaf`](Self::empty_leaf).
+    /// Fills a leaf returned by [`empty_leaf`](Self::empty_leaf) with at most [`LEAF_CHILDREN_MAX`] children.
     pub(crate) fn fill_leaf(&mut self, leaf: u32, children: &[u32]) {
         if let Some(body) = self.body_mut(leaf) {
             *body = Body::Leaf(children.to_vec());
         }
     }
 
-    /// A tree of these leaves, in this order; `NONE` when there is none.
+    /// Builds a tree from `leaves` in the given order, and returns its root; `NONE` if `leaves` is empty.
     pub(crate) fn join(&mut self, leaves: Vec<u32>) -> u32 {
         let mut level = leaves;
         while level.len() > 1 {
@@ -290,7 +290,7 @@ impl Sequences {
         level.first().copied().unwrap_or(NONE)
     }
 
-    /// Frees the nodes of a tree. The children are the caller's.
+    /// Frees the nodes of an order tree. The caller is responsible for the children.
     pub(crate) fn discard(&mut self, root: u32) {
         let mut left = vec![root];
         while let Some(node) = left.pop() {
@@ -312,7 +312,7 @@ impl Sequences {
         let is_last = self.next_leaf(node) == NONE;
         match self.body_mut(node)? {
             Body::Leaf(children) => {
-                // A bag that grows at its end has full leaves.
+                // When appending, split at the end, so that the leaves of a growing bag stay full.
                 let appended = is_last && place + 1 == children.len();
                 let cut = if appended { place } else { children.len() / 2 };
                 let right = children.split_off(cut);
@@ -334,7 +334,7 @@ impl Sequences {
         }
     }
 
-    // Joins the node at `at` with a neighbour when both are narrow, with room left for growth.
+    // Merges the node at `at` with a neighbour if the merged node would still have room to grow.
     fn join_if_narrow(&mut self, parent: u32, at: usize, placed: &mut impl Placed) {
         let nodes = self.inner(parent);
         let width = |at: usize| nodes.get(at).map(|counted| self.width(counted.node));

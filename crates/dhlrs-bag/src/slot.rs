@@ -1,4 +1,4 @@
-//! What the arena holds of a node; what few nodes have is behind one pointer, to keep leaves small.
+//! A node's slot in the arena. Rarely used fields are behind one pointer, to keep leaves small.
 
 use smol_str::SmolStr;
 use triomphe::Arc;
@@ -9,32 +9,32 @@ use crate::{
     pages::{Item, NONE, PAGE},
 };
 
-/// One node in the arena. Other slots are named by number, so that snapshots share them.
-// The fields that a walk reads come first, then those that a search by label reads.
+/// One node in the arena. Slots refer to each other by index, so that snapshots can share them.
+// The fields are ordered by use: first the fields that a walk reads, then the fields that a label lookup reads.
 #[derive(Clone)]
 #[repr(C)]
 pub(crate) struct Slot {
-    /// What is logged; an overlay may stand before it.
+    /// The logged content. An overlay may hide it.
     pub(crate) held: Held,
     pub(crate) extra: Option<Arc<Extra>>,
     pub(crate) label: Label,
-    /// Of a free slot: the next free one.
+    /// In a free slot, this links to the next free slot.
     pub(crate) parent: u32,
-    /// The leaf of the parent's order that the node is in, if the parent has many children.
+    /// The leaf that contains this node in the parent's order tree. Only large bags have an order tree.
     pub(crate) leaf: u32,
     pub(crate) id: NodeId,
     /// The revision of the node's last change.
     pub(crate) revision: u64,
 }
 
-/// What a node holds.
+/// The content of a node.
 #[derive(Clone)]
 pub(crate) enum Held {
     Scalar(Value),
     Bag(Arc<Children>),
 }
 
-/// What few nodes have.
+/// The rarely used fields of a node.
 #[derive(Clone, Default)]
 pub(crate) struct Extra {
     pub(crate) attributes: Attributes,
@@ -42,7 +42,7 @@ pub(crate) struct Extra {
     pub(crate) overlay: Option<Held>,
 }
 
-/// Which of the two contents of a node: what is logged, or what is shown.
+/// Selects the stored or the visible content of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum View {
     Stored,
@@ -64,7 +64,7 @@ pub(crate) static VACANT: Slot = Slot {
 pub(crate) static NO_ATTRIBUTES: Attributes = Attributes::new();
 
 impl Label {
-    // The root has none; this stands in its slot.
+    // The placeholder label of the root.
     pub(crate) const ROOT: Self = Self::unchecked(SmolStr::new_static(""));
 }
 
@@ -126,7 +126,7 @@ impl Slot {
         self.id.is_overlay()
     }
 
-    /// Changes what few nodes have, and keeps no empty box for it.
+    /// Edits the rarely used fields, and frees their box if it becomes empty.
     pub(crate) fn edit_extra(&mut self, edit: impl FnOnce(&mut Extra)) {
         let extra = self.extra.get_or_insert_default();
         let extra = Arc::make_mut(extra);

@@ -1,4 +1,4 @@
-//! A tree that stays as it is while its bag goes on.
+//! An immutable view of a tree, unaffected by later writes to its bag.
 
 use std::ops::Deref;
 
@@ -15,8 +15,8 @@ impl Snapshot {
         Self { tree }
     }
 
-    /// Drops the index of ids, for a reader that follows only paths. [`Tree::node_by_id`] finds nothing in the result, and
-    /// no bag may be made of it.
+    /// Drops the index of ids, for a reader that follows only paths. [`Tree::node_by_id`] finds nothing in the result,
+    /// and the result must not be converted into a bag.
     #[doc(hidden)]
     #[must_use]
     pub fn without_id_index(mut self) -> Self {

@@ -1,4 +1,4 @@
-//! Sorting is judged to a permutation, so that applying it compares nothing.
+//! Validation turns a sort into a permutation, so that applying it needs no comparisons.
 
 use std::cmp::Ordering;
 
@@ -10,7 +10,8 @@ use crate::{
 static NULL: Value = Value::Null;
 
 impl Tree {
-    /// The places of these children in the order that `by` asks for. Equal items of a list keep its order.
+    /// Returns the indexes of `children`, sorted according to `by`. List items that compare equal keep their list
+    /// order.
     pub(crate) fn sorted(&self, children: &[u32], by: &SortKey, is_list: bool) -> Vec<u32> {
         let mut order: Vec<u32> = (0..children.len() as u32).collect();
         let at = |place: &u32| children.get(*place as usize).copied().unwrap_or(0);

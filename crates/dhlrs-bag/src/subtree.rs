@@ -1,4 +1,4 @@
-//! Whole branches: into the arena, out of it, compared, counted.
+//! Inserts, extracts, compares and counts whole branches.
 
 use crate::{
     BagNode, Branch, BranchBuilder, NodeId, Row, Shown, Tree,
@@ -9,15 +9,15 @@ use crate::{
 };
 
 impl BagNode<'_> {
-    /// Everything stored in it, as a branch. O(n).
+    /// Returns the stored descendants as a branch. O(n).
     pub fn branch(&self) -> Branch {
         self.tree.branch_of(self.at, View::Stored)
     }
 }
 
 impl Tree {
-    /// Puts the rows of a branch into a bag that has none of the branch's own labels. The first rows get the
-    /// `given` ids that are free; the others count from `first`.
+    /// Inserts the rows of a branch into a bag, which must not contain any of the branch's top-level labels. The first
+    /// rows get the ids in `given`, if those ids are unused. The other rows get consecutive ids based on `first`.
     pub(crate) fn fill(
         &mut self,
         bag: u32,
@@ -58,7 +58,7 @@ impl Tree {
         self.branch_without(at, view, |slot| view == View::Stored && slot.is_overlay())
     }
 
-    /// What an overlay shows, without other overlays that stand in it; those in `kept` are its own.
+    /// Returns the content of an overlay, excluding nested overlays. The nodes in `kept` belong to this overlay.
     pub(crate) fn shown_branch(&self, at: u32, kept: &[u32]) -> Branch {
         let is_kept = |slot: &Slot| kept.iter().any(|at| std::ptr::eq(self.slot(*at), slot));
         self.branch_without(at, View::Shown, |slot| {
@@ -85,7 +85,8 @@ impl Tree {
                 attributes: slot.attributes().clone(),
                 resolver: slot.resolver().cloned(),
             });
-            // A tree keeps the rules of a branch; only a branch can be too long, then it is cut.
+            // Rows from a tree are always well formed, so only the branch's size limit can fail. The branch
+            // is then truncated.
             if pushed.is_err() {
                 break;
             }

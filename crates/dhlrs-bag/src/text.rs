@@ -1,11 +1,11 @@
-//! Texts, labels and names: short ones in place, and checked once, when they are made.
+//! Strings, labels and names. Short ones are stored inline, and all are validated once, at construction.
 
 use std::{borrow::Borrow, fmt, ops::Deref};
 
 use dhlrs_path::{ParsePathError, check_label, check_name};
 use smol_str::SmolStr;
 
-/// A string that is cheap to clone; up to 23 bytes are kept in place.
+/// A string that is cheap to clone; up to 23 bytes are stored inline.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Text(SmolStr);
 
@@ -17,7 +17,7 @@ pub struct Label(
     SmolStr,
 );
 
-/// The name of an attribute, of a parameter or of a resolver, under the rules of a [`Label`].
+/// The name of an attribute, of a parameter or of a resolver. It must satisfy the same rules as a [`Label`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(
     // Invariant: passed `check_name`.
@@ -25,17 +25,17 @@ pub struct Name(
 );
 
 impl Text {
-    /// A copy of `text`.
+    /// Creates a `Text` by copying `text`.
     pub fn new(text: &str) -> Self {
         Self(SmolStr::new(text))
     }
 }
 
 impl Label {
-    /// Checks `label` and keeps a copy.
+    /// Validates and copies `label`.
     ///
     /// # Errors
-    /// When it is empty, too long, or holds a control character.
+    /// Fails if the label is empty, is too long, or contains a control character.
     pub fn new(label: &str) -> Result<Self, ParsePathError> {
         check_label(label)?;
         Ok(Self(SmolStr::new(label)))
@@ -45,7 +45,7 @@ impl Label {
         Self(label)
     }
 
-    /// How many bytes the label takes in a printed path.
+    /// Returns the label's length in a printed path, in bytes.
     pub(crate) fn printed_bytes(&self) -> usize {
         let is_escaped = |byte: &&u8| {
             matches!(
@@ -58,10 +58,10 @@ impl Label {
 }
 
 impl Name {
-    /// Checks `name` and keeps a copy.
+    /// Validates and copies `name`.
     ///
     /// # Errors
-    /// When it is empty, too long, or holds a control character.
+    /// Fails if the name is empty, is too long, or contains a control character.
     pub fn new(name: &str) -> Result<Self, ParsePathError> {
         check_name(name)?;
         Ok(Self(SmolStr::new(name)))
@@ -89,7 +89,7 @@ impl From<&Label> for Text {
 macro_rules! text_like {
     ($($type:ident),*) => {$(
         impl $type {
-            /// The text itself.
+            /// Returns the content as a string slice.
             pub fn as_str(&self) -> &str {
                 &self.0
             }

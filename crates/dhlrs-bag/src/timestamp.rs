@@ -1,4 +1,4 @@
-//! Instants in UTC, and their one spelling; the calendar is computed here, without a library.
+//! Instants in UTC, and their canonical string form. This module does its own calendar arithmetic.
 
 use std::{fmt, str::FromStr};
 
@@ -6,8 +6,8 @@ use crate::{ValueError, ValueErrorKind};
 
 /// An instant in UTC, in nanoseconds since 1970; from the year 1677 to 2262.
 ///
-/// Prints as RFC 3339 with `Z` and the shortest fraction, and parses RFC 3339 with any offset. A leap second is read as the
-/// second after it, and digits behind the nanoseconds are cut off.
+/// Prints as RFC 3339 with `Z` and the shortest fraction, and parses RFC 3339 with any offset. A leap second is read as
+/// the second after it, and digits beyond the nanoseconds are cut off.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[cfg_attr(feature = "serde", serde(rename = "dhlrs_bag::Timestamp"))]
@@ -28,7 +28,7 @@ impl Timestamp {
         Self(ns)
     }
 
-    /// The instant `ms` milliseconds after 1970-01-01T00:00:00Z, or [`MAX`](Self::MAX) if that is earlier.
+    /// The instant `ms` milliseconds after 1970-01-01T00:00:00Z, saturating at [`MAX`](Self::MAX).
     pub const fn from_ms(ms: u64) -> Self {
         const MS_MAX: u64 = (i64::MAX / 1_000_000) as u64;
         match ms <= MS_MAX {
@@ -76,7 +76,7 @@ impl FromStr for Timestamp {
     }
 }
 
-// In nanoseconds since 1970, however far away that is.
+// Parses to nanoseconds since 1970, without checking that the result fits a timestamp.
 fn parse(text: &str) -> Option<i128> {
     let (date, time) = text.split_at_checked(10)?;
     let time = time.strip_prefix(['T', 't', ' '])?;
@@ -105,7 +105,7 @@ fn parse(text: &str) -> Option<i128> {
     }
     let minute = number(hour, 2, 23)? * 60 + number(minute, 2, 59)? - offset / 60;
     let second = number(second, 2, 60)?;
-    // A leap second ends a day in UTC.
+    // A leap second is valid only at the end of a UTC day.
     if second == 60 && (minute + 1).rem_euclid(MINUTES_PER_DAY) != 0 {
         return None;
     }
@@ -133,8 +133,8 @@ fn number(text: &str, digits: usize, max: i64) -> Option<i64> {
     (number <= max).then_some(number)
 }
 
-// Days since 1970 of a date of the proleptic Gregorian calendar. Years are counted from March, so
-// that the leap day is the last of its year, in eras of 400 years, which all have 146,097 days.
+// Converts a proleptic Gregorian date to days since 1970. The calculation starts each year in March, so that the leap
+// day comes last. It groups years into eras of 400 years, each with 146,097 days.
 fn days_of(year: i64, month: i64, day: i64) -> i64 {
     let year = if month <= 2 { year - 1 } else { year };
     let era = year.div_euclid(400);

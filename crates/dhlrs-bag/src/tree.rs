@@ -1,4 +1,4 @@
-//! One state of the tree: the arena, and the indexes by which nothing in it is scanned.
+//! One version of the tree: the arena that stores the nodes, and the indexes for finding nodes without scanning.
 
 use std::hash::{BuildHasher, Hasher};
 
@@ -16,11 +16,10 @@ use crate::{
 
 pub(crate) const ROOT_SLOT: u32 = 0;
 
-/// One state of a tree, for reading; a [`Bag`](crate::Bag) and a [`Snapshot`](crate::Snapshot)
-/// both are one.
+/// A read-only state of a tree, available through both [`Bag`](crate::Bag) and [`Snapshot`](crate::Snapshot).
 ///
-/// Nodes are found by path, by label, by index and by id without scanning a bag. Reading shows an
-/// overlay where there is one; the `stored_` functions, rows and images leave overlays out.
+/// Nodes are found by path, by label, by index and by id without scanning a bag. A read returns an overlay where there
+/// is one; the `stored_` functions, rows and images leave overlays out.
 ///
 /// Two trees are equal if they hold the same labels in the same order, with equal values,
 /// attributes and resolvers; ids, revisions and overlays do not matter.
@@ -31,7 +30,7 @@ pub struct Tree {
     pub(crate) ids: Ids,
     hasher: FixedState,
     pub(crate) free_slot: u32,
-    /// Nodes that are no overlay, the root not counted.
+    /// The number of stored nodes, excluding the root.
     pub(crate) nodes: u64,
     pub(crate) next_id: u64,
     pub(crate) next_overlay: u64,
@@ -40,7 +39,7 @@ pub struct Tree {
     pub(crate) revision: u64,
 }
 
-/// A sibling to stand after.
+/// The sibling after which a node is placed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Place {
     First,
@@ -53,7 +52,7 @@ pub(crate) enum Place {
 pub(crate) struct FoundChild<'t> {
     pub(crate) at: u32,
     pub(crate) slot: &'t Slot,
-    /// Its index, where that was seen on the way.
+    /// The child's index, if the lookup happened to determine it.
     pub(crate) index: Option<usize>,
 }
 
@@ -107,7 +106,7 @@ impl Tree {
         Some(found.at)
     }
 
-    /// Finds the one of these children that has a label.
+    /// Finds the child with the given label among these children.
     #[inline]
     pub(crate) fn child_of(
         &self,
@@ -146,7 +145,7 @@ impl Tree {
         }
     }
 
-    /// A node and its siblings, if they are few.
+    /// Returns the child list that contains this node, if the list uses the small representation.
     fn few_around(&self, at: u32) -> Option<&Few> {
         let slot = self.slot(at);
         if slot.leaf != NONE {
@@ -158,7 +157,7 @@ impl Tree {
         }
     }
 
-    /// The sibling before a node.
+    /// Returns the sibling before a node.
     pub(crate) fn previous(&self, at: u32) -> Option<u32> {
         if let Some(few) = self.few_around(at) {
             let place = few.place_of(at)?.checked_sub(1)?;
@@ -182,12 +181,12 @@ impl Tree {
         children.flat_map(|own| own.list(&self.sequences))
     }
 
-    /// How many bags are around a node; the root is at 0.
+    /// Returns the number of a node's ancestors; 0 for the root.
     pub(crate) fn depth(&self, at: u32) -> usize {
         self.around(at).count()
     }
 
-    /// The bags around a node, the containing one first, the root last.
+    /// Returns a node's ancestors, from the parent up to the root.
     pub(crate) fn around(&self, at: u32) -> impl Iterator<Item = u32> + '_ {
         let parent = move |at: &u32| Some(self.slot(*at).parent).filter(|parent| *parent != NONE);
         std::iter::successors(parent(&at), parent)
@@ -198,7 +197,8 @@ impl Tree {
         hash_of(&self.hasher, bytes)
     }
 
-    /// Which content of its parent a child belongs to: an overlay node may stand among stored ones.
+    /// Returns whether a child belongs to its parent's stored content or to its parent's overlay. An overlay-only node
+    /// may be listed among stored children.
     pub(crate) fn view_of(&self, at: u32) -> View {
         let slot = self.slot(at);
         let parent = self.slot(slot.parent);
@@ -227,14 +227,14 @@ impl Tree {
         }
     }
 
-    /// Makes a bag of a node, with children that know it and their leaves already.
+    /// Turns a node into a bag. The children must already refer to their parent and their leaves.
     pub(crate) fn put_children(&mut self, at: u32, view: View, children: Children) {
         if let Some(held) = Self::held_mut(&mut self.slots, at, view) {
             *held = Held::Bag(Arc::new(children));
         }
     }
 
-    /// The slot that the next node gets, unless its bag has one.
+    /// Returns the arena slot that the next new node will use, unless the node's bag has reserved a slot.
     pub(crate) fn next_slot(&self) -> u32 {
         match self.free_slot {
             NONE => self.slots.len(),
@@ -250,14 +250,14 @@ impl Tree {
         at
     }
 
-    /// Notes in which slot the id is, in a tree that had so many nodes.
+    /// Records the arena slot of the node with this id. `nodes` is the size of the tree.
     pub(crate) fn insert_id(&mut self, id: NodeId, at: u32, nodes: u64) {
         let hasher = &self.hasher;
         let hash = || hash_of(hasher, id.as_bytes());
         self.ids.insert(id, at, nodes, hash);
     }
 
-    /// Adds a node that is not found by its id before [`put_id`](Self::put_id).
+    /// Adds a node. The node cannot be found by id until [`put_id`](Self::put_id) is called.
     pub(crate) fn put(&mut self, slot: Slot) -> u32 {
         self.nodes += u64::from(!slot.is_overlay());
         let free = self.free_slot;
@@ -268,12 +268,13 @@ impl Tree {
                 *vacant = slot;
                 free
             }
-            // 2^32 nodes take 400 GiB; the process is gone before the numbers are.
+            // 2^32 nodes need 400 GiB, so memory runs out before slot numbers do.
             None => self.slots.push(slot).unwrap_or(NONE),
         }
     }
 
-    /// Adds an id, or takes note of it in a run that [`put_run`](Self::put_run) adds.
+    /// Adds an id to the index. A consecutive id may instead be collected in `run`, which [`put_run`](Self::put_run)
+    /// adds later.
     pub(crate) fn put_id(&mut self, run: &mut Run, id: NodeId, at: u32) {
         if run.extend(id, at) {
             return;
@@ -289,7 +290,7 @@ impl Tree {
         self.ids.insert_run(run);
     }
 
-    /// Gives a node another id.
+    /// Changes the id of a node.
     pub(crate) fn reidentify(&mut self, at: u32, id: NodeId) {
         let old = self.slot(at).id;
         if !self.ids.remove_if_counted(old, at) {
@@ -301,12 +302,12 @@ impl Tree {
         self.edit(at, |slot| slot.id = id);
     }
 
-    /// Frees a node without a parent, and everything in it.
+    /// Frees a detached node and its descendants.
     pub(crate) fn discard(&mut self, at: u32) {
         self.discard_all(vec![at]);
     }
 
-    /// Frees nodes without a parent, the last one first.
+    /// Frees detached nodes, in reverse order.
     fn discard_all(&mut self, mut left: Vec<u32>) {
         let mut hashed = Vec::new();
         while let Some(at) = left.pop() {
@@ -325,7 +326,7 @@ impl Tree {
         self.ids.remove_hashed(&mut hashed);
     }
 
-    /// Frees everything in a content that has been taken off its node.
+    /// Frees all nodes in `held`, which has already been detached from its node.
     pub(crate) fn discard_held(&mut self, held: &Held) {
         let Some(children) = held.children() else {
             return;
@@ -336,7 +337,7 @@ impl Tree {
         self.discard_all(list);
     }
 
-    // Frees the order of children and the room that they have; they themselves are the caller's.
+    // Frees the order tree and the reserved slots of a child list. The caller is responsible for the children.
     fn discard_list(&mut self, children: &Children, list: &mut Vec<u32>) {
         list.extend(children.list(&self.sequences));
         if let Listed::Many(many) = &children.listed {

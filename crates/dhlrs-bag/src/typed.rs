@@ -15,18 +15,20 @@ mod writer;
 pub use error::{TypedError, TypedErrorKind};
 
 impl Tree {
-    /// The content at a path, as a value of a serde type. `None` if the path names nothing.
+    /// Deserializes the content at a path into a serde type. Returns `None` if nothing exists at the path.
     ///
-    /// A bag is a struct, a map, or, its labels left out of account, a sequence; a List is a sequence. Null is `None` or a
-    /// unit. An enum is the Text of its variant, or a bag with one child of that label that holds the variant's content.
-    /// [`Value`](crate::Value), [`Timestamp`](crate::Timestamp) and [`Decimal`](crate::Decimal) are themselves; to others a
-    /// Timestamp and a Decimal are their printed text. Where serde buffers before it knows the type (flattened, untagged,
-    /// internally tagged), it takes a bag labelled `0`, `1` … for a sequence, and cannot hold a `Value`. With `path?a`, the
-    /// attribute. Attributes are not looked at otherwise.
+    /// A bag can be read as a struct, as a map, or as a sequence, which ignores the labels. A List is read as a
+    /// sequence, and Null as `None` or a unit. An enum is read from a Text with the variant's name, or from a bag whose
+    /// only child has that name as its label and holds the variant's content. [`Value`](crate::Value),
+    /// [`Timestamp`](crate::Timestamp) and [`Decimal`](crate::Decimal) are read unchanged. Other target types receive a
+    /// Timestamp or a Decimal as a string. For flattened fields, untagged enums and internally tagged enums, serde
+    /// reads the data before it knows the target type. In these three cases, a bag whose children are labelled `0`, `1`
+    /// … is read as a sequence, and fields of type `Value` are not supported. `path?a` reads the attribute `a`;
+    /// otherwise attributes are ignored.
     ///
     /// # Errors
     ///
-    /// If the content has another type. The error names the path and the expected type.
+    /// Fails if the content does not match `T`. The error reports the path and the expected type.
     pub fn get_as<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, TypedError> {
         let parsed = Path::parse(path).map_err(TypedError::of_path)?;
         let Some(node) = self.node(&parsed) else {
@@ -50,7 +52,7 @@ impl Tree {
 }
 
 impl BagNode<'_> {
-    /// The content that the node shows, as a value of a serde type; see [`Tree::get_as`].
+    /// Returns the node's visible content, as a value of a serde type; see [`Tree::get_as`].
     ///
     /// # Errors
     /// As [`Tree::get_as`].
@@ -60,31 +62,32 @@ impl BagNode<'_> {
 }
 
 impl Value {
-    /// The scalar or list as a value of a serde type.
+    /// Deserializes the scalar or list into a serde type.
     ///
     /// # Errors
-    /// When it is not of that type; the path of the error is the root.
+    /// Fails if the value does not match `T`. The error's path is the root.
     pub fn to_type<T: DeserializeOwned>(&self) -> Result<T, TypedError> {
         T::deserialize(reader::ValueReader::new(self))
     }
 }
 
 impl Content {
-    /// The content that represents this value. [`Tree::get_as`] reads it back.
+    /// Serializes a value into content that [`Tree::get_as`] can read back.
     ///
-    /// A sequence of at most [`LIST_ITEMS_MAX`](crate::LIST_ITEMS_MAX) scalars is a List, any other
-    /// a bag with the labels `0`, `1` …. Maps keep the order in which they are iterated. An integer above `i64::MAX` is a
-    /// Decimal, and is read back as an integer.
+    /// A sequence of at most [`LIST_ITEMS_MAX`](crate::LIST_ITEMS_MAX) scalars becomes a List. Any other sequence
+    /// becomes a bag with the labels `0`, `1` …. Maps keep the order in which they are iterated. An integer above
+    /// `i64::MAX` becomes a Decimal, and is read back as an integer.
     ///
     /// # Errors
     ///
-    /// For an integer beyond 64 bits, a key that cannot be a label, and a value that is deeper or larger than a
-    /// branch may be.
+    /// Fails if an integer exceeds 64 bits, if a key is not a valid label, or if the value exceeds the depth or size
+    /// limit of a branch.
     pub fn from_type<T: Serialize + ?Sized>(value: &T) -> Result<Self, TypedError> {
         writer::content(value)
     }
 
-    /// The rows of a value, behind one for the value itself, with the marks of lists and keys. Labels may repeat.
+    /// Converts a value to rows: one for the value itself, then one for each descendant. Reserved attributes mark the
+    /// lists, and store keys that are not valid labels. Labels may repeat.
     #[doc(hidden)]
     pub fn marked_rows<T: Serialize + ?Sized>(value: &T) -> Result<Vec<crate::Row>, TypedError> {
         writer::rows(value, true)
@@ -95,7 +98,7 @@ impl Edit {
     /// Like [`Edit::set`], for a value of a serde type.
     ///
     /// # Errors
-    /// Those of [`Content::from_type`], with the path of the part that cannot be written.
+    /// The errors of [`Content::from_type`], with the path of the part that cannot be written.
     pub fn set_from<T: Serialize + ?Sized>(
         path: Path<'static>,
         value: &T,
@@ -110,8 +113,8 @@ impl Bag {
     /// [`Content::from_type`].
     ///
     /// # Errors
-    /// Those of [`Content::from_type`], with the path of the part that cannot be written, and
-    /// those of [`Bag::set`].
+    /// The errors of [`Content::from_type`], with the path of the part that cannot be written, and the errors of
+    /// [`Bag::set`].
     pub fn set_from<T: Serialize + ?Sized>(
         &mut self,
         path: &str,

@@ -1,4 +1,4 @@
-//! Scalars whose type counts: two of different types are never equal, whatever they print as.
+//! Typed scalars. Values of different types are never equal, even if they print the same.
 
 use std::{cmp::Ordering, fmt, hash, mem};
 
@@ -6,21 +6,21 @@ use triomphe::Arc;
 
 use crate::{Decimal, Text, Timestamp, ValueError, ValueErrorKind};
 
-/// The most bytes of a text or of [`Bytes`]; of any other value, the most that it may encode to.
+/// The maximum length in bytes of a string or of [`Bytes`], and the maximum encoded size of any other value.
 pub const VALUE_BYTES_MAX: usize = 256 * 1024;
-/// The most items a [`List`] may have.
+/// The maximum number of items a [`List`] may have.
 pub const LIST_ITEMS_MAX: usize = 4096;
 
-/// A scalar, or a flat list of scalars. Never recursive, cheap to clone, 24 bytes in place.
+/// A scalar, or a flat list of scalars. Never recursive, cheap to clone, 24 bytes inline.
 ///
-/// The type is part of the value: `1`, `true` and `1.0` differ, and so do the decimals 1.5 and
-/// 1.50. A NaN equals every NaN, so that writing it twice is one change; `0.0` and `-0.0` differ.
+/// The type is part of the value: `1`, `true` and `1.0` differ. The decimals 1.5 and 1.50 also differ. A NaN equals
+/// every NaN, so that overwriting NaN with NaN is not a change. `0.0` and `-0.0` differ.
 ///
-/// `Display` prints the value as `#=t` of a path compares it: Text as it is, Bytes in base64, a
-/// List in brackets.
+/// `Display` prints Text unchanged, Bytes in base64, and a List in brackets. The path step `#=t` compares `t` with this
+/// output.
 #[derive(Clone, Debug, Default)]
 pub enum Value {
-    /// Nothing; a node that stands there without a value.
+    /// The value of a node that exists but has no content.
     #[default]
     Null,
     /// True or false.
@@ -37,7 +37,7 @@ pub enum Value {
     Timestamp(Timestamp),
     /// A decimal number that keeps its scale.
     Decimal(Decimal),
-    /// A flat list of scalars, opaque to paths.
+    /// A flat list of scalars. Paths cannot address its items.
     List(List),
 }
 
@@ -73,7 +73,7 @@ impl Value {
         matches!(self, Self::Null)
     }
 
-    /// The Bool in it.
+    /// Returns the value if it is a Bool.
     pub const fn as_bool(&self) -> Option<bool> {
         match self {
             Self::Bool(value) => Some(*value),
@@ -81,7 +81,7 @@ impl Value {
         }
     }
 
-    /// The Int in it.
+    /// Returns the value if it is an Int.
     pub const fn as_int(&self) -> Option<i64> {
         match self {
             Self::Int(value) => Some(*value),
@@ -89,7 +89,7 @@ impl Value {
         }
     }
 
-    /// An Int, or a Decimal without digits behind the point, if it fits a `u64`.
+    /// Returns the value as a `u64`, if it is an Int or a Decimal without fractional digits, and is in range.
     pub fn as_u64(&self) -> Option<u64> {
         match self {
             Self::Int(number) => (*number).try_into().ok(),
@@ -98,7 +98,7 @@ impl Value {
         }
     }
 
-    /// The Float in it; an Int is none.
+    /// Returns the value if it is a Float. An Int returns `None`.
     pub const fn as_float(&self) -> Option<f64> {
         match self {
             Self::Float(value) => Some(*value),
@@ -106,7 +106,7 @@ impl Value {
         }
     }
 
-    /// The Text in it.
+    /// Returns the string if the value is a Text.
     pub fn as_text(&self) -> Option<&str> {
         match self {
             Self::Text(value) => Some(value),
@@ -114,7 +114,7 @@ impl Value {
         }
     }
 
-    /// The Bytes in it.
+    /// Returns the bytes if the value is of type Bytes.
     pub fn as_bytes(&self) -> Option<&[u8]> {
         match self {
             Self::Bytes(value) => Some(value.as_slice()),
@@ -122,7 +122,7 @@ impl Value {
         }
     }
 
-    /// The List in it.
+    /// Returns the items if the value is a List.
     pub fn as_list(&self) -> Option<&[Value]> {
         match self {
             Self::List(value) => Some(value.items()),
@@ -130,13 +130,13 @@ impl Value {
         }
     }
 
-    /// How many bytes the value takes in the postcard encoding of this crate. O(1), but for a List.
+    /// The size of the value in this crate's postcard encoding, in bytes. O(1), except for a List.
     pub fn encoded_bytes(&self) -> usize {
         let payload = match self {
             Self::Null => 0,
             Self::Bool(_) => 1,
             Self::Float(_) => 8,
-            // Seven bits a byte, of a number that is spread over both signs.
+            // A zigzag varint, with seven bits per byte.
             Self::Int(number) => {
                 let bits = u64::BITS - ((number << 1) ^ (number >> 63)).leading_zeros();
                 bits.div_ceil(7).max(1) as usize
@@ -175,7 +175,7 @@ impl Value {
         }
     }
 
-    // Items of a list are no lists, so this never needs to look into one.
+    // Lists cannot be nested, so this never compares the items of a list.
     fn flat_cmp(&self, other: &Self) -> Ordering {
         let rank = |value: &Self| match value {
             Self::Null => 0,
@@ -191,8 +191,8 @@ impl Value {
             (Self::Timestamp(a), Self::Timestamp(b)) => a.cmp(b),
             (Self::Text(a), Self::Text(b)) => a.cmp(b),
             (Self::Bytes(a), Self::Bytes(b)) => a.cmp(b),
-            // Numbers of two types are compared as floats first, then by type, then exactly: each
-            // step refines the one before it, so the order is total however floats round.
+            // Numbers of different types are compared as floats first, then by type, then exactly. Each comparison only
+            // breaks the ties of the previous one, so the order is total despite rounding.
             _ => match (self.to_f64(), other.to_f64()) {
                 (Some(a), Some(b)) => a.total_cmp(&b).then_with(|| match (self, other) {
                     (Self::Int(a), Self::Int(b)) => a.cmp(b),
@@ -224,7 +224,7 @@ impl Value {
         }
     }
 
-    /// Whether the value prints as `text`, as `#=text` asks. Allocates nothing.
+    /// Returns whether the value prints as `text`, which is the test for the path step `#=text`. Does not allocate.
     pub(crate) fn prints_as(&self, text: &str) -> bool {
         match self {
             Self::Text(own) => own == text,
@@ -236,7 +236,7 @@ impl Value {
     }
 }
 
-// What is left of a text that is compared while it is printed.
+// The unmatched rest of a string that is compared with formatted output.
 struct Rest<'a>(&'a str);
 
 impl fmt::Write for Rest<'_> {
@@ -260,7 +260,7 @@ pub(crate) fn zigzag(number: i128) -> u128 {
 }
 
 impl Bytes {
-    /// A copy of `bytes`.
+    /// Creates a `Bytes` by copying `bytes`.
     pub fn new(bytes: &[u8]) -> Self {
         Self(Arc::from(bytes))
     }
@@ -278,10 +278,10 @@ impl fmt::Debug for Bytes {
 }
 
 impl List {
-    /// A list of `items`.
+    /// Creates a list from `items`.
     ///
     /// # Errors
-    /// When there are more than [`LIST_ITEMS_MAX`], or one of them is a list.
+    /// Fails if there are more than [`LIST_ITEMS_MAX`] items, or if an item is itself a list.
     pub fn new(items: Vec<Value>) -> Result<Self, ValueError> {
         if items.len() > LIST_ITEMS_MAX {
             return Err(ValueError::new(ValueErrorKind::ListTooLong));
@@ -451,14 +451,14 @@ value_from! {
     List => List(value) value;
 }
 
-/// An Int, or a Decimal above `i64::MAX`.
+/// Converts to an Int, or to a Decimal if the number exceeds `i64::MAX`.
 impl From<u64> for Value {
     fn from(number: u64) -> Self {
         i64::try_from(number).map_or_else(|_| Self::Decimal(Decimal::of_u64(number)), Self::Int)
     }
 }
 
-/// An Int, or a Decimal above `i64::MAX`.
+/// Converts to an Int, or to a Decimal if the number exceeds `i64::MAX`.
 impl From<usize> for Value {
     fn from(number: usize) -> Self {
         Self::from(number as u64)

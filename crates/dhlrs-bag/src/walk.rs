@@ -1,4 +1,4 @@
-//! Walks in pre-order that keep their place by index, so a reader can go on after a pause.
+//! Pre-order walks that track their position by index, so that a reader can resume after a pause.
 
 use crate::{
     BagNode, Row, Tree,
@@ -9,26 +9,26 @@ use crate::{
     slot::{Held, Slot, VACANT, View},
 };
 
-/// A node that a walk came by.
+/// A node visited by a walk.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Visited<'a> {
-    /// 0 for a direct child of where the walk began, one more for each bag between.
+    /// The depth below the walk's starting bag: 0 for a direct child, 1 for a grandchild, and so on.
     pub depth: u16,
     /// The node.
     pub node: BagNode<'a>,
 }
 
-/// Where a walk stands, kept while nothing is borrowed: goes on in the same [`Snapshot`], or in
-/// another state of the tree as well as that allows.
+/// The saved position of a walk. It does not borrow the tree. In the same [`Snapshot`], a walk resumes exactly where it
+/// stopped. If the tree has changed, the position is approximate.
 ///
 /// [`Snapshot`]: crate::Snapshot
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct WalkPosition {
-    // In each open bag, from outside: the index of the next child.
+    // The index of the next child in each open bag, outermost first.
     pub(crate) next: Vec<u64>,
 }
 
-/// Everything in a bag as it shows, in pre-order. Does not recurse; O(1) a node.
+/// A pre-order walk over the visible descendants of a bag. It does not recurse, and costs O(1) per node.
 #[derive(Clone)]
 pub struct Walk<'a> {
     cursor: Cursor<'a>,
@@ -45,7 +45,8 @@ impl<'a> Walk<'a> {
         Self { cursor }
     }
 
-    /// Visits the items of marked lists in their order. Call it before the first step, and before `resume`.
+    /// Makes the walk visit the items of bags marked as lists in list order. Call this before the first step, and
+    /// before `resume`.
     #[doc(hidden)]
     #[must_use]
     pub fn in_list_order(mut self) -> Self {
@@ -62,12 +63,12 @@ impl<'a> Walk<'a> {
         self.cursor.skip_inside();
     }
 
-    /// Where the walk stands.
+    /// The current position, for resuming later.
     pub fn pause(&self) -> WalkPosition {
         self.cursor.pause()
     }
 
-    /// The walk from there on.
+    /// Resumes the walk at `position`.
     pub fn resume(mut self, position: &WalkPosition) -> Self {
         self.cursor.resume(position);
         self
@@ -101,12 +102,12 @@ impl<'a> Rows<'a> {
         Self { cursor }
     }
 
-    /// Where the rows stand.
+    /// The current position, for resuming later.
     pub fn pause(&self) -> WalkPosition {
         self.cursor.pause()
     }
 
-    /// The rows from there on.
+    /// Resumes the rows at `position`.
     pub fn resume(mut self, position: &WalkPosition) -> Self {
         self.cursor.resume(position);
         self
@@ -114,7 +115,7 @@ impl<'a> Rows<'a> {
 }
 
 impl<'a> Rows<'a> {
-    /// The next row, without a copy of it.
+    /// Returns the next row without copying it.
     #[inline]
     pub(crate) fn next_ref(&mut self) -> Option<RowRef<'a>> {
         let (depth, _, slot) = self.cursor.advance()?;
@@ -176,29 +177,29 @@ impl std::fmt::Debug for Tree {
     }
 }
 
-/// Goes over slots in pre-order.
+/// Iterates over the nodes' arena slots in pre-order.
 #[derive(Clone)]
 pub(crate) struct Cursor<'a> {
     tree: &'a Tree,
     view: View,
     base: u32,
     open: Vec<Open<'a>>,
-    /// The page of the last node, for the next one is often beside it.
+    /// The page of the last node, cached because the next node is often adjacent.
     page: (u32, &'a [Slot]),
-    /// The last node is the bag that was opened last.
+    /// Whether the most recently visited node is the innermost open bag.
     is_inside_last: bool,
     is_in_list_order: bool,
 }
 
-// A bag in the midst of its children.
+// A bag whose children are being visited.
 #[derive(Clone)]
 pub(crate) struct Open<'a> {
-    /// The leaf of their order that is being walked; `NONE` where they are few.
+    /// The current leaf of the order tree; `NONE` in a small bag.
     leaf: u32,
-    /// What is in the leaf, or the few.
+    /// The children in the current leaf, or all children of a small bag.
     list: &'a [u32],
     rest: &'a [u32],
-    /// The order of a list, if that counts. `leaf` is then the number of a chunk.
+    /// The item order, if the walk uses list order. `leaf` is then a chunk index.
     items: Option<&'a ItemIndex>,
 }
 
@@ -215,7 +216,7 @@ impl<'a> Open<'a> {
         }
     }
 
-    // Stands before the child with this index, or at the end.
+    // Starts before the child at this index, or at the end.
     pub(crate) fn at(tree: &'a Tree, at: u32, view: View, index: u64) -> Self {
         let children = tree.children(at, view);
         let place = children.map(|own| own.leaf_at(&tree.sequences, index));
@@ -228,7 +229,7 @@ impl<'a> Open<'a> {
         }
     }
 
-    /// Like [`at`](Self::at), but a marked list has its own order.
+    /// Like [`at`](Self::at), but uses list order for a bag that is marked as a list.
     pub(crate) fn in_list_order(tree: &'a Tree, at: u32, view: View, index: u64) -> Self {
         let items = match tree.item_index(at, view) {
             Some(items) => items,
@@ -245,7 +246,7 @@ impl<'a> Open<'a> {
         }
     }
 
-    /// The child before the one with this index.
+    /// Returns the child that precedes the child at this index.
     pub(crate) fn child_before(
         &self,
         tree: &Tree,
@@ -302,9 +303,8 @@ impl<'a> Open<'a> {
 }
 
 impl Tree {
-    // Reads where the children of these bags are, before a walk enters the first. Reads of far
-    // memory overlap here; in the walk, each would wait for the one before. The first child tells
-    // whether the list is one of bags.
+    // Prefetches the child lists of these bags, so that their cache misses overlap. The first child indicates whether
+    // the list contains bags.
     fn warm(&self, children: &[u32]) {
         let inside = |child: &u32| self.slot(*child).held.children();
         if children.first().and_then(inside).is_none() {
@@ -371,7 +371,7 @@ impl Iterator for Cursor<'_> {
 }
 
 impl<'a> Cursor<'a> {
-    /// The next node: how deep it is, its number and its slot.
+    /// Returns the next node's depth, slot number and slot.
     #[inline]
     pub(crate) fn advance(&mut self) -> Option<(u16, u32, &'a Slot)> {
         loop {
@@ -396,8 +396,8 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Goes over all that is left, as `advance` would one by one: of the children of a bag, nothing
-    /// is put down and taken up again between two leaves.
+    /// Folds over the remaining nodes in the same order as `advance`, without saving and restoring the cursor between
+    /// leaves.
     fn fold_slots<B>(self, init: B, mut f: impl FnMut(B, u16, u32, &'a Slot) -> B) -> B {
         let Self {
             tree,

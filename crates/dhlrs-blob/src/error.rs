@@ -1,11 +1,11 @@
-//! What is no hash and no outline.
+//! Errors for invalid hashes and outlines.
 
 use core::error::Error;
 use core::fmt;
 
 use crate::{BLOB_BYTES_MAX, PIECE_BYTES};
 
-/// A text that is no blob's hash.
+/// The string is not a valid blob hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ParseHashError {
     bytes: usize,
@@ -20,27 +20,27 @@ impl ParseHashError {
 impl fmt::Display for ParseHashError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.bytes {
-            64 => f.write_str("not a blob's hash: it has a character that is not a hex digit"),
-            bytes => write!(f, "not a blob's hash: {bytes} bytes, not 64 hex digits"),
+            64 => f.write_str("invalid blob hash: it has a character that is not a hex digit"),
+            bytes => write!(f, "invalid blob hash: {bytes} bytes, not 64 hex digits"),
         }
     }
 }
 
 impl Error for ParseHashError {}
 
-/// What is wrong with an outline.
+/// The reason why an outline is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OutlineErrorKind {
-    /// The blob is over [`BLOB_BYTES_MAX`]. Cut the file into several.
+    /// The blob is larger than [`BLOB_BYTES_MAX`]. Split the file into several blobs.
     TooLarge,
     /// A piece other than the last is not [`PIECE_BYTES`] long.
     BadPiece,
-    /// There are more or fewer hashes than the size has pieces.
+    /// The number of hashes differs from the number of pieces that the size implies.
     BadCount,
 }
 
-/// Pieces that make no blob, or hashes that make no outline.
+/// The error for pieces or hashes that do not form a valid outline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OutlineError {
     kind: OutlineErrorKind,
@@ -51,7 +51,7 @@ impl OutlineError {
         Self { kind }
     }
 
-    /// The kind of the error.
+    /// Returns the kind of the error.
     #[must_use]
     pub const fn kind(&self) -> OutlineErrorKind {
         self.kind
@@ -62,13 +62,13 @@ impl fmt::Display for OutlineError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             OutlineErrorKind::TooLarge => {
-                write!(f, "a blob has at most {BLOB_BYTES_MAX} bytes")
+                write!(f, "a blob must have at most {BLOB_BYTES_MAX} bytes")
             }
             OutlineErrorKind::BadPiece => {
-                write!(f, "each piece but the last has {PIECE_BYTES} bytes")
+                write!(f, "each piece but the last must have {PIECE_BYTES} bytes")
             }
             OutlineErrorKind::BadCount => {
-                f.write_str("an outline has one hash for each piece of the blob")
+                f.write_str("an outline must have one hash for each piece of the blob")
             }
         }
     }

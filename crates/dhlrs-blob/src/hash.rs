@@ -1,4 +1,4 @@
-//! The name of a blob.
+//! The hash and the id that identify a blob.
 
 use core::fmt;
 use core::str::FromStr;
@@ -7,18 +7,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::ParseHashError;
 
-/// The blake3 hash of a blob's bytes, and its name. Prints as 64 lowercase hex digits, as `b3sum` does.
+/// The blake3 hash of a blob's bytes, which identifies the blob. Prints as 64 lowercase hex digits, as `b3sum` does.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BlobHash([u8; 32]);
 
 impl BlobHash {
-    /// The hash of these 32 bytes, which are a hash already.
+    /// Wraps the 32 bytes of an existing hash, without hashing them again.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// The hash itself.
+    /// Returns the bytes of the hash.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
@@ -29,9 +29,9 @@ impl BlobHash {
 /// pass off an inner part of the hash's tree as the outline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BlobId {
-    /// The hash of its bytes.
+    /// The hash of the blob's bytes.
     pub hash: BlobHash,
-    /// How many there are.
+    /// The size of the blob in bytes.
     pub size_bytes: u64,
 }
 
@@ -50,7 +50,7 @@ impl fmt::Debug for BlobHash {
 impl FromStr for BlobHash {
     type Err = ParseHashError;
 
-    /// Takes 64 hex digits, of either case.
+    /// Parses 64 hex digits, of either case.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         blake3::Hash::from_hex(text)
             .map(|hash| Self(*hash.as_bytes()))

@@ -1,7 +1,7 @@
-//! Blobs: bytes that a store refers to by their blake3 hash and that travel apart from it, in pieces.
+//! Content-addressed blobs: a store refers to them by BLAKE3 hash, and they are transferred separately, in pieces.
 //!
-//! An [`Outline`] has a hash for each piece of a blob. It proves itself against the blob's hash and size, and
-//! then each piece against it, in any order and from anybody.
+//! An [`Outline`] lists the hash of each piece of a blob. The outline is verified against the blob's hash and size, and
+//! each piece is then verified against the outline. Pieces can therefore arrive in any order and from any peer.
 //!
 //! ```
 //! use dhlrs_blob::{OutlineBuilder, PIECE_BYTES};
@@ -19,7 +19,7 @@
 //! # Ok::<(), dhlrs_blob::OutlineError>(())
 //! ```
 //!
-//! No IO. Where blobs lie is `dhlrs-storage`'s matter, who has them and who is asked `dhlrs-engine`'s.
+//! No IO. `dhlrs-storage` stores blobs, and `dhlrs-engine` finds the peers to fetch them from.
 
 mod error;
 mod hash;

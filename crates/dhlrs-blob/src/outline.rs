@@ -1,8 +1,7 @@
 //! The hashes of a blob's pieces.
 //!
-//! blake3 hashes a tree whose leaves are 1 KiB. A piece is a whole subtree of it, so the hashes of the
-//! subtrees, merged as blake3 merges them, come to the hash of the blob: no second hash is needed to check a
-//! piece alone.
+//! BLAKE3 hashes its input as a tree with leaves of 1 KiB. Each piece is a complete subtree, so merging the hashes of
+//! the pieces yields the hash of the blob. No second hash is needed to verify a single piece.
 
 use blake3::hazmat::{HasherExt, Mode, merge_subtrees_non_root, merge_subtrees_root};
 use dhlrs_codec::bounded_vec;
@@ -10,31 +9,31 @@ use serde::{Deserialize, Serialize};
 
 use crate::{BlobHash, BlobId, OutlineError, OutlineErrorKind};
 
-/// The bytes of each piece but the last. A power of two, since a piece is a subtree.
+/// The size of each piece except the last. A power of two, since a piece is a subtree.
 pub const PIECE_BYTES: usize = 256 << 10;
-/// Pieces of the largest blob. Its outline has 512 KiB and fits one message.
+/// The maximum number of pieces in a blob. The largest outline is 512 KiB, which fits in one message.
 pub const PIECES_MAX: usize = 16_384;
-/// The bytes of the largest blob: 4 GiB.
+/// The maximum size of a blob: 4 GiB.
 pub const BLOB_BYTES_MAX: u64 = (PIECES_MAX as u64) * (PIECE_BYTES as u64);
 
-/// The size of a blob and a hash for each of its pieces, which come to the blob's hash.
+/// The size of a blob and a hash for each of its pieces. Merging these hashes yields the blob's hash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Fields", into = "Fields")]
 pub struct Outline {
-    // Invariant: what `size_bytes` and `pieces` come to.
+    // Invariant: the hash computed from `size_bytes` and `pieces`.
     hash: BlobHash,
     size_bytes: u64,
-    // Invariant: one for each piece. An empty blob has one piece, without bytes.
+    // Invariant: one hash for each piece. An empty blob has one empty piece.
     pieces: Vec<[u8; 32]>,
 }
 
 impl Outline {
-    /// The outline of these pieces. `O(pieces)`.
+    /// Creates an outline from the blob's size and the hashes of its pieces. Costs `O(pieces)`.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](OutlineErrorKind::TooLarge) over [`BLOB_BYTES_MAX`], and
-    /// [`BadCount`](OutlineErrorKind::BadCount).
+    /// [`TooLarge`](OutlineErrorKind::TooLarge) if the size exceeds [`BLOB_BYTES_MAX`], and
+    /// [`BadCount`](OutlineErrorKind::BadCount) if the number of hashes does not match the size.
     pub fn new(size_bytes: u64, pieces: Vec<[u8; 32]>) -> Result<Self, OutlineError> {
         if size_bytes > BLOB_BYTES_MAX {
             return Err(OutlineError::new(OutlineErrorKind::TooLarge));
@@ -50,13 +49,13 @@ impl Outline {
         })
     }
 
-    /// The hash of the blob that has these pieces and no other.
+    /// Returns the hash of the whole blob.
     #[must_use]
     pub const fn hash(&self) -> BlobHash {
         self.hash
     }
 
-    /// What the blob is asked for by. Whoever was given an outline compares this before anything else.
+    /// Returns the id by which the blob is requested. On receiving an outline, first compare this with the expected id.
     #[must_use]
     pub const fn id(&self) -> BlobId {
         BlobId {
@@ -65,25 +64,25 @@ impl Outline {
         }
     }
 
-    /// The bytes of the blob.
+    /// Returns the size of the blob in bytes.
     #[must_use]
     pub const fn size_bytes(&self) -> u64 {
         self.size_bytes
     }
 
-    /// How many pieces it has: at least one, at most [`PIECES_MAX`].
+    /// Returns the number of pieces: at least one, at most [`PIECES_MAX`].
     #[must_use]
     pub const fn piece_count(&self) -> u32 {
         piece_count(self.size_bytes)
     }
 
-    /// The hashes of the pieces, in their order.
+    /// Returns the hashes of the pieces, in their order.
     #[must_use]
     pub fn pieces(&self) -> &[[u8; 32]] {
         &self.pieces
     }
 
-    /// The bytes of a piece; 0 for one that there is not.
+    /// Returns the size of a piece in bytes, or 0 if `index` is out of range.
     #[must_use]
     pub const fn piece_bytes(&self, index: u32) -> usize {
         let left = self.size_bytes.saturating_sub(offset(index));
@@ -94,7 +93,7 @@ impl Outline {
         }
     }
 
-    /// Whether these are the bytes of the piece. Costs what hashing them costs.
+    /// Verifies the bytes of a piece by hashing them.
     #[must_use]
     pub fn fits(&self, index: u32, bytes: &[u8]) -> bool {
         let Some(hash) = self.pieces.get(index as usize) else {
@@ -105,28 +104,29 @@ impl Outline {
     }
 }
 
-/// Makes an [`Outline`] of pieces as they are read.
+/// Builds an [`Outline`] from pieces as they are read.
 #[derive(Clone, Debug, Default)]
 pub struct OutlineBuilder {
     size_bytes: u64,
     pieces: Vec<[u8; 32]>,
-    /// The first piece's hash in case that no other follows.
+    /// The hash to use for the first piece if it turns out to be the only piece.
     only: Option<[u8; 32]>,
 }
 
 impl OutlineBuilder {
-    /// No pieces yet: the empty blob.
+    /// Creates a builder with no pieces, which represents the empty blob.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds the next piece. An empty one adds nothing.
+    /// Adds the next piece. An empty piece is ignored.
     ///
     /// # Errors
     ///
-    /// [`BadPiece`](OutlineErrorKind::BadPiece) for one that is too long or follows a short one,
-    /// [`TooLarge`](OutlineErrorKind::TooLarge). The builder is as it was.
+    /// [`BadPiece`](OutlineErrorKind::BadPiece) if the piece is too long or follows a short piece, and
+    /// [`TooLarge`](OutlineErrorKind::TooLarge) if the blob would exceed the size limit. After an error, the builder is
+    /// unchanged.
     pub fn push(&mut self, piece: &[u8]) -> Result<(), OutlineError> {
         if piece.is_empty() {
             return Ok(());
@@ -146,7 +146,7 @@ impl OutlineBuilder {
         Ok(())
     }
 
-    /// The outline of what was added.
+    /// Returns the outline of the bytes added so far.
     #[must_use]
     pub fn finish(self) -> Outline {
         let pieces = match (self.only, self.pieces.is_empty()) {
@@ -165,7 +165,7 @@ impl OutlineBuilder {
 const fn piece_count(size_bytes: u64) -> u32 {
     match size_bytes {
         0 => 1,
-        // At most `PIECES_MAX` for all sizes that are let in.
+        // At most `PIECES_MAX` for all accepted sizes.
         _ => size_bytes.div_ceil(PIECE_BYTES as u64) as u32,
     }
 }
@@ -174,7 +174,7 @@ const fn offset(index: u32) -> u64 {
     index as u64 * PIECE_BYTES as u64
 }
 
-/// The only piece of a blob is the root of its tree, which blake3 hashes apart.
+/// Hashes a piece. If a blob has only one piece, that piece is the root of the tree, which BLAKE3 hashes differently.
 fn piece_hash(index: u32, bytes: &[u8], is_only: bool) -> [u8; 32] {
     if is_only {
         return *blake3::hash(bytes).as_bytes();
@@ -186,7 +186,8 @@ fn piece_hash(index: u32, bytes: &[u8], is_only: bool) -> [u8; 32] {
 
 fn root(pieces: &[[u8; 32]]) -> [u8; 32] {
     let mut level = pieces.to_vec();
-    // Neighbours merge level by level and the odd one moves up, which is how blake3's tree leans.
+    // Merge adjacent hashes level by level, and carry an unpaired last hash up. This matches the shape of BLAKE3's
+    // tree.
     while level.len() > 2 {
         let merge = |pair: &[[u8; 32]]| match pair {
             [left, right] => merge_subtrees_non_root(left, right, Mode::Hash),
@@ -200,7 +201,7 @@ fn root(pieces: &[[u8; 32]]) -> [u8; 32] {
     }
 }
 
-/// What travels and is stored: the hash follows from it.
+/// The serialised fields. The hash is computed from them.
 #[derive(Clone, Serialize, Deserialize)]
 struct Fields {
     size_bytes: u64,

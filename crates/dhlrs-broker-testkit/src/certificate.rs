@@ -16,8 +16,8 @@ pub(crate) const KEY_FILE: &str = "key.pem";
 /// The private key and the certificate in one file, as Kafka reads them.
 pub(crate) const KEY_AND_CERT_FILE: &str = "key-and-cert.pem";
 
-/// Writes the four files for a server at `127.0.0.1`, `::1` and `localhost`. The authority signs
-/// nothing else: its key is dropped.
+/// Writes the four PEM files for a server at `127.0.0.1`, `::1` and `localhost`. The authority signs nothing else: its
+/// key is dropped.
 pub(crate) fn write(folder: &Path) -> Result<(), BrokerError> {
     let (ca, cert, key) = create()
         .map_err(|error| BrokerError::new(format!("cannot make a certificate: {error}")))?;

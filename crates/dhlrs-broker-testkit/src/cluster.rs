@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::server::write;
 use crate::{BrokerError, Endpoint, Home, Kind, free_ports, kafka, nats};
 
-/// Writes the configuration of each server into its folder, with free ports.
+/// Writes the configuration of each server into its directory, with free ports.
 pub(crate) fn configure(
     kind: Kind,
     folders: &[PathBuf; 3],

@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::Kind;
 
-/// Where clients connect to a server, and what they need for it.
+/// The address of a server, and the settings that clients need to connect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Endpoint {
     /// `SCHEME://HOST:PORT`, with the scheme `nats`, `redis` or `kafka`, followed by `+tls` for TLS.
     pub url: String,
-    /// The user name. `None`: the server asks for none.
+    /// The user name. `None`: the server requires no authentication.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// The password of `user`. For Kafka by SCRAM-SHA-512.
+    /// The password of `user`. Kafka authenticates with SCRAM-SHA-512.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
     /// A PEM file with the authority that signed the server's certificate. `None`: no TLS.
@@ -23,9 +23,9 @@ pub struct Endpoint {
     pub ca: Option<PathBuf>,
 }
 
-/// The user that servers with a password know.
+/// The user name for password-protected servers.
 pub(crate) const USER: &str = "dhlrs";
-/// No secret: beside each server with a password there is one without.
+/// This password is not secret: each protected server has a counterpart without authentication.
 pub(crate) const PASSWORD: &str = "only-for-tests";
 
 impl Endpoint {
@@ -47,7 +47,7 @@ impl Endpoint {
         }
     }
 
-    /// Whether this is a broker of `kind`, with TLS or without.
+    /// Returns whether this endpoint belongs to a broker of `kind`, and its use of TLS matches `tls`.
     #[must_use]
     pub fn serves(&self, kind: Kind, tls: bool) -> bool {
         let scheme = self.url.split_once("://").map(|(scheme, _)| scheme);

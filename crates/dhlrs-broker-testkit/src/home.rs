@@ -1,18 +1,17 @@
-//! The folder of the servers that `cargo xtask brokers up` starts.
+//! The directory of the servers that `cargo xtask brokers up` starts.
 
 use std::env;
 use std::path::{Path, PathBuf};
 
 use crate::{BrokerError, State};
 
-/// The environment variable with the absolute path of a [`State`] file that is read instead of that
-/// of `cargo xtask brokers up`. It names brokers that run already, however they were started.
+/// The environment variable with the absolute path of a [`State`] file, which overrides the file written by
+/// `cargo xtask brokers up`. Use it for brokers that were started in another way.
 pub const BROKERS_VARIABLE: &str = "DHLRS_BROKERS";
 
 const KAFKA_JARS: &str = "kafka-4.1.0";
 
-/// The folder that holds the state file, the servers' data and Kafka's jars: `brokers` in Cargo's
-/// target directory.
+/// The directory that holds the state file, the servers' data and Kafka's jars: `brokers` in Cargo's target directory.
 #[derive(Clone, Debug)]
 pub struct Home {
     folder: PathBuf,
@@ -20,7 +19,7 @@ pub struct Home {
 }
 
 impl Home {
-    /// This folder, whether it exists or not.
+    /// Uses `folder` as the brokers' directory. The directory need not exist.
     #[must_use]
     pub fn at(folder: impl Into<PathBuf>) -> Self {
         let folder = folder.into();
@@ -28,12 +27,12 @@ impl Home {
         Self { folder, state }
     }
 
-    /// The folder in the target directory that the running program was built in, with the state file
-    /// that [`BROKERS_VARIABLE`] names, if it is set. `None` if there is no state file.
+    /// Finds the brokers' directory in the target directory of the running program. If [`BROKERS_VARIABLE`] is set, it
+    /// specifies the state file. Returns `None` if there is no state file.
     ///
     /// # Errors
     ///
-    /// When [`BROKERS_VARIABLE`] holds a relative path, or the path of no file.
+    /// Fails if [`BROKERS_VARIABLE`] is not the absolute path of an existing file.
     pub fn find() -> Result<Option<Self>, BrokerError> {
         let program =
             env::current_exe().map_err(|error| BrokerError::new(format!("own path: {error}")))?;
@@ -51,29 +50,29 @@ impl Home {
         Ok(Some(Self { folder, state }))
     }
 
-    /// The folder itself.
+    /// Returns the path of the directory.
     #[must_use]
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// The state file.
+    /// Returns the path of the state file.
     #[must_use]
     pub fn state_file(&self) -> &Path {
         &self.state
     }
 
-    /// Where the jars of Apache Kafka are expected.
+    /// Returns the directory in which the jars of Apache Kafka are expected.
     #[must_use]
     pub fn kafka_jars(&self) -> PathBuf {
         self.folder.join(KAFKA_JARS)
     }
 
-    /// The servers that the state file lists; none if there is no such file.
+    /// Returns the servers that the state file lists. The list is empty if the file does not exist.
     ///
     /// # Errors
     ///
-    /// When the file cannot be read or parsed.
+    /// Fails if the file cannot be read or parsed.
     pub fn state(&self) -> Result<State, BrokerError> {
         State::read(&self.state)
     }
@@ -83,7 +82,7 @@ fn named_state() -> Result<Option<PathBuf>, BrokerError> {
     let Some(path) = env::var_os(BROKERS_VARIABLE).map(PathBuf::from) else {
         return Ok(None);
     };
-    // Cargo runs each test in the folder of its crate, so a relative path would mean many files.
+    // Cargo runs each test in the directory of its crate, so a relative path would resolve differently for each crate.
     if !path.is_absolute() || !path.is_file() {
         let message = format!(
             "{BROKERS_VARIABLE}={}: write the absolute path of a file that lists the brokers",

@@ -1,4 +1,4 @@
-//! Apache Kafka as one node that is broker and controller (KRaft).
+//! Runs Apache Kafka as a single node that is both broker and controller (KRaft).
 
 use std::path::Path;
 use std::process::Command;
@@ -10,7 +10,7 @@ use crate::{BrokerError, Endpoint, Home, Kind, free_ports, program};
 
 const CONFIG_FILE: &str = "server.properties";
 const LOGGING_FILE: &str = "log4j2.properties";
-/// 16 bytes in Base64, as Kafka wants it. Servers that do not know each other may have one id.
+/// 16 bytes in Base64, as Kafka requires. Unrelated servers may share a cluster id.
 const CLUSTER_ID: &str = "ZGhscnMtdGVzdC1rYWZrYQ";
 
 const LOGGING: &str = "\
@@ -32,14 +32,14 @@ pub(crate) fn configure(folder: &Path, home: &Home) -> Result<Vec<Endpoint>, Bro
     ])
 }
 
-/// Writes this configuration, and formats the data folder.
+/// Writes this configuration, and formats the data directory.
 pub(crate) fn prepare(folder: &Path, config: &str, home: &Home) -> Result<(), BrokerError> {
     write(&folder.join(LOGGING_FILE), LOGGING)?;
     write(&folder.join(CONFIG_FILE), config)?;
     format_storage(folder, home)
 }
 
-/// Lets the broker name the port `relay` in the place of its own.
+/// Makes the broker advertise the port `relay` instead of its own.
 pub(crate) fn advertise(folder: &Path, own: u16, relay: u16) -> Result<(), BrokerError> {
     let file = folder.join(CONFIG_FILE);
     let config = std::fs::read_to_string(&file)
@@ -55,8 +55,8 @@ pub(crate) fn command(home: &Home) -> Result<Command, BrokerError> {
     Ok(java)
 }
 
-// Topics are not created by the way: a client that forgets to create one should fail here, as it
-// does in production.
+// Returns the configuration. Automatic topic creation is off: a client that forgets to create a topic should fail in
+// tests, as it does in production.
 fn config(open: u16, secured: u16, controller: u16) -> String {
     let clients = format!("PLAINTEXT://127.0.0.1:{open},SASL_SSL://127.0.0.1:{secured}");
     format!(
@@ -116,7 +116,7 @@ fn java(home: &Home) -> Result<Command, BrokerError> {
     }
     let mut java = program::command("java")?;
     java.args(["-Xms256m", "-Xmx512m", "-XX:+UseSerialGC"]);
-    // Half the time to start: tests restart their brokers, and run none for hours.
+    // This flag halves the start-up time. Tests restart brokers often, and never run them for long.
     java.arg("-XX:TieredStopAtLevel=1");
     java.arg(format!("-Dlog4j2.configurationFile={LOGGING_FILE}"));
     java.arg("-cp").arg(jars.join("*"));

@@ -23,7 +23,7 @@ impl Kind {
     /// All brokers.
     pub const ALL: [Self; 3] = [Self::Nats, Self::Redis, Self::Kafka];
 
-    /// The name in [`REQUIRE_VARIABLE`], which is also the URL scheme without TLS.
+    /// Returns the name in [`REQUIRE_VARIABLE`], which is also the URL scheme without TLS.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -33,11 +33,11 @@ impl Kind {
         }
     }
 
-    /// Whether [`REQUIRE_VARIABLE`] lists this broker.
+    /// Returns whether [`REQUIRE_VARIABLE`] lists this broker.
     ///
     /// # Errors
     ///
-    /// When the variable lists a broker that does not exist.
+    /// Fails if the variable lists a broker that does not exist.
     pub fn is_required(self) -> Result<bool, BrokerError> {
         match env::var(REQUIRE_VARIABLE) {
             Ok(list) => Ok(parse(&list)?.contains(&self)),

@@ -1,4 +1,4 @@
-//! NATS, Redis and Kafka servers for tests: start them, stop them, find those that run.
+//! Starts, stops and finds NATS, Redis and Kafka servers for tests.
 //!
 //! ```no_run
 //! use std::path::Path;
@@ -11,11 +11,11 @@
 //! # Ok::<(), dhlrs_broker_testkit::BrokerError>(())
 //! ```
 //!
-//! `cargo xtask brokers up` starts one server of each [`Setup`] and notes them in a [`State`] file,
-//! where tests find them. Each server listens on free ports of the loopback interface alone.
+//! `cargo xtask brokers up` starts one server of each [`Setup`] and records them in a [`State`] file, where tests find
+//! them. Each server listens on free ports of the loopback interface only.
 //!
-//! Tests use `dhlrs_transport_testkit::brokers`, which skips a test whose broker is absent. Nothing
-//! here installs programs; `xtask` does.
+//! Tests use `dhlrs_transport_testkit::brokers`, which skips a test whose broker is absent. This crate does not install
+//! the brokers; `xtask` does.
 
 mod certificate;
 mod cluster;

@@ -1,4 +1,4 @@
-//! Ports that no other test takes, in this process or in another one.
+//! Reserves ports that no other test uses, in any process.
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpListener};
@@ -12,14 +12,14 @@ const FIRST_PORT: u16 = 20_000;
 const BLOCKS: u16 = 400;
 const BLOCK_PORTS: u16 = 25;
 
-/// Ports of the loopback interface that are free now, all different. No other caller gets them while this process runs.
+/// Returns distinct loopback ports that are currently free. No other caller gets them while this process runs.
 ///
-/// They lie below those that the system gives to outgoing connections and to listeners at port 0. So no such socket takes the
-/// port of a server that is restarting.
+/// The ports are below the ephemeral range, which the system uses for outgoing connections and for listeners on port 0.
+/// Such sockets therefore cannot take the port of a restarting server.
 ///
 /// # Errors
 ///
-/// If too few are free, or the temporary directory takes no lock files.
+/// Fails if too few ports are free, or lock files cannot be created in the temporary directory.
 pub fn free_ports<const N: usize>() -> Result<[u16; N], BrokerError> {
     static RESERVED: Mutex<Reserved> = Mutex::new(Reserved {
         locks: Vec::new(),
@@ -33,11 +33,11 @@ pub fn free_ports<const N: usize>() -> Result<[u16; N], BrokerError> {
     Ok(ports)
 }
 
-/// The blocks of ports of this process.
+/// The blocks of ports that this process has reserved.
 struct Reserved {
     /// A locked file for each block.
     locks: Vec<File>,
-    /// The rest of the newest block.
+    /// The unused ports of the newest block.
     unused: Range<u16>,
 }
 
@@ -55,11 +55,11 @@ impl Reserved {
     fn add_block(&mut self) -> Result<(), BrokerError> {
         let folder = env::temp_dir().join("dhlrs-ports");
         if fs::create_dir(&folder).is_ok() {
-            // All users share the ports, and so the folder gets the mode of its parent.
+            // All users share the ports, and so the directory gets the mode of its parent.
             let _ = fs::metadata(env::temp_dir())
                 .and_then(|parent| fs::set_permissions(&folder, parent.permissions()));
         }
-        // Each process begins elsewhere, so that a released block is seldom reused at once.
+        // Each process begins at a different block, so that a released block is seldom reused immediately.
         let start = process::id() as u16 % BLOCKS;
         for block in (start..BLOCKS).chain(0..start) {
             let first = FIRST_PORT + block * BLOCK_PORTS;

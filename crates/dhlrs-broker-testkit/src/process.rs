@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::BrokerError;
 
-/// Seconds that a server may take to end after a signal.
+/// Seconds that a server may take to exit after a signal.
 const END_SECONDS_MAX: u64 = 20;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// A process by its id and its start time. The system gives an id to another process later, but not
-/// with an earlier start time.
+/// A process, identified by its id and start time. The start time distinguishes it from a later process that reuses the
+/// id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Process {
@@ -27,9 +27,9 @@ pub struct Process {
 /// A signal for a [`Process`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {
-    /// Asks the process to end.
+    /// Asks the process to exit.
     Term,
-    /// Ends the process at once.
+    /// Ends the process immediately.
     Kill,
     /// Suspends the process; its connections stay open.
     Stop,
@@ -38,20 +38,20 @@ pub enum Signal {
 }
 
 impl Process {
-    /// The running process with this id. `None` if there is none.
+    /// Returns the running process with this id. `None` if there is none.
     #[must_use]
     pub fn of(id: u32) -> Option<Self> {
         let started = start_time(id)?;
         Some(Self { id, started })
     }
 
-    /// Whether it still runs.
+    /// Returns whether the process is still running.
     #[must_use]
     pub fn is_alive(&self) -> bool {
         Self::of(self.id).as_ref() == Some(self)
     }
 
-    /// Waits until it has ended, for 20 s at most.
+    /// Waits up to 20 s for the process to exit.
     pub(crate) fn wait(&self) {
         let start = Instant::now();
         while self.is_alive() && start.elapsed().as_secs() < END_SECONDS_MAX {
@@ -59,11 +59,11 @@ impl Process {
         }
     }
 
-    /// Sends a signal. No other process gets it, even if the id was given away.
+    /// Sends a signal. No other process receives the signal, even if the id has been reused.
     ///
     /// # Errors
     ///
-    /// When the process has ended.
+    /// Fails if the process has ended.
     pub fn signal(&self, signal: Signal) -> Result<(), BrokerError> {
         let name = match signal {
             Signal::Term => "-TERM",
@@ -99,7 +99,8 @@ fn start_time(id: u32) -> Option<String> {
     }
 }
 
-// `ID (NAME) STATE …`: the name may hold spaces and brackets. A zombie has ended.
+// Parses the start time from `ID (NAME) STATE …`, where the name may contain spaces and brackets. Returns `None` for a
+// zombie process.
 fn start_ticks(stat: &str) -> Option<String> {
     let (_, after_name) = stat.rsplit_once(") ")?;
     let mut fields = after_name.split(' ');

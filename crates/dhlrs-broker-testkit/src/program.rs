@@ -1,4 +1,4 @@
-//! Where programs are.
+//! Finds installed programs.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -6,8 +6,8 @@ use std::process::Command;
 
 use crate::BrokerError;
 
-/// The path of an installed program. Looks in `PATH` and in the folders of system programs, which
-/// `PATH` lacks for ordinary users of Debian.
+/// Returns the path of an installed program. Looks in `PATH` and in the directories of system programs, which `PATH`
+/// lacks for ordinary users of Debian.
 #[must_use]
 pub fn find_program(name: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();

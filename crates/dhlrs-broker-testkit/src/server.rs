@@ -12,13 +12,14 @@ use crate::{BrokerError, Endpoint, Home, Process, Setup, Signal, cluster, kafka}
 /// Seconds that a server may take until it accepts connections. Kafka takes about 5.
 pub const READY_SECONDS_MAX: u64 = 120;
 
-/// Attempts to start a server, each with other ports: another process may take a free port first.
+/// The maximum number of attempts to start a server, each with different ports: another process may take a free port
+/// first.
 const ATTEMPTS_MAX: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(20);
 const LOG_FILE: &str = "server.log";
 const QUOTED_LINES_MAX: usize = 5;
 
-/// A broker of our own, which can be stopped, killed and started again. Dropping it kills it.
+/// A broker started by this process, which can be stopped, killed and restarted. The broker is killed on drop.
 #[derive(Debug)]
 pub struct Server {
     setup: Setup,
@@ -35,7 +36,7 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// When the server's program is missing, or ends, or is not ready after [`READY_SECONDS_MAX`].
+    /// Fails if the server's program is missing, exits, or is not ready after [`READY_SECONDS_MAX`].
     pub fn create(setup: Setup, folder: &Path, home: &Home) -> Result<Self, BrokerError> {
         let mut attempt = 1;
         loop {
@@ -64,7 +65,7 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// Those of [`Self::create`].
+    /// Fails like [`Self::create`].
     pub fn create_cluster(
         setup: Setup,
         folder: &Path,
@@ -80,7 +81,7 @@ impl Server {
             endpoints: vec![endpoints[at].clone()],
             running: None,
         });
-        // None is ready before a second one runs.
+        // Spawn all servers before waiting, because no server becomes ready until a second server is running.
         servers.iter_mut().try_for_each(Self::spawn)?;
         servers.iter_mut().try_for_each(Self::wait)?;
         Ok(servers)
@@ -90,9 +91,9 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// Those of [`Self::create`].
+    /// Fails like [`Self::create`].
     pub fn advertise(&mut self, own: u16, relay: u16) -> Result<(), BrokerError> {
-        // Only clients of Kafka follow the addresses that a single server names.
+        // Only Kafka clients connect to the addresses that a standalone server advertises.
         if self.setup == Setup::Kafka {
             self.stop()?;
             kafka::advertise(&self.folder, own, relay)?;
@@ -100,24 +101,24 @@ impl Server {
         self.start()
     }
 
-    /// Where clients connect. It stays the same when the server is started again.
+    /// Returns the endpoints that clients connect to. They do not change when the server restarts.
     #[must_use]
     pub fn endpoints(&self) -> &[Endpoint] {
         &self.endpoints
     }
 
-    /// The folder of the server's data. A test may replace it while the server is down.
+    /// Returns the directory of the server's data. A test may replace it while the server is down.
     #[must_use]
     pub fn data(&self) -> PathBuf {
         self.folder.join("data")
     }
 
-    /// Starts the server again with the data that it has, and waits until it accepts connections.
-    /// Does nothing if it runs.
+    /// Restarts the server with its existing data, and waits until it accepts connections. Does nothing if the server
+    /// is running.
     ///
     /// # Errors
     ///
-    /// Those of [`Self::create`].
+    /// Fails like [`Self::create`].
     pub fn start(&mut self) -> Result<(), BrokerError> {
         if self.running.is_some() {
             return Ok(());
@@ -155,11 +156,11 @@ impl Server {
         Ok(())
     }
 
-    /// Lets the server shut down. Does nothing if it is down.
+    /// Shuts the server down gracefully. Does nothing if it is down.
     ///
     /// # Errors
     ///
-    /// When the system refuses.
+    /// Fails if the operating system cannot stop the process.
     pub fn stop(&mut self) -> Result<(), BrokerError> {
         if self.running.is_none() {
             return Ok(());
@@ -167,15 +168,15 @@ impl Server {
         let process = self.process()?;
         process.signal(Signal::Term)?;
         process.wait();
-        // Reaps the process, or ends one that does not stop.
+        // Reaps the process, or kills it if it has not exited.
         self.kill()
     }
 
-    /// Ends the server with SIGKILL, as a crash does. Does nothing if it is down.
+    /// Kills the server with SIGKILL, to simulate a crash. Does nothing if it is down.
     ///
     /// # Errors
     ///
-    /// When the system refuses.
+    /// Fails if the operating system cannot kill the process.
     pub fn kill(&mut self) -> Result<(), BrokerError> {
         let Some(mut child) = self.running.take() else {
             return Ok(());
@@ -187,11 +188,11 @@ impl Server {
         Ok(())
     }
 
-    /// Suspends the server: connections stay open, and nothing answers.
+    /// Suspends the server: connections stay open, but the server does not respond.
     ///
     /// # Errors
     ///
-    /// When the server is down.
+    /// Fails if the server is down.
     pub fn pause(&self) -> Result<(), BrokerError> {
         self.process()?.signal(Signal::Stop)
     }
@@ -200,16 +201,16 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// When the server is down.
+    /// Fails if the server is down.
     pub fn resume(&self) -> Result<(), BrokerError> {
         self.process()?.signal(Signal::Cont)
     }
 
-    /// Lets the server run on when this process ends. The result belongs into a state file.
+    /// Keeps the server running after this process exits. Save the returned entry in a state file.
     ///
     /// # Errors
     ///
-    /// When the server is down.
+    /// Fails if the server is down.
     pub fn detach(mut self) -> Result<Entry, BrokerError> {
         let process = self.process()?;
         self.running = None;
@@ -238,8 +239,8 @@ impl Drop for Server {
     }
 }
 
-/// Makes a folder with nothing but an empty data folder, and returns its absolute path: servers run in their folder, clients
-/// elsewhere.
+/// Creates a directory with nothing but an empty data directory, and returns its absolute path. A relative path would
+/// not work, because servers and clients have different working directories.
 fn emptied(folder: &Path) -> Result<PathBuf, BrokerError> {
     delete(folder)?;
     let data = folder.join("data");
@@ -249,7 +250,7 @@ fn emptied(folder: &Path) -> Result<PathBuf, BrokerError> {
         .map_err(|error| BrokerError::io("cannot find", folder, error))
 }
 
-/// Deletes a server's folder with its data, if there is one.
+/// Deletes a server's directory with its data, if there is one.
 pub(crate) fn delete(folder: &Path) -> Result<(), BrokerError> {
     match fs::remove_dir_all(folder) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -289,7 +290,7 @@ fn last_lines(log: &Path) -> String {
     let text = read(log);
     let lines: Vec<&str> = text.lines().collect();
     let (earlier, last) = lines.split_at(lines.len().saturating_sub(QUOTED_LINES_MAX));
-    // Kafka logs its shutdown behind the cause.
+    // Kafka logs its shutdown after the cause of a failure, so search the earlier lines for the cause.
     let cause = earlier.iter().rfind(|line| line.starts_with("Caused by"));
     (cause.into_iter().chain(last))
         .map(|line| format!("\n    {line}"))

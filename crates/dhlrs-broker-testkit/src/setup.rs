@@ -8,19 +8,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::{BrokerError, Endpoint, Home, Kind, kafka, nats, redis};
 
-/// One way to start a broker.
+/// A broker configuration that tests can start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Setup {
-    /// NATS for everybody.
+    /// NATS without authentication.
     Nats,
     /// NATS with TLS and a password.
     NatsTls,
-    /// Redis for everybody.
+    /// Redis without authentication.
     Redis,
     /// Redis with TLS and a password.
     RedisTls,
-    /// Kafka with a listener for everybody and one with TLS and a password.
+    /// Kafka with one unauthenticated listener, and one with TLS and a password.
     Kafka,
 }
 
@@ -34,7 +34,7 @@ impl Setup {
         Self::Kafka,
     ];
 
-    /// The name, which is also that of the server's folder.
+    /// Returns the name of the setup, which is also the name of the server's directory.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -46,7 +46,7 @@ impl Setup {
         }
     }
 
-    /// The broker.
+    /// Returns the kind of broker.
     #[must_use]
     pub fn kind(self) -> Kind {
         match self {
@@ -56,7 +56,7 @@ impl Setup {
         }
     }
 
-    /// The program that runs it.
+    /// Returns the program that runs the broker.
     #[must_use]
     pub fn program(self) -> &'static str {
         match self.kind() {
@@ -66,7 +66,7 @@ impl Setup {
         }
     }
 
-    /// Writes the configuration and an empty data folder, with free ports.
+    /// Writes the configuration and an empty data directory, with free ports.
     pub(crate) fn configure(
         self,
         folder: &Path,
@@ -81,7 +81,7 @@ impl Setup {
         }
     }
 
-    /// The command that runs the server with the configuration in the current folder.
+    /// Returns the command that runs the server with the configuration in the current directory.
     pub(crate) fn command(self, home: &Home) -> Result<Command, BrokerError> {
         match self.kind() {
             Kind::Nats => nats::command(),
@@ -90,7 +90,7 @@ impl Setup {
         }
     }
 
-    /// A part of the line that the server logs when it takes connections.
+    /// Returns a part of the line that the server logs when it is ready to accept connections.
     pub(crate) fn ready_line(self) -> &'static str {
         match self.kind() {
             Kind::Nats => "Server is ready",

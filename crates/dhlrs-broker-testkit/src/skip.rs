@@ -9,7 +9,7 @@ use crate::find_program;
 #[doc(hidden)]
 pub const SKIPPED: &str = "skipped: ";
 
-/// Prints that the calling test is skipped, and why. `cargo xtask test` counts and names these tests.
+/// Prints that the calling test is skipped, and why. `cargo xtask test` counts and lists these tests.
 ///
 /// Call it on the test's own thread, which has the test's name.
 #[doc(hidden)]

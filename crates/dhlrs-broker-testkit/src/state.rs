@@ -1,4 +1,4 @@
-//! The file that lists the servers which run.
+//! The file that lists the running servers.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::server::{delete, write};
 use crate::{BrokerError, Endpoint, Home, Kind, Process, Setup, Signal};
 
-/// The servers that run. As JSON, the least that a file by hand needs is
+/// The running servers. A minimal hand-written state file is
 /// `{"servers": [{"endpoints": [{"url": "nats://127.0.0.1:4222"}]}]}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -21,9 +21,9 @@ pub struct State {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entry {
-    /// Where clients connect.
+    /// The endpoints that clients connect to.
     pub endpoints: Vec<Endpoint>,
-    /// The process, if `cargo xtask brokers up` started one. `None`: somebody else runs the server.
+    /// The process, if `cargo xtask brokers up` started one. `None`: the server is managed externally.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started: Option<Started>,
 }
@@ -32,11 +32,11 @@ pub struct Entry {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Started {
-    /// The server.
+    /// The server's configuration.
     pub setup: Setup,
-    /// The process that runs it.
+    /// The process that runs the server.
     pub process: Process,
-    /// Whether `cargo xtask test` started it, and so ends it after the tests.
+    /// Whether `cargo xtask test` started the server, and therefore stops it after the tests.
     pub for_tests: bool,
 }
 
@@ -57,7 +57,7 @@ impl State {
     ///
     /// # Errors
     ///
-    /// When the disk refuses.
+    /// Fails if the file cannot be written.
     pub fn write(&self, home: &Home) -> Result<(), BrokerError> {
         let path = home.state_file();
         let text = serde_json::to_string_pretty(self)
@@ -67,7 +67,7 @@ impl State {
         fs::rename(&new, path).map_err(|error| BrokerError::io("cannot replace", path, error))
     }
 
-    /// The address of a broker that runs.
+    /// Returns the address of a running broker.
     #[must_use]
     pub fn endpoint(&self, kind: Kind, tls: bool) -> Option<&Endpoint> {
         self.servers
@@ -77,7 +77,7 @@ impl State {
             .find(|endpoint| endpoint.serves(kind, tls))
     }
 
-    /// The server that was started with `setup`, whether it still runs or not.
+    /// Returns the server that was started with `setup`, whether it still runs or not.
     #[must_use]
     pub fn started(&self, setup: Setup) -> Option<&Started> {
         let mut started = self
@@ -89,7 +89,7 @@ impl State {
 }
 
 impl Entry {
-    /// Whether its process runs. A server that somebody else runs is taken to do so.
+    /// Returns whether the server's process is running. An externally managed server is assumed to be running.
     #[must_use]
     pub fn runs(&self) -> bool {
         self.started
@@ -99,17 +99,17 @@ impl Entry {
 }
 
 impl Started {
-    /// Ends the process, if it runs, and deletes the server's folder below `home`.
+    /// Stops the process, if it runs, and deletes the server's directory below `home`.
     ///
     /// # Errors
     ///
-    /// When the process cannot be ended, or the folder cannot be deleted.
+    /// Fails if the process cannot be stopped, or the directory cannot be deleted.
     pub fn end(&self, home: &Home) -> Result<(), BrokerError> {
         for signal in [Signal::Cont, Signal::Term, Signal::Kill] {
             if !self.process.is_alive() {
                 break;
             }
-            // It may end by itself in between.
+            // The process may exit on its own in the meantime.
             let sent = self.process.signal(signal);
             if sent.is_err() && self.process.is_alive() {
                 return sent;

@@ -1,4 +1,4 @@
-//! From the words of the command line to a [`Cli`], the configuration file included.
+//! Parses the command line and the configuration file into a [`Cli`].
 
 pub(crate) mod config;
 pub(crate) mod home;
@@ -14,22 +14,22 @@ use crate::arguments::suggest::suggestion;
 use crate::command::{Cli, ClientArgs, Command, SetArgs, grouped};
 use crate::error::{Failure, FailureKind};
 
-/// The meaning of the words on the command line.
+/// The result of parsing a command line.
 #[derive(Debug)]
 pub enum Parsed {
     /// A command.
     Cli(Box<Cli>),
-    /// `--help` or `--version`: this text.
+    /// The text to print for `--help` or `--version`.
     Text(String),
-    /// No command: this help, and it is a mistake all the same.
+    /// The help to print when the command is missing, which is a usage error.
     Help(String),
 }
 
-/// Reads the words, the program's name first.
+/// Parses a command line whose first word is the program's name.
 ///
 /// # Errors
 ///
-/// `Usage` with the mistake, and with its remedy as the hint; or the error in the file of `--config`.
+/// `Usage`, with a hint, if the arguments are invalid. Also fails if the file of `--config` is invalid.
 pub fn parse(words: Vec<OsString>) -> Result<Parsed, Failure> {
     if let Some(cli) = set(&words) {
         return Ok(Parsed::Cli(Box::new(cli)));
@@ -38,7 +38,7 @@ pub fn parse(words: Vec<OsString>) -> Result<Parsed, Failure> {
     let mut words = behind_the_command(words, &command);
     let mut config_file = None;
     let serves = words.iter().any(|word| word == "serve");
-    // With errors ignored, since something that is required may stand in the file.
+    // The first pass ignores errors, because a required option may be in the file.
     let lenient = || command.clone().ignore_errors(true);
     if serves
         && let Ok(matches) = lenient().try_get_matches_from(&words)
@@ -73,8 +73,8 @@ pub fn parse(words: Vec<OsString>) -> Result<Parsed, Failure> {
     }
 }
 
-/// Parses a correct `dhlrs set …` without the definitions of the other commands, which take a tenth of its time. Scripts run it
-/// in loops. `None` for anything else, also for `--help`.
+/// A fast path for a valid `dhlrs set …`, which scripts run in loops. Defining the other commands would take a tenth of its
+/// run time. Returns `None` for any other command line, including `--help`.
 fn set(words: &[OsString]) -> Option<Cli> {
     words.get(1).filter(|word| *word == "set")?;
     let json = Arg::new("json").long("json").action(ArgAction::SetTrue);
@@ -87,12 +87,12 @@ fn set(words: &[OsString]) -> Option<Cli> {
 }
 
 fn no_command() -> Failure {
-    Failure::new(FailureKind::Usage, "no command is given")
+    Failure::new(FailureKind::Usage, "no command was given")
         .hint("`dhlrs --help` lists the commands")
 }
 
-// The options of the connection may stand before the command, as its own options may; they are its own, so that a
-// command that asks no node refuses them.
+// Moves connection options from before the command to after it. They are not global options, so that a command that
+// connects to no node rejects them.
 fn behind_the_command(words: Vec<OsString>, mut command: &clap::Command) -> Vec<OsString> {
     let options = ClientArgs::augment_args(clap::Command::new("client"));
     let option_of = |word: &str| {
@@ -135,7 +135,7 @@ fn behind_the_command(words: Vec<OsString>, mut command: &clap::Command) -> Vec<
     front
 }
 
-// Clap says the mistake in its first paragraph, tips and usage below. What a value's own parser said is the source.
+// Clap prints the error in its first paragraph, followed by tips and the usage. A value parser's error is the source.
 fn usage(error: &clap::Error, config_file: Option<PathBuf>) -> Failure {
     use std::error::Error;
 
@@ -147,7 +147,7 @@ fn usage(error: &clap::Error, config_file: Option<PathBuf>) -> Failure {
     let (message, rest) = text.split_once("\n\n").unwrap_or((text, ""));
     let kind = own.map_or(FailureKind::Usage, Failure::kind);
     let mut failure = match own {
-        // It shows the address already, as far as it fits.
+        // This message already quotes the address, truncated if necessary.
         Some(own) if kind == FailureKind::BadAddress => Failure::new(kind, own.to_string()),
         _ => Failure::new(kind, message),
     };

@@ -1,4 +1,4 @@
-//! The commands to begin with, among them `serve` and `demo`.
+//! The commands under "Get started", including `serve` and `demo`.
 
 pub(crate) mod demo;
 pub(crate) mod key;

@@ -1,4 +1,4 @@
-//! A node that only asks others: its name, its key, its neighbour.
+//! The client-only node that a command uses: its name, its key and its connection.
 
 pub(crate) mod brokers;
 pub mod identity_file;
@@ -25,18 +25,18 @@ use crate::error::{Failure, FailureKind};
 use crate::output::notes::remark;
 use crate::values::target::{NODE_NAME_HINT, PathTarget, StoreTarget};
 
-/// How long a client takes at most to say goodbye.
+/// The time allowed for closing the connection gracefully.
 pub(crate) const GOODBYE_MS_MAX: u64 = 1_000;
 
-/// How long a port at which nothing listens is tried again: as long as a node takes that was started just before.
+/// How long a refused connection is retried: long enough for a node that has just been launched to start listening.
 const REFUSED_MS_MAX: u64 = 500;
 
-/// The time after which a transport says that nobody listens under a name at a broker. It equals the default timeout, so a
-/// command waits for the login too, and then has the better message.
+/// The time after which a broker transport reports that the target node is not listening. The default `--timeout` is
+/// equally long, so a command waits an extra `BROKER_LOGIN` to receive the transport's more specific error.
 const BROKER_ATTEMPT: Duration = Duration::from_secs(5);
 const BROKER_LOGIN: Duration = Duration::from_secs(2);
 
-/// The time after which a transport says that a Reticulum mesh knows no path, or that nobody answers there.
+/// The time after which the Reticulum transport reports that there is no route to the peer, or no response from it.
 const MESH_ATTEMPT: Duration = Duration::from_secs(20);
 
 /// The environment variable with the secret of a cluster.
@@ -53,8 +53,7 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// Connects to the node at `--via`, within `--timeout`. Where nothing listens there, only one that `waits` tries
-    /// for longer than a moment.
+    /// Connects to the `--via` node within `--timeout`. A refused connection is retried only briefly, unless `waits` is set.
     pub(crate) async fn connect(
         args: &ClientArgs,
         waits: bool,
@@ -76,7 +75,7 @@ impl Client {
         }
         let credentials = brokers::credentials(args.credentials.as_deref())?;
         builder = brokers::register(builder, &credentials, args.tls_ca.as_deref())?;
-        let not_reached = |cause| not_reached(cause, &via);
+        let not_reached = |cause| not_reached(cause, &via, args);
         let node = builder.start().await.map_err(not_reached)?;
         let moment = Duration::from_millis(REFUSED_MS_MAX);
         let limit = match args.timeout >= BROKER_ATTEMPT {
@@ -89,13 +88,13 @@ impl Client {
             false => limit.min(moment),
         };
         let via = match node.connected(first).await {
-            // Of several nodes, only the first one has given this answer.
+            // If several URLs are given, this error concerns only the first URL, so keep trying to connect.
             Err(cause) if first < limit && !(is_refused(&cause) && urls.len() == 1) => {
                 if is_full(&cause) {
                     remark(
                         "node_full",
                         cause.message(),
-                        "waiting for a free place until --timeout",
+                        "waiting for a free connection slot until --timeout",
                         json,
                     );
                 }
@@ -126,17 +125,17 @@ impl Client {
         self.timeout
     }
 
-    /// The timeout, less the time since the client began to connect.
+    /// Returns the remaining part of `--timeout`, which started when the client began to connect.
     pub(crate) fn time_left(&self) -> Duration {
         self.timeout.saturating_sub(self.begun.elapsed())
     }
 
-    /// The store, whose complete address it knows.
+    /// Returns a handle to the store, with `//STORE` expanded to its full address.
     pub(crate) fn store(&self, target: &StoreTarget) -> StoreHandle {
         self.node.remote(&target.at(&self.via))
     }
 
-    /// The same store for a command that must outlast its member: `//STORE` of a cluster becomes `CLUSTER/any/STORE`.
+    /// Rewrites a cluster's `//STORE` as `CLUSTER/any/STORE`, for commands that must survive the failure of one member.
     pub(crate) async fn at_any_member(&self, target: &StoreTarget) -> StoreTarget {
         let mut target = target.clone();
         let status = tokio::time::timeout(self.timeout, self.node.status_of(Some(&self.via)));
@@ -161,42 +160,46 @@ impl Client {
         target
     }
 
-    /// The complete address.
+    /// Returns the target's complete address, expanding `//STORE` with the name of the `--via` node.
     pub(crate) fn address(&self, target: &PathTarget) -> Address {
         target.store.at(&self.via).at(target.path.clone())
     }
 
-    /// Sends the request of an admin to the node at `--via`.
+    /// Sends an admin request to the `--via` node.
     pub(crate) async fn administer(&self, request: AdminRequest) -> Result<AdminReply, Failure> {
         let answer = NodeHandle::from(&self.node)
             .administer(&self.via, request, self.timeout)
             .await;
         answer.map_err(|cause| match cause.refusal() {
             _ if cause.outcome_unknown() => {
-                Failure::from(cause).hint("run the command again: a repetition does no harm")
+                Failure::from(cause).hint("run the command again: it is safe to retry")
             }
             Some(RefusalKind::Exists | RefusalKind::Missing | RefusalKind::Invalid) => {
                 Failure::from(cause)
-                    .hint("`dhlrs status` shows the stores and problems of the node, and its file of --access the keys")
+                    .hint("`dhlrs status` shows the stores and problems of the node, and its --access file lists the keys")
             }
             _ => cause.into(),
         })
     }
 
-    /// Says goodbye. What was acknowledged is safe without it.
+    /// Closes the connection gracefully. Acknowledged writes are safe even if closing fails.
     pub(crate) async fn close(self) {
         let limit = Duration::from_millis(GOODBYE_MS_MAX);
         let _ = tokio::time::timeout(limit, self.node.shutdown()).await;
     }
 }
 
-/// That of a cluster's secret, unless the user has named an identity file.
-fn identity(args: &ClientArgs, json: bool) -> Result<Identity, Failure> {
+/// Returns `$DHLRS_SECRET`, unless it is empty or the user has specified an identity file.
+fn cluster_secret(args: &ClientArgs) -> Option<String> {
     let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let is_named = args.identity.is_some() || is_set(identity_file::IDENTITY_VARIABLE);
-    if let Ok(secret) = std::env::var(SECRET_VARIABLE)
-        && !(is_named || secret.trim().is_empty())
-    {
+    let secret = std::env::var(SECRET_VARIABLE).ok();
+    secret.filter(|secret| !(is_named || secret.trim().is_empty()))
+}
+
+/// Returns the client's identity, which is derived from the cluster secret or read from a file.
+fn identity(args: &ClientArgs, json: bool) -> Result<Identity, Failure> {
+    if let Some(secret) = cluster_secret(args) {
         return identity_of_secret(&secret)
             .map_err(|cause| Failure::from(cause).at(format_args!("${SECRET_VARIABLE}")));
     }
@@ -218,7 +221,7 @@ async fn warn_of_clear_links(node: &Node, json: bool) {
     }
 }
 
-/// Whether the URL is a port that only this machine reaches.
+/// Whether the URL is a loopback listener, reachable only from this machine.
 pub(crate) fn is_on_loopback(url: &TransportUrl) -> bool {
     let is_here = url.host() == "localhost"
         || url
@@ -228,7 +231,7 @@ pub(crate) fn is_on_loopback(url: &TransportUrl) -> bool {
     is_here && !is_broker(url) && url.scheme() != "rns"
 }
 
-/// Splits a list at each comma that a scheme follows. Any other comma is part of its URL.
+/// Splits a list at each comma that is followed by a URL scheme. Other commas belong to a URL.
 fn split_urls(mut list: &str) -> Vec<&str> {
     let begins_url = |rest: &str| {
         let scheme = rest
@@ -268,7 +271,7 @@ fn is_full(cause: &NodeError) -> bool {
         .is_some_and(|ending| ending.kind == EndingKind::Busy)
 }
 
-// Whether the machine answered that nothing listens there.
+// Whether the connection was refused because nothing listens on the port.
 fn is_refused(cause: &NodeError) -> bool {
     let mut cause: Option<&(dyn Error + 'static)> = Some(cause);
     while let Some(error) = cause {
@@ -280,17 +283,25 @@ fn is_refused(cause: &NodeError) -> bool {
     false
 }
 
-// Says where, if the cause does not, and who has said so, if it was not the command line.
-fn not_reached(cause: NodeError, via: &str) -> Failure {
+// Adds the URL to a connection error that does not mention it. Also says if the URL came from `$DHLRS_URL`.
+fn not_reached(cause: NodeError, via: &str, args: &ClientArgs) -> Failure {
     let is_full = is_full(&cause);
     let is_unreachable = cause.kind() == NodeErrorKind::Unreachable && !is_full;
     let is_denied = cause.kind() == NodeErrorKind::Denied && cause.ending().is_some();
     let mut failure = Failure::from(cause);
     if is_denied && via.parse().is_ok_and(|url| is_on_loopback(&url)) {
         failure = failure.hint(
-            "an admin can list your key with `dhlrs access add`; without --require-auth, \
-             a listener on all addresses admits only listed keys, also from its own machine: give the node a further \
-             `--listen ws://127.0.0.1:PORT` and use that, or `--allow KEY` with the key that `dhlrs key` prints");
+            "an admin can list your key with `dhlrs access add`. Without --require-auth, a listener on all addresses \
+             admits only listed keys, even from its own machine. Start the node with an additional `--listen \
+             ws://127.0.0.1:PORT` and connect there, or with `--allow KEY` with the key that `dhlrs key` prints");
+    }
+    if is_denied && cluster_secret(args).is_some() {
+        let hint = format!(
+            "this command derives its key from ${SECRET_VARIABLE}, which must equal the cluster's secret. For /link \
+             or a node outside the cluster, unset the variable; {}",
+            failure.hint_text().unwrap_or_default()
+        );
+        failure = failure.hint(hint);
     }
     if is_full {
         failure = failure.hint("try again later, or raise --links-max at that node; its /status over HTTP needs no link");
@@ -306,7 +317,7 @@ fn not_reached(cause: NodeError, via: &str) -> Failure {
              give --timeout 5m",
         );
     }
-    // A URL with `@` is refused, and may hold a password.
+    // Never print a URL that contains `@`: it is invalid, and may include a password.
     if !failure.to_string().contains(via) && !via.contains('@') {
         failure = failure.at(via);
     }
@@ -316,7 +327,7 @@ fn not_reached(cause: NodeError, via: &str) -> Failure {
     }
 }
 
-/// The transport that trusts the authorities in this file, and no others.
+/// Builds a WebSocket transport that trusts only the certificate authorities in this file.
 pub(crate) fn trusting(file: &Path) -> Result<WebSocketTransport, Failure> {
     WebSocketTransport::builder()
         .tls_ca(Pem::file(file))
@@ -324,17 +335,17 @@ pub(crate) fn trusting(file: &Path) -> Result<WebSocketTransport, Failure> {
         .map_err(tls_failure)
 }
 
-/// What is wrong with certificates or keys.
+/// Converts a certificate or key error to a `Failure` with a hint.
 pub(crate) fn tls_failure(cause: dhlrs::transport::TransportError) -> Failure {
     Failure::new(FailureKind::File, cause.to_string())
         .hint(
-            "--tls-cert, --tls-key and --tls-ca want PEM files that belong together; `dhlrs serve --help` shows how \
-             they are made",
+            "--tls-cert, --tls-key and --tls-ca need matching PEM files; `dhlrs serve --help` shows how to create \
+             them",
         )
         .caused_by(cause)
 }
 
-// Random, so that two clients of one machine never meet under one name.
+// Generates a random node name, so that the names of clients on the same machine do not collide.
 fn name() -> Result<NodeName, Failure> {
     let bytes = random_bytes("the client's name")?;
     let process = format!("cli-{:016x}", u64::from_be_bytes(bytes));
@@ -346,29 +357,29 @@ pub(crate) fn random_bytes<const N: usize>(purpose: &str) -> Result<[u8; N], Fai
     getrandom::fill(&mut bytes).map_err(|cause| {
         Failure::new(
             FailureKind::Identity,
-            format!("the system gives no random bytes for {purpose}: {cause}"),
+            format!("cannot get random bytes from the system for {purpose}: {cause}"),
         )
         .hint("check that /dev/urandom exists")
     })?;
     Ok(bytes)
 }
 
-/// The name of a process of this machine.
+/// Builds and validates a node name.
 pub(crate) fn node_name(machine: &str, process: &str) -> Result<NodeName, Failure> {
     NodeName::new(machine, process).map_err(|cause| {
         Failure::new(
             FailureKind::Usage,
-            format!("{machine}/{process} is not the name of a node: {cause}"),
+            format!("{machine}/{process} is not a valid node name: {cause}"),
         )
         .hint(NODE_NAME_HINT)
         .caused_by(cause)
     })
 }
 
-/// A transfer that has broken off is tried again for so long, however short `--timeout` is.
+/// The minimum time for which an interrupted transfer is retried, even if `--timeout` is shorter.
 const PATIENCE_MS_MIN: u64 = 30_000;
 
-/// How long a transfer of an attachment may stall.
+/// Returns how long an attachment transfer may stall before the command fails.
 pub(crate) fn patience(client: &Client) -> Duration {
     client.timeout().max(Duration::from_millis(PATIENCE_MS_MIN))
 }

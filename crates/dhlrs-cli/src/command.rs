@@ -1,4 +1,4 @@
-//! The commands and their arguments, with the texts of `--help`.
+//! The commands, their arguments and their help texts.
 
 mod access;
 mod backup;
@@ -64,7 +64,7 @@ pub use write::{
     version,
     about = "One reactive tree that many processes share",
     long_about = "One reactive tree that many processes share: serve it, read it, write it, watch it.\n\n\
-        ADDRESS is MACHINE/PROCESS/STORE/PATH, or '//STORE/PATH' for a store of the node at --via. Put it in single \
+        ADDRESS is MACHINE/PROCESS/STORE/PATH, or '//STORE/PATH' for a store on the --via node. Put it in single \
         quotes, because shells interpret #, ? and *.",
     after_help = examples::TOP,
     arg_required_else_help = true
@@ -81,14 +81,15 @@ pub struct Cli {
 /// The commands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Runs replicas through a crash and lost connections, and checks for lost writes
+    /// Simulates a crash and lost connections between replicas, and checks for lost writes
     ///
-    /// The replicas are those of a base and two teams. The teams never connect to each other. While the base is away, both
-    /// teams write to the same records, and the process of one team is killed. Then a courier carries the changes from replica
-    /// to replica. The command prints figures, and at the end `ok` if no acknowledged write is missing.
+    /// A base camp and two field teams each run a replica. The teams never connect to each other. While the base camp
+    /// is offline, both teams write to the same records, and one team's process is killed. A courier node then syncs
+    /// with each replica in turn to deliver the changes. The command prints measurements, followed by `ok` if no
+    /// acknowledged write was lost.
     #[command(after_help = examples::DEMO)]
     Demo(DemoArgs),
-    /// Runs a node with its stores
+    /// Runs a node: a server process that hosts stores
     #[command(after_help = examples::SERVE)]
     Serve(Box<ServeArgs>),
     /// Prints a value, attributes, or a bag as JSON
@@ -97,7 +98,7 @@ pub enum Command {
     /// Lists the stores, or the children of a bag: LABEL, tab, VALUE
     #[command(after_help = examples::LS)]
     Ls(ListArgs),
-    /// Draws a bag and all below it as a tree
+    /// Prints a bag and everything below it as a tree
     #[command(after_help = examples::TREE)]
     Tree(ReadArgs),
     /// Lists the attributes of a bag node: NAME, tab, VALUE
@@ -109,126 +110,126 @@ pub enum Command {
     /// Writes a value or an attribute, and prints the revision
     #[command(after_help = examples::SET)]
     Set(SetArgs),
-    /// Adds to a number, and prints the revision; the adds of all replicas count
+    /// Increments a counter and prints the revision; concurrent increments add up
     #[command(after_help = examples::ADD)]
     Add(AddArgs),
-    /// Adds a child under a new label that no other node chooses, and prints its path
+    /// Appends a child with a generated, unique label, and prints its path
     #[command(after_help = examples::APPEND)]
     Append(AppendArgs),
-    /// Removes a bag node with everything in it, or attributes
+    /// Removes a bag node and everything below it, or removes attributes
     #[command(after_help = examples::RM)]
     Rm(RemoveArgs),
-    /// Drops a cached value, so that the next read runs the resolver
+    /// Drops a resolver's cached value, so that the next read recomputes the value
     #[command(after_help = examples::INVALIDATE)]
     Invalidate(EditArgs),
-    /// Drops a cached value, and runs the resolver at once
+    /// Drops a resolver's cached value, and recomputes the value immediately
     #[command(after_help = examples::REFRESH)]
     Refresh(EditArgs),
-    /// Turns a resolved value into ordinary bag nodes
+    /// Stores a resolver's result as ordinary, writable bag nodes
     #[command(after_help = examples::MATERIALISE)]
     Materialise(EditArgs),
-    /// Moves a bag node to another path of its store
+    /// Moves a bag node to another path in the same store
     #[command(after_help = examples::MV)]
     Mv(MoveArgs),
-    /// Gives a bag node another label
+    /// Changes the label of a bag node
     #[command(after_help = examples::RENAME)]
     Rename(RenameArgs),
-    /// Applies the steps on stdin together or not at all, and prints the revision
+    /// Applies the operations read from stdin atomically, and prints the revision
     #[command(after_help = examples::TRANSACTION)]
     Transaction(TransactionArgs),
-    /// Changes or prints the time after which a bag node is removed
+    /// Sets or prints the TTL (time to live) of a bag node
     #[command(after_help = examples::EXPIRE)]
     Expire(ExpireArgs),
-    /// Runs a command while it holds a lock
+    /// Runs a command while holding a lock
     #[command(after_help = examples::LOCK)]
     Lock(LockArgs),
-    /// Copies a data directory, also while its node runs
+    /// Backs up a data directory, even while its node is running
     #[command(after_help = examples::BACKUP)]
     Backup(BackupArgs),
-    /// Puts an earlier state of one branch back into a running store
+    /// Restores a branch of a running store to an earlier state (point-in-time recovery)
     #[command(after_help = examples::RESTORE)]
     Restore(RestoreArgs),
     /// Prints changes as they happen: REV KIND PATH OLD -> NEW
     #[command(after_help = examples::WATCH)]
     Watch(WatchArgs),
-    /// Reads a JSON, JSON Lines, YAML, TOML, CSV, TSV or XML file into a bag
+    /// Imports a JSON, JSON Lines, YAML, TOML, CSV, TSV or XML file into a bag
     #[command(after_help = examples::IMPORT)]
     Import(ImportArgs),
-    /// Prints a bag as JSON, XML or CSV
+    /// Exports a bag as JSON, XML or CSV
     #[command(after_help = examples::EXPORT)]
     Export(ExportArgs),
-    /// Prints this user's key, and makes one at the first use
+    /// Prints your public key; creates the key pair on first use
     #[command(after_help = examples::KEY)]
     Key(KeyArgs),
-    /// Prints an invitation, with which one new node joins this one
+    /// Prints a single-use invitation that lets a new node join this node
     #[command(after_help = examples::INVITE)]
     Invite(InviteArgs),
-    /// Lists, adds or removes the rights of keys at a running node
+    /// Lists, adds or removes access rights on a running node
     #[command(after_help = examples::ACCESS)]
     Access(AccessArgs),
     /// Adds a store to a running node
     #[command(after_help = examples::STORE)]
     Store(AddStoreArgs),
-    /// Repairs or dismisses the gap of a forward or a publication
+    /// Repairs or accepts the loss of changes that a forward or a publication dropped
     #[command(after_help = examples::FORWARD)]
     Forward(ForwardArgs),
     /// Prints the name, key, version, URLs, stores and peers of a node
     #[command(after_help = examples::STATUS)]
     Status(LookArgs),
-    /// Waits until a node answers, a bag node exists, or it has a value
+    /// Waits until a node responds, or until a bag node exists or has a given value
     #[command(after_help = examples::WAIT)]
     Wait(WaitArgs),
-    /// Prints which events a replica and its peers have, and the replica's state hash
+    /// Prints a replica's state hash and replication progress, and its peers' progress
     #[command(after_help = examples::FEEDS)]
     Feeds(FeedsArgs),
-    /// Waits until a replica and its peers are equal
+    /// Waits until a replica is in sync with its peers
     #[command(after_help = examples::SYNC, mut_arg("timeout", |arg| {
-        arg.default_value("30s").help("Gives up after this time without progress: 500ms, 5s, 2m")
+        arg.default_value("30s").help("Gives up after this time without progress, e.g. 500ms, 5s, 2m")
     }))]
     Sync(SyncArgs),
-    /// Lets a node write to a store with a root key, everywhere or below a path
+    /// Grants a node write access to all or part of a store that has a root key
     #[command(after_help = examples::GRANT)]
     Grant(GrantArgs),
-    /// Ends a node's grant for a store with a root key, for good
+    /// Permanently revokes a node's write access to a store that has a root key
     #[command(after_help = examples::REVOKE)]
     Revoke(AuthorArgs),
-    /// Lets a store with a root key compact its history without an absent node
+    /// Stops an offline node from blocking compaction of a store that has a root key
     #[command(after_help = examples::EVICT)]
     Evict(AuthorArgs),
-    /// Prints the grants of a store with a root key, or lets the key continue after a move
+    /// Prints a store's grants, or reactivates a root key that was restored or moved
     #[command(after_help = examples::CONTROL)]
     Control(ControlArgs),
-    /// Prints the history of a bag node in a replicated store, the newest event first
+    /// Prints the history of a bag node in a replicated store, newest first
     #[command(after_help = examples::LOG)]
     Log(LogArgs),
-    /// Lists concurrent and hidden values, contested labels and partly removed records
+    /// Lists conflicts: concurrent or hidden values, label clashes, partly removed records
     #[command(after_help = examples::CONFLICTS)]
     Conflicts(EditArgs),
     /// Sets, removes or lists the policies that merge concurrent values
     #[command(after_help = examples::POLICY)]
     Policy(PolicyArgs),
-    /// Prints a replica token of all that a copy has, for --after at another replica
+    /// Prints a token for --after, which lets you read your writes on another replica
     #[command(after_help = examples::TOKEN)]
     Token(StoreArgs),
-    /// Lists, applies or deletes drafts: acknowledged writes that have lost their effect
+    /// Lists, applies or deletes drafts: acknowledged writes that were later rolled back
     #[command(after_help = examples::DRAFTS)]
     Drafts(DraftsArgs),
-    /// Writes an event of your own kind to a replicated store, and prints the revision
+    /// Writes a custom event to a replicated store, and prints the revision
     #[command(after_help = examples::EMIT)]
     Emit(EmitArgs),
-    /// Begins, fills in and prints records that several nodes can edit, also offline
+    /// Creates, edits and prints reports: forms that several nodes fill in, even offline
     #[command(after_help = examples::RECORD)]
     Record(RecordArgs),
-    /// Bridges a path to a mesh of meshlogd nodes
+    /// Syncs a subtree with a radio mesh of meshlogd nodes
     #[command(after_help = examples::MESHLOG)]
     Meshlog(MeshlogArgs),
-    /// Prints the configuration of rnsd, for links by radio
+    /// Prints the rnsd configuration needed for radio links
     #[command(after_help = examples::RADIO)]
     Radio(RadioArgs),
-    /// Checks, runs, loads and explains rules over stores
+    /// Checks, runs, loads and explains rules
     #[command(after_help = examples::RULES)]
     Rules(RulesArgs),
-    /// Prints the health and the age of a mirror; exits with 1 unless it is healthy
+    /// Prints the health and staleness of a mirror; exits with 1 if it is not healthy
     #[command(after_help = examples::MIRROR)]
     Mirror(StoreArgs),
     /// Attaches a file to a bag node, and prints the BLAKE3 hash of the file
@@ -237,25 +238,25 @@ pub enum Command {
     /// Downloads a bag node's attachment to a file, from any node that has a copy
     #[command(after_help = examples::FETCH)]
     Fetch(FetchArgs),
-    /// Lists the attached files that a copy lacks, or deletes those that nothing names
+    /// Lists the attachments that a replica is missing, or deletes unreferenced files
     #[command(after_help = examples::ATTACHMENTS)]
     Attachments(AttachmentsArgs),
-    /// Writes a checkpoint now, so that the next start of the node reads less
+    /// Writes a checkpoint now, so that the node has less log to replay at its next start
     #[command(after_help = examples::CHECKPOINT)]
     Checkpoint(StoreArgs),
-    /// Reads every byte of a data directory and reports damage; only --cut changes files
+    /// Checks every byte of a data directory for damage; read-only unless --cut is given
     #[command(after_help = examples::VERIFY)]
     Verify(VerifyArgs),
-    /// Lists the members of a cluster, drains one, or recovers from a lost majority
+    /// Lists cluster members, drains a member, or recovers from the loss of quorum
     #[command(after_help = examples::CLUSTER)]
     Cluster(ClusterArgs),
-    /// Answers requests about bags in memory, one JSON object a line
+    /// Operates on in-memory bags, with one JSON request or response per line
     #[command(after_help = examples::BAG)]
     Bag(BagArgs),
     /// Prints the version of this program; `dhlrs status` prints the node's version
     #[command(after_help = examples::VERSION)]
     Version {
-        /// Also prints the protocol level, and the commit if the build knows it
+        /// Also prints the protocol level and, if known, the Git commit of this build
         #[arg(long, short)]
         verbose: bool,
     },
@@ -268,7 +269,7 @@ pub enum Command {
 }
 
 impl Command {
-    /// Whether the command waits for a node that cannot be reached yet. If not, it fails when the connection is refused.
+    /// Whether the command waits for an unreachable node. Other commands fail if the connection is refused.
     #[must_use]
     pub const fn waits_for_node(&self) -> bool {
         match self {
@@ -288,7 +289,7 @@ impl Command {
         }
     }
 
-    /// How to reach a node, for the commands that ask one.
+    /// The connection options. `None`: the command does not connect to a node.
     #[must_use]
     pub const fn client(&self) -> Option<&ClientArgs> {
         match self {
@@ -352,13 +353,14 @@ impl Command {
 /// Arguments of `demo`.
 #[derive(Debug, clap::Args)]
 pub struct DemoArgs {
-    /// Imports this file instead of the records that come with the program
+    /// Imports this file instead of the built-in sample records
     #[arg(long, value_name = "FILE")]
     pub input: Option<PathBuf>,
-    /// The field that labels the records of --input
+    /// Uses this field as the label of each record in --input
     #[arg(long, value_name = "FIELD", requires = "input")]
     pub key: Option<String>,
-    /// Keeps the nodes running and writing afterwards, and shows the base at this address: 127.0.0.1:7480
+    /// Keeps the nodes running and writing after the demo, and serves the base camp's web inspector at this address,
+    /// e.g. 127.0.0.1:7480
     #[arg(long, value_name = "HOST:PORT", value_parser = http::parse_http_address)]
     pub http: Option<std::net::SocketAddr>,
 }
@@ -366,7 +368,7 @@ pub struct DemoArgs {
 /// Arguments of `bag`.
 #[derive(Debug, clap::Args)]
 pub struct BagArgs {
-    /// Reads a JSON request a line from stdin, and prints a JSON reply a line
+    /// Reads one JSON request per line from stdin, and prints one JSON response per line
     #[arg(long, required = true)]
     pub json_lines: bool,
 }
@@ -374,13 +376,13 @@ pub struct BagArgs {
 /// Arguments of `verify`.
 #[derive(Debug, clap::Args)]
 pub struct VerifyArgs {
-    /// The directory that `serve --data` writes to; no node may be running on it
+    /// The data directory, as given to `serve --data`; its node must be stopped
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
-    /// Removes the unreadable end of a log, which a power cut can leave
+    /// Truncates an unreadable log tail, which a power cut can leave behind
     ///
-    /// Only bytes that nothing in the log marks as acknowledged are removed. The command first prints their place and number,
-    /// and keeps them in a file beside the log.
+    /// Bytes that the log marks as acknowledged are never removed. Before truncating, the command prints the offset and length of
+    /// the tail, and saves the tail to a file next to the log.
     #[arg(long)]
     pub cut: bool,
 }

@@ -15,61 +15,61 @@ use tokio::task::JoinError;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Exit {
-    /// Everything that was asked for is done.
+    /// The command succeeded.
     Done = 0,
-    /// What was asked for is not there, or a check came out negative.
+    /// The requested item does not exist, or a check failed.
     Missing = 1,
-    /// The command line, a file it names, or a value in it cannot be used.
+    /// An argument, an input file or a value is invalid.
     Usage = 2,
-    /// Understood, and refused.
+    /// The request was understood but refused.
     Refused = 3,
-    /// Nobody answered; nothing was changed.
+    /// No node responded, and nothing was changed.
     Unreachable = 4,
-    /// A write was sent, and whether it was carried out is not known.
+    /// A write was sent, and may or may not have been applied.
     OutcomeUnknown = 5,
-    /// Ctrl-C.
+    /// The command was interrupted by Ctrl-C.
     Interrupted = 130,
 }
 
-/// What a script can tell failures apart by.
+/// The machine-readable category of a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum FailureKind {
-    /// The command line cannot be understood.
+    /// The command line is invalid.
     Usage,
-    /// A text is no address.
+    /// An address is malformed.
     BadAddress,
-    /// A VALUE or a cell of an import cannot be stored as it is.
+    /// A VALUE argument or an imported cell cannot be stored.
     BadValue,
-    /// An input file does not hold what it should.
+    /// An input file has invalid content.
     BadInput,
-    /// The configuration file does not hold what it should.
+    /// The configuration file is invalid.
     BadConfig,
     /// A file could not be read or written.
     File,
-    /// The key file is broken, or others may read it.
+    /// The key file is corrupt, or readable by other users.
     Identity,
     /// There is nothing at the address.
     Missing,
-    /// A check that the command made came out negative.
+    /// A check performed by the command failed.
     CheckFailed,
-    /// Nobody answers at `--via`, or the link to it broke.
+    /// The `--via` node does not respond, or the connection to it was lost.
     Unreachable,
-    /// A node understood, and refused.
+    /// A node refused the request.
     Refused(RefusalKind),
-    /// A write was sent, and no answer says whether it was carried out.
+    /// A write was sent, and may or may not have been applied.
     OutcomeUnknown,
-    /// Ctrl-C.
+    /// The command was interrupted by Ctrl-C.
     Interrupted,
-    /// A node cannot start, or reaches no neighbour.
+    /// A node cannot start, or cannot reach any peer.
     Node(NodeErrorKind),
-    /// Whoever read the standard output has closed it. Nothing is said about that.
+    /// The program reading standard output has closed the pipe. No message is printed.
     OutputClosed,
-    /// The program itself is wrong.
+    /// An internal error.
     Bug,
 }
 
-/// A command that did not succeed. Prints as its message; the hint stands beside it.
+/// The error of a failed command. `Display` prints the message without the hint.
 #[derive(Debug)]
 pub struct Failure {
     kind: FailureKind,
@@ -79,7 +79,7 @@ pub struct Failure {
 }
 
 impl FailureKind {
-    /// Its name in `{"error":{"kind":…}}`.
+    /// The name used in `{"error":{"kind":…}}`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -102,7 +102,7 @@ impl FailureKind {
         }
     }
 
-    /// The exit code that goes with it.
+    /// The exit code for this kind of failure.
     #[must_use]
     pub const fn exit(self) -> Exit {
         match self {
@@ -126,7 +126,7 @@ impl FailureKind {
 }
 
 impl Failure {
-    /// A failure without a hint.
+    /// Creates a failure without a hint.
     #[must_use]
     pub fn new(kind: FailureKind, message: impl Into<String>) -> Self {
         Self {
@@ -137,14 +137,14 @@ impl Failure {
         }
     }
 
-    /// Adds what a person can do about it.
+    /// Adds a hint that tells the user how to fix the problem.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
-    /// Adds the cause.
+    /// Attaches the underlying cause, which `Error::source` returns.
     #[must_use]
     pub fn caused_by(mut self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         self.source = Some(source.into());
@@ -156,32 +156,32 @@ impl Failure {
         Self { message, ..self }
     }
 
-    /// Puts `place: ` before the message.
+    /// Prefixes the message with a location, such as a file name, and a colon.
     #[must_use]
     pub fn at(mut self, place: impl fmt::Display) -> Self {
         self.message = format!("{place}: {}", self.message);
         self
     }
 
-    /// What a script can tell it apart by.
+    /// The machine-readable category.
     #[must_use]
     pub const fn kind(&self) -> FailureKind {
         self.kind
     }
 
-    /// What a person can do about it, if anything is known.
+    /// The hint for the user, if any.
     #[must_use]
     pub fn hint_text(&self) -> Option<&str> {
         self.hint.as_deref()
     }
 
-    /// `{"error":{"kind","message","hint"}}`; without a hint it is null.
+    /// Formats as `{"error":{"kind","message","hint"}}`. A missing hint is null.
     #[must_use]
     pub fn to_json(&self) -> String {
         dhlrs_json::error_json(self.kind.name(), &self.message, self.hint_text())
     }
 
-    /// `error: MESSAGE`, and the hint on a line of its own.
+    /// Formats as `error: MESSAGE`, with the hint on a second line.
     #[must_use]
     pub fn to_text(&self) -> String {
         match &self.hint {
@@ -203,11 +203,11 @@ impl Error for Failure {
     }
 }
 
-/// The failure of a task that has panicked.
+/// Builds the failure to report when a task has panicked.
 pub(crate) fn broke_off(what: &str, cause: &JoinError) -> Failure {
     Failure::new(
         FailureKind::Bug,
         format!("{what} failed unexpectedly: {cause}"),
     )
-    .hint("this is a defect of dhlrs; please report it")
+    .hint("this is a bug in dhlrs; please report it")
 }

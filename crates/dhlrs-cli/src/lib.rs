@@ -9,7 +9,7 @@
 //! ```
 //!
 //! `dhlrs --help` lists the commands. The features `nats`, `redis`, `kafka` and `reticulum` add transports. A value on the
-//! command line is JSON if it can be, and else text:
+//! command line is parsed as JSON if possible, and is otherwise a string:
 //!
 //! ```
 //! use dhlrs_cli::literal;
@@ -19,7 +19,7 @@
 //! # Ok::<(), dhlrs_cli::Failure>(())
 //! ```
 //!
-//! A library only so that its tests reach its parts; what it promises is the command line, not this interface.
+//! This crate is a library only so that tests can use its parts. The command line is the stable interface; the Rust API is not.
 
 mod arguments;
 mod begin;

@@ -1,4 +1,4 @@
-//! The commands for data directories, scripts and shells.
+//! The commands that maintain data directories, and utility commands for scripts and shells.
 
 pub(crate) mod attachments;
 pub(crate) mod backup;

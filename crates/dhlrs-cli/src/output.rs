@@ -1,4 +1,4 @@
-//! Standard output, or a file that is complete or says that it is not.
+//! Output to stdout, or to a file that gets its final name only when it is complete.
 
 pub(crate) mod notes;
 pub(crate) mod progress;
@@ -13,7 +13,7 @@ use std::{
 use crate::error::{Failure, FailureKind};
 use crate::output::terminal::Shown;
 
-/// Standard output, in blocks.
+/// Buffered standard output.
 #[derive(Debug)]
 pub(crate) struct Output {
     out: BufWriter<Shown<io::Stdout>>,
@@ -26,7 +26,7 @@ impl Output {
         }
     }
 
-    /// Whether people read it.
+    /// Whether standard output is a terminal.
     pub(crate) fn is_terminal(&self) -> bool {
         io::stdout().is_terminal()
     }
@@ -39,7 +39,7 @@ impl Output {
         writeln!(self.out, "{line}").map_err(stdout_failure)
     }
 
-    /// Hands everything on; whoever reads it sees it now.
+    /// Flushes the buffer, so that the reader sees the output now.
     pub(crate) fn flush(&mut self) -> Result<(), Failure> {
         self.out.flush().map_err(stdout_failure)
     }
@@ -55,7 +55,7 @@ impl Write for Output {
     }
 }
 
-/// What could not be written to standard output.
+/// Converts an error from writing to standard output to a `Failure`.
 pub(crate) fn stdout_failure(cause: io::Error) -> Failure {
     if cause.kind() == io::ErrorKind::BrokenPipe {
         return Failure::new(
@@ -68,19 +68,19 @@ pub(crate) fn stdout_failure(cause: io::Error) -> Failure {
         format!("standard output cannot be written: {cause}"),
     )
     .hint(
-        "is the disk full? Make room, or send the output elsewhere, then run it again. If the command writes to a store, \
-         look first: its writes so far are stored",
+        "is the disk full? Free some space, or send the output elsewhere, then run the command again. If the command \
+         writes to a store, check the store first: the writes made so far are stored",
     )
     .caused_by(cause)
 }
 
-/// Whether the name of a file stands for standard output.
+/// Whether the file name is `-`, meaning standard output.
 pub(crate) fn is_stdout(path: &Path) -> bool {
     path.as_os_str() == "-"
 }
 
-/// Whether a path is one of an open file, such as `/dev/stdout`, or a link to such a path. To replace the file behind it would
-/// lose what others write there.
+/// Whether a path refers to an open file descriptor, such as `/dev/stdout`, directly or through symlinks. Replacing the
+/// underlying file would lose the output of other writers.
 fn is_descriptor(path: &Path) -> bool {
     const LINKS_MAX: usize = 40;
     let target = |link: &PathBuf| Some(link.parent()?.join(fs::read_link(link).ok()?));
@@ -92,7 +92,7 @@ fn is_descriptor(path: &Path) -> bool {
     folders.any(|folder| folder.starts_with("/proc") || folder == Path::new("/dev/fd"))
 }
 
-/// A file that is called `NAME.incomplete` until everything is in it.
+/// An output file that is named `NAME.incomplete` until it is fully written.
 #[derive(Debug)]
 pub(crate) struct WholeFile {
     draft: PathBuf,
@@ -101,11 +101,11 @@ pub(crate) struct WholeFile {
 }
 
 impl WholeFile {
-    /// What a link points to is replaced, and nothing that is no file.
+    /// Creates the temporary file. Follows symlinks, and refuses to replace anything but a regular file.
     pub(crate) fn create(path: &Path) -> Result<Self, Failure> {
         if is_descriptor(path) {
-            let why = "cannot be written: it is not a regular file, but stands for an open one such as standard output";
-            let hint = "write - in its place for standard output, or name a regular file";
+            let why = "cannot be written: it is not a regular file, but refers to an open stream such as standard output";
+            let hint = "use - as the file name for standard output, or specify a regular file";
             return Err(Failure::new(FailureKind::File, why)
                 .at(path.display())
                 .hint(hint));
@@ -119,7 +119,7 @@ impl WholeFile {
             );
             return Err(failure
                 .at(path.display())
-                .hint("name a regular file, or one that does not exist yet"));
+                .hint("specify a regular file, or one that does not exist yet"));
         }
         let mut draft = path.as_os_str().to_owned();
         draft.push(".incomplete");
@@ -132,7 +132,7 @@ impl WholeFile {
         })
     }
 
-    /// The name that it has now.
+    /// Returns the temporary path, `NAME.incomplete`.
     pub(crate) fn draft(&self) -> &Path {
         &self.draft
     }
@@ -141,7 +141,7 @@ impl WholeFile {
         &mut self.out
     }
 
-    /// Gives it the name that was asked for.
+    /// Syncs the file, and renames it to its final name.
     pub(crate) fn finish(self) -> Result<(), Failure> {
         let Self { draft, path, out } = self;
         let written = out
@@ -156,13 +156,13 @@ impl WholeFile {
 pub(crate) fn file_failure(path: &Path, cause: io::Error) -> Failure {
     let hint = match cause.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-            "make room on the disk, then run it again"
+            "free some space on the disk, then run the command again"
         }
         io::ErrorKind::FileTooLarge => {
-            "the size of files is limited here: raise it (`ulimit -f`), or send the output to a pipe"
+            "the size of files is limited here: raise the limit (`ulimit -f`), or send the output to a pipe"
         }
-        io::ErrorKind::IsADirectory => "that is a directory; name a file in it",
-        _ => "is there such a directory, and may you write to it?",
+        io::ErrorKind::IsADirectory => "the path is a directory; specify a file in it",
+        _ => "check that the directory exists and is writable",
     };
     Failure::new(FailureKind::File, format!("cannot be written: {cause}"))
         .at(path.display())

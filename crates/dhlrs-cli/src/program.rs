@@ -1,4 +1,4 @@
-//! Runs a command line: parses it, carries it out, and turns the result into an exit code.
+//! Parses and executes a command line, and turns the result into an exit code.
 
 pub(crate) mod dispatch;
 pub(crate) mod misread;
@@ -21,12 +21,12 @@ use crate::output::notes::{note, tell};
 use crate::output::{Output, terminal};
 use crate::program::dispatch::interrupted;
 
-/// Runs a command line, which begins with the program's name, and returns the exit code.
+/// Runs a command line, including the program name, and returns the exit code.
 ///
-/// Data goes to standard output; errors, one each, go to standard error.
+/// Results go to standard output. Each error is printed once, to standard error.
 #[must_use]
 pub fn run(words: Vec<OsString>) -> ExitCode {
-    // Looked up before parsing, because parse errors are printed as JSON, too.
+    // Detect `--json` before parsing the arguments, because parse errors are printed as JSON too.
     let json = words
         .iter()
         .take_while(|word| *word != "--")
@@ -66,13 +66,14 @@ fn carry_out(cli: Cli) -> Result<Exit, Failure> {
         .caused_by(cause)
     })?;
     let result = runtime.block_on(with_ctrl_c(cli));
-    // A thread may still wait for standard input or output.
+    // Do not wait for the runtime's threads: one may still be blocked on standard input or output.
     runtime.shutdown_background();
     result
 }
 
 fn runtime(command: &Command) -> io::Result<Runtime> {
-    // These commands print one line at their end, so they cannot block their node. Threads would take a fifth of their time.
+    // One thread is enough for single-write commands: they print only at the end, so blocked output cannot stall the
+    // connection. Worker threads would account for a fifth of such a command's run time.
     let is_one_write = match command {
         Command::Set(args) => !args.stdin,
         Command::Rm(args) => !args.dry_run,
@@ -90,13 +91,13 @@ async fn with_ctrl_c(cli: Cli) -> Result<Exit, Failure> {
     let by_itself = cli.command.handles_signals();
     let stopped = interrupted(&cli.command);
     outlive_file_limits();
-    // A task of its own, because it may block on a standard output that nobody reads.
+    // Use a separate task, because the command may block on a full stdout pipe.
     let mut task = tokio::spawn(dispatch::act(cli));
     tokio::select! {
         result = &mut task => return ended(result),
         Ok(()) = ctrl_c(), if !by_itself => {}
     }
-    // The command closes its connection, unless it is blocked.
+    // Give the command time to close its connection. Use a timeout, because the command may be blocked.
     let goodbye = Duration::from_millis(GOODBYE_MS_MAX);
     match timeout(goodbye, &mut task).await {
         Ok(result) => ended(result),
@@ -115,15 +116,17 @@ fn outlive_file_limits() {
     {
         use tokio::signal::unix::{SignalKind, signal};
 
-        // The handler stays when this is dropped. If it cannot be set, the signal still ends the process.
+        // The handler stays installed after the signal stream is dropped. If installing the handler fails, the signal
+        // still kills the process.
         let _ = signal(SignalKind::from_raw(libc::SIGXFSZ));
     }
 }
 
 fn log_to_stderr(command: &Command) -> Result<(), Failure> {
-    // A client reports a failure once, as its error.
+    // Client commands do not log by default, so that each failure is reported only once.
     let level = match command {
-        // The client of NATS reports each lost connection as an error; the node says it once. So does openraft.
+        // The NATS client and openraft log every lost connection as an error. Silence those logs, because the node
+        // itself reports each loss once.
         Command::Serve(_) => {
             "warn,async_nats=off,openraft=off,dhlrs::rules=info,dhlrs::access=info"
         }
@@ -134,13 +137,13 @@ fn log_to_stderr(command: &Command) -> Result<(), Failure> {
         Ok(text) if !text.is_empty() => EnvFilter::try_new(&text).map_err(|cause| {
             Failure::new(
                 FailureKind::Usage,
-                format!("RUST_LOG=`{text}` is not a filter: {cause}"),
+                format!("RUST_LOG=`{text}` is not a valid filter: {cause}"),
             )
             .hint("write RUST_LOG=info, or RUST_LOG=dhlrs_node=debug")
         })?,
         _ => EnvFilter::new(level),
     };
-    // Fails only if there is a subscriber already, which then gets the log.
+    // Initialisation fails only if a `tracing` subscriber is already installed. That subscriber then receives the log.
     let _ = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(terminal::log)

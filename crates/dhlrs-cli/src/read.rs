@@ -1,8 +1,9 @@
-//! The commands that read.
+//! The commands that read data from a store.
 
 pub(crate) mod export;
 pub(crate) mod fetch;
 pub(crate) mod follow;
+pub(crate) mod reports;
 pub(crate) mod rows;
 pub(crate) mod search;
 pub(crate) mod stores;

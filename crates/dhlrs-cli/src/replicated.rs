@@ -1,5 +1,6 @@
 //! The commands for replicated stores.
 
+mod adoption;
 mod author;
 pub(crate) mod control;
 pub(crate) mod merging;

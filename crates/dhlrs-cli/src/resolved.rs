@@ -8,7 +8,7 @@ use crate::error::{Exit, Failure};
 use crate::output::Output;
 use crate::render::written;
 
-// It makes no revision, so there is nothing to print but that it is done.
+// Runs the resolver again. A refresh creates no revision, so the output only confirms success.
 pub(crate) async fn refresh(
     client: &Client,
     args: EditArgs,

@@ -1,4 +1,4 @@
-//! `rules`: texts are checked, tried and put in force, and what follows from them is explained.
+//! `rules`: checks, dry-runs and loads rule files, and explains their conclusions.
 
 pub(crate) mod mirror;
 pub(crate) mod rule_file;
@@ -26,10 +26,10 @@ use crate::rules::rule_file::parsed;
 use crate::values::literal;
 use crate::values::target::StoreTarget;
 
-/// The rules wait for a store that they read, or would have to.
+/// The failure kind when a store that the rules read is not available yet.
 const NOT_YET: FailureKind = FailureKind::Refused(RefusalKind::Unavailable);
 
-/// What can be refused without a node.
+/// Validates the arguments before connecting to a node.
 pub(crate) fn check(action: &RulesAction) -> Result<(), Failure> {
     match action {
         RulesAction::Load { file, encoding, .. } => parsed(file, *encoding).map(drop),
@@ -38,7 +38,7 @@ pub(crate) fn check(action: &RulesAction) -> Result<(), Failure> {
     }
 }
 
-/// What needs no node.
+/// Runs the actions that do not need a node.
 pub(crate) fn alone(action: &RulesAction, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     match action {
         RulesAction::Check { file, encoding } => {
@@ -72,7 +72,7 @@ pub(crate) fn alone(action: &RulesAction, json: bool, out: &mut Output) -> Resul
     Ok(Exit::Done)
 }
 
-/// Reads a text, and says what in it is probably not meant.
+/// Parses a rule file, and prints its warnings.
 fn rules(file: &FilePath, encoding: Option<TextEncoding>) -> Result<Rules, Failure> {
     let rules = parsed(file, encoding)?;
     for warning in rules.warnings() {
@@ -85,19 +85,22 @@ fn try_on(rules: Rules, stores: &[String], json: bool, out: &mut Output) -> Resu
     let mut facts = Changes::new();
     for option in stores {
         let (store, file) = option.split_once('=').ok_or_else(|| {
-            Failure::new(FailureKind::Usage, format!("`{option}` names no file"))
-                .hint("write STORE=FILE: field=field.json")
+            Failure::new(
+                FailureKind::Usage,
+                format!("`{option}` does not specify a file"),
+            )
+            .hint("write STORE=FILE: field=field.json")
         })?;
         if !rules_read(&rules).iter().any(|read| read.as_str() == store) {
             let why = format!("the rules do not read the store {store}");
             return Err(Failure::new(FailureKind::Usage, why)
-                .hint("the first part of `at \"STORE/PATTERN\"` names it"));
+                .hint("the store name is the first part of `at \"STORE/PATTERN\"`"));
         }
         facts.extend(rules_facts(&rules, store, &exported(file)?));
     }
     let mut reasoner = Reasoner::new(rules, Functions::new()).map_err(|error| {
         Failure::new(FailureKind::BadInput, error.to_string())
-            .hint("`rules run` knows no functions that a program registers")
+            .hint("`rules run` cannot call functions that a program registers")
     })?;
     reasoner.set_reacts(false);
     let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
@@ -195,7 +198,8 @@ pub(crate) async fn ask(
         }
         RulesAction::Status { target, .. } => {
             let shown = asked(client, target, Path::ROOT, STATUS, Attributes::new()).await?;
-            // A mirror has a status too.
+            // A mirror also responds to this status request, with different fields. A parse error thus means "no
+            // rules".
             let view: RulesView = shown.root().to_type().map_err(|_| without_rules(target))?;
             show(&shown, json, out, |text| write_status(&view, text))?;
             Ok(exit_of(view.health))
@@ -215,11 +219,11 @@ async fn load(
     let text = rules.text().to_owned();
     let arguments = attributes([("text", Value::from(text.as_str()))]);
     let changes = asked(client, target, Path::ROOT, "trial", arguments).await;
-    // A text that reads another store cannot be tried before it is in force.
+    // New rules cannot be previewed if they read a store that the current rules do not read.
     let changes = match (changes, dry_run) {
         (Err(failure), false) if failure.kind() == NOT_YET => {
             note(&format!(
-                "the effect of the new rules is not known: {failure}"
+                "cannot determine the effect of the new rules: {failure}"
             ));
             None
         }
@@ -267,14 +271,14 @@ fn attributes<const N: usize>(list: [(&str, Value); N]) -> Attributes {
         .collect()
 }
 
-/// The rule, and the values that fields must have.
+/// Builds the arguments of `why-not`: the rule name and the required field values.
 fn wanted(rule: &str, fields: &[String]) -> Result<Attributes, Failure> {
     let mut arguments = attributes([("rule", Value::from(rule))]);
     for field in fields {
         let wrong = || {
             Failure::new(
                 FailureKind::Usage,
-                format!("`{field}` is not a field with a value"),
+                format!("`{field}` must specify a field and a value"),
             )
             .hint("write VARIABLE.FIELD=VALUE, with a variable of the rule: w.well=w7")
         };
@@ -308,7 +312,7 @@ async fn asked(
 fn without_rules(target: &StoreTarget) -> Failure {
     let why = format!("store {} has no rules", target.store);
     Failure::new(FailureKind::Refused(RefusalKind::Unsupported), why)
-        .hint("`dhlrs status` shows the stores; --store NAME=rules:FILE makes one with rules")
+        .hint("`dhlrs status` shows the stores; --store NAME=rules:FILE creates a rule store")
 }
 
 pub(crate) fn show(
@@ -318,7 +322,7 @@ pub(crate) fn show(
     text: impl FnOnce(&mut String),
 ) -> Result<Exit, Failure> {
     if json {
-        // Line breaks in texts are escaped.
+        // Newlines inside strings are escaped, so only formatting is removed.
         out.line(&shown.root().to_json().0.replace('\n', ""))?;
         return Ok(Exit::Done);
     }
@@ -335,7 +339,7 @@ fn word(node: &BagNode<'_>, name: &str) -> String {
     value.map(|value| value.to_string()).unwrap_or_default()
 }
 
-/// `Well field/wells.w7 {"level":1.4}`
+/// Formats a fact with its type, address and fields, as in `Well field/wells.w7 {"level":1.4}`.
 fn witness(fact: &BagNode<'_>) -> String {
     let [kind, store, path] = ["type", "store", "path"].map(|name| word(fact, name));
     let place = match store.is_empty() {

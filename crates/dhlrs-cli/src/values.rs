@@ -1,4 +1,4 @@
-//! The values of arguments: addresses, durations, sizes, literals and bindings.
+//! Parsers for argument values: addresses, durations, sizes, literals and bindings.
 
 pub(crate) mod binding;
 pub mod column_types;

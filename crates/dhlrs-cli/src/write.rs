@@ -1,4 +1,4 @@
-//! The commands that write.
+//! The commands that write data to a store.
 
 pub(crate) mod adding;
 pub(crate) mod attach;

@@ -1,17 +1,17 @@
-//! The name of one event: which feed, and the how-many-eth.
+//! The identifier of one event: its feed and its sequence number.
 
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Names one event: the feed `F` that it stands in, and its number there, from 1.
+/// Identifies one event by its feed `F` and its sequence number in that feed, from 1.
 ///
 /// Ordered by feed, then number. Prints as `FEED/SEQ`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dot<F> {
     /// The feed.
     pub feed: F,
-    /// The number in the feed; the first is 1.
+    /// The sequence number within the feed, starting at 1.
     pub seq: u64,
 }
 

@@ -1,20 +1,20 @@
-//! Why a clock refused, and what is no stamp.
+//! Errors of the clock, and of parsing timestamps.
 
 use core::fmt;
 
 use crate::{DRIFT_MS_MAX, Stamp, Time};
 
-/// Why a clock refused.
+/// Why a clock operation failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ClockErrorKind {
-    /// The own clock would run too far ahead of the wall clock. Wait, or mend the wall clock.
+    /// The local clock would run too far ahead of the wall clock. Wait, or correct the wall clock.
     Ahead,
-    /// The stamp of another process is too far ahead of the wall clock.
+    /// The timestamp of another process is too far ahead of the wall clock.
     FromTheFuture,
 }
 
-/// A stamp would lie too far ahead of the wall clock.
+/// A timestamp would lie too far ahead of the wall clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockError {
     kind: ClockErrorKind,
@@ -45,7 +45,7 @@ impl ClockError {
         self.kind
     }
 
-    /// The wall reading, in milliseconds, from which on the stamp is acceptable.
+    /// The wall-clock time, in milliseconds, from which the timestamp is acceptable.
     #[must_use]
     pub const fn until_ms(&self) -> u64 {
         self.stamp.wall_ms().saturating_sub(DRIFT_MS_MAX)
@@ -55,8 +55,8 @@ impl ClockError {
 impl fmt::Display for ClockError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self.kind {
-            ClockErrorKind::Ahead => "own clock too far ahead of the wall clock",
-            ClockErrorKind::FromTheFuture => "stamp from the future",
+            ClockErrorKind::Ahead => "local clock too far ahead of the wall clock",
+            ClockErrorKind::FromTheFuture => "timestamp from the future",
         };
         let ahead_ms = self.stamp.wall_ms().saturating_sub(self.now_ms);
         write!(f, "{what}: {ahead_ms} ms ahead, limit {DRIFT_MS_MAX} ms")
@@ -65,13 +65,13 @@ impl fmt::Display for ClockError {
 
 impl core::error::Error for ClockError {}
 
-/// The text is no stamp.
+/// The string is not a valid timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ParseStampError;
 
 impl fmt::Display for ParseStampError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("not a stamp: expected WALL_MS.COUNTER, such as 1700000000000.0")
+        f.write_str("invalid timestamp: expected WALL_MS.COUNTER, such as 1700000000000.0")
     }
 }
 

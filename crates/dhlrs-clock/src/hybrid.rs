@@ -1,48 +1,50 @@
-//! The clock: stamps that rise and stay close to the wall clock.
+//! The hybrid logical clock: increasing timestamps that stay close to the wall clock.
 
 use crate::{ClockError, STAMP_WALL_MS_MAX, Stamp, Time};
 
-/// How far ahead of the wall clock a stamp may be made or learnt: one minute.
+/// How far ahead of the wall clock a timestamp may be issued or observed: one minute.
 pub const DRIFT_MS_MAX: u64 = 60_000;
-/// The most ms by which a remote stamp may be ahead of the wall clock and still take effect. An own stamp above it still has
-/// room for a second, so no process can use up the stamps of another.
+/// How far a remote timestamp may be ahead of the wall clock and still take effect, in ms. This leaves one second of
+/// headroom for local timestamps, so no process can exhaust the timestamps of another.
 pub const HOLD_MS_MAX: u64 = DRIFT_MS_MAX - 1_000;
 
-/// How far ahead of the own wall clock a stamp of others takes effect at once, in milliseconds: 4,460 years. The limit moves
-/// with time: below a fixed one, a single event could use up all stamps.
+/// How far a remote timestamp may be ahead of the local wall clock and still be applied immediately, in milliseconds:
+/// 4,460 years. The limit is relative, because with a fixed limit a single event could exhaust all timestamps.
 pub const STAMP_AHEAD_MS_MAX: u64 = 1 << 47;
-/// How far ahead of [`HybridClock::known_ms`] the wall clock is believed: 40 years. Clocks without a battery jump to
-/// 2080 or 2099.
+/// How far the wall clock may be ahead of [`HybridClock::known_ms`] and still be trusted: 40 years. Clocks without a
+/// battery can jump to 2080 or 2099.
 pub const CLOCK_JUMP_MS_MAX: u64 = 14_610 * 24 * 60 * 60 * 1_000;
-/// The latest wall clock that leaves room for [`STAMP_AHEAD_MS_MAX`] in a stamp: in the year 4199.
+/// The latest wall-clock time that leaves room for [`STAMP_AHEAD_MS_MAX`] in a timestamp: in the year 4199.
 pub const WALL_MS_MAX: u64 = 1 << 46;
-/// Times before 2020 come from clocks that were never set, and are no measure for other clocks.
+/// Times before 2020 come from clocks that were never set, and are not a reference for other clocks.
 const SET_WALL_MS_MIN: u64 = 1_577_836_800_000;
-/// The latest wall clock that earlier versions believed: 2031-12-21.
+/// The latest wall-clock time that earlier versions trusted: 2031-12-21.
 #[deprecated = "no date ends the belief in a clock: see `HybridClock::believes`"]
 pub const WALL_MS_BELIEVED_MAX: u64 = 1_955_577_600_000;
-/// Two wall clocks that lie farther apart than this are worth a warning: one minute.
+/// The difference between two wall clocks above which a warning is warranted: one minute.
 pub const CLOCKS_APART_MS_MAX: u64 = 60_000;
 
-/// A hybrid logical clock: stamps that rise, stay close to the wall clock, and rise above every stamp observed.
+/// A hybrid logical clock. Its timestamps increase, stay close to the wall clock, and exceed every timestamp that it
+/// has observed.
 ///
-/// Each call costs O(1) and allocates nothing. To stay monotone across restarts, keep [`HybridClock::last`] and
+/// Each call costs O(1) and allocates nothing. To stay monotone across restarts, persist [`HybridClock::last`] and
 /// start again with [`HybridClock::resume`].
 #[derive(Clone, Debug, Default)]
 pub struct HybridClock {
     last: Stamp,
-    /// The earliest reading of a wall clock that was set, in ms since 1970. `None`: none was noted.
+    /// The earliest recorded wall-clock reading from 2020 or later, in ms since 1970. `None` if there is no such
+    /// reading.
     reading_ms: Option<u64>,
 }
 
 impl HybridClock {
-    /// A clock that has made no stamp yet.
+    /// Creates a clock that has issued no timestamp yet.
     #[must_use]
     pub const fn new() -> Self {
         Self::resume(Stamp::ZERO)
     }
 
-    /// A clock whose next stamp lies above `last`.
+    /// Creates a clock whose next timestamp is greater than `last`.
     #[must_use]
     pub const fn resume(last: Stamp) -> Self {
         Self {
@@ -51,21 +53,22 @@ impl HybridClock {
         }
     }
 
-    /// The greatest stamp made or observed.
+    /// Returns the greatest timestamp issued or observed.
     #[must_use]
     pub const fn last(&self) -> Stamp {
         self.last
     }
 
-    /// Notes a reading of the own wall clock or of another one. It counts only until there is a stamp from 2020 or later.
+    /// Records a reading of the local or a remote wall clock. The reading is used only until there is a timestamp from
+    /// 2020 or later.
     pub fn note_reading(&mut self, wall_ms: u64) {
         if (SET_WALL_MS_MIN..=WALL_MS_MAX).contains(&wall_ms) {
             self.reading_ms = Some(self.reading_ms.map_or(wall_ms, |own| own.min(wall_ms)));
         }
     }
 
-    /// The time by which the wall clock is judged, in ms since 1970: the greatest stamp, or else the earliest noted reading.
-    /// `None`: neither is from 2020 or later.
+    /// Returns the reference time for validating the wall clock, in ms since 1970: the greatest timestamp, or else the
+    /// earliest noted reading. `None`: neither is from 2020 or later.
     #[must_use]
     pub fn known_ms(&self) -> Option<u64> {
         let last_ms = Some(self.last.wall_ms()).filter(|last_ms| *last_ms >= SET_WALL_MS_MIN);
@@ -80,26 +83,26 @@ impl HybridClock {
         now.wall_ms <= WALL_MS_MAX && self.known_ms().is_none_or(is_near)
     }
 
-    /// A new stamp, above all made or observed before, regardless of the wall clock. It is the wall clock itself if that is
-    /// greater, and is [believed](Self::believes).
+    /// Returns a timestamp greater than every timestamp issued or observed so far, even if the wall clock is behind.
+    /// The result is the wall-clock time if that time is later than those timestamps and is [trusted](Self::believes).
     pub fn next(&mut self, now: Time) -> Stamp {
         let wall_ms = match self.believes(now) {
             true => Some(now.wall_ms),
             false => self.known_ms(),
         };
         let from_wall = wall_ms.and_then(|wall_ms| Stamp::new(wall_ms, 0));
-        // No replica reduces a stamp near the end of time, so there always is a next one.
+        // Replicas never apply a timestamp near the maximum value, so a next timestamp always exists.
         let above = self.last.next().unwrap_or(self.last);
         self.last = above.max(from_wall.unwrap_or_default());
         self.last
     }
 
-    /// A new stamp, above all made or observed before.
+    /// Returns a timestamp greater than every timestamp issued or observed so far.
     ///
     /// # Errors
     ///
-    /// [`Ahead`](crate::ClockErrorKind::Ahead) when that would lie more than [`DRIFT_MS_MAX`] ahead of `now`:
-    /// the wall clock was set back. The clock is unchanged; [`ClockError::until_ms`] says when to try again.
+    /// [`Ahead`](crate::ClockErrorKind::Ahead) if the new timestamp would be more than [`DRIFT_MS_MAX`] ahead of `now`,
+    /// because the wall clock was set back. The clock is unchanged; [`ClockError::until_ms`] says when to try again.
     pub fn now(&mut self, now: Time) -> Result<Stamp, ClockError> {
         let from_wall = Stamp::new(now.wall_ms.min(STAMP_WALL_MS_MAX), 0).unwrap_or_default();
         let stamp = if from_wall > self.last {
@@ -114,12 +117,12 @@ impl HybridClock {
         Ok(stamp)
     }
 
-    /// Takes note of another clock's stamp: the next own one lies above it.
+    /// Observes a timestamp of another clock, so that the next local timestamp is greater.
     ///
     /// # Errors
     ///
-    /// [`FromTheFuture`](crate::ClockErrorKind::FromTheFuture) when it lies more than [`DRIFT_MS_MAX`] ahead of `now`. The
-    /// clock is unchanged, so that one wrong clock moves no other clock.
+    /// [`FromTheFuture`](crate::ClockErrorKind::FromTheFuture) if `stamp` is more than [`DRIFT_MS_MAX`] ahead of `now`.
+    /// The clock is unchanged, so that one wrong clock cannot skew other clocks.
     pub fn observe(&mut self, stamp: Stamp, now: Time) -> Result<(), ClockError> {
         if is_ahead(stamp, now) {
             return Err(ClockError::from_the_future(stamp, now));
@@ -128,10 +131,11 @@ impl HybridClock {
         Ok(())
     }
 
-    /// Takes note of a stamp that is part of the store already: logged before a restart, or reduced.
+    /// Observes a timestamp that is already part of the store, because it was logged before a restart or has been
+    /// applied by the reducer.
     ///
-    /// It may lie in the future, because the wall clock was set back since. Then [`HybridClock::now`] refuses until the
-    /// wall clock has come near, and nothing that is stored lies above a stamp made later.
+    /// The timestamp may be in the future if the wall clock has been set back. [`HybridClock::now`] then fails until
+    /// the wall clock has nearly caught up, so new timestamps are never below stored ones.
     pub fn raise(&mut self, stamp: Stamp) {
         self.last = self.last.max(stamp);
     }

@@ -1,4 +1,4 @@
-//! Time as a value, the hybrid logical clock that stamps changes, and version vectors.
+//! Hybrid logical clocks, version vectors, and time as a plain value.
 //!
 //! ```
 //! use dhlrs_clock::{HybridClock, Time};
@@ -11,10 +11,10 @@
 //! # Ok::<(), dhlrs_clock::ClockError>(())
 //! ```
 //!
-//! A [`Dot`] names one event of a feed. A [`VersionVector`] is a set of events without holes, such as the events that a
-//! replica has seen. Both are generic over the id of a feed.
+//! A [`Dot`] identifies one event of a feed (the event log of one author). A [`VersionVector`] is a set of events
+//! without gaps, such as the events that a replica has seen. Both are generic over the feed id.
 //!
-//! Nothing here reads a clock: the driver of the logic reads it once and passes a [`Time`] in.
+//! This crate never reads a clock: the caller reads it once and passes in a [`Time`].
 
 mod dot;
 mod error;

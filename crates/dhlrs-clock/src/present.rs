@@ -1,4 +1,5 @@
-//! The present time by several wall clocks. Stores do not use it any more; it stays for programs that do.
+//! Estimates the current time from several wall clocks. Stores no longer use this module; it is kept for existing
+//! programs.
 
 #![expect(deprecated, reason = "its parts use each other")]
 
@@ -8,54 +9,55 @@ use serde::{Deserialize, Serialize};
 
 use crate::{DRIFT_MS_MAX, HybridClock, Stamp, Time};
 
-/// Of how many others a [`Present`] keeps a reading.
+/// The maximum number of remote clocks for which a [`Present`] keeps a reading.
 pub const CLOCK_READINGS_MAX: usize = 1_024;
 
-/// How many clocks, the own one included, a [`Present`] asks for before it believes the one in the middle.
+/// The number of clocks, including the local clock, that a [`Present`] needs before it trusts their median.
 pub const CLOCK_READINGS_MIN: usize = 3;
 
-/// The present time of one store: the own wall clock, corrected by the clocks of other processes.
+/// The current time for one store: the local wall clock, corrected by the clocks of other processes.
 ///
-/// It is the greatest of the own wall clock, the wall of the newest control record, and the median of three or more clocks,
-/// the own one included. So a device whose clock died catches up with its peers, and one wrong clock moves no other. The
-/// time that was taken from others advances with the monotonic clock and never falls. In a store without a root the clocks
-/// of others move nothing: they only warn.
+/// The estimate is the greatest of three values: the local wall clock, the wall time of the newest control record, and
+/// the median of at least three clocks, including the local clock. So a device with a dead clock catches up with its
+/// peers, and one wrong clock cannot skew other clocks. Time adopted from peers advances with the monotonic clock, and
+/// never decreases. In a store without a root key, remote clocks only cause warnings.
 ///
-/// `K` names whose clock it is. O(readings) a call, at most [`CLOCK_READINGS_MAX`].
+/// `K` identifies the owner of a clock. Each call costs O(readings), with at most [`CLOCK_READINGS_MAX`] readings.
 #[deprecated = "stores correct no clocks any more: they warn when clocks differ"]
 #[derive(Clone, Debug)]
 pub struct Present<K> {
     is_rooted: bool,
-    /// How far each clock is ahead of the monotonic one; the freshest reading is the greatest.
+    /// Each remote clock's offset from the local monotonic clock. The greatest offset is kept, because it comes from
+    /// the least delayed reading.
     readings: BTreeMap<K, i64>,
-    /// What others gave, as far ahead of the monotonic clock.
+    /// The time reported by other processes, as an offset from the monotonic clock.
     given: Option<i64>,
 }
 
 /// The state of a [`Present`] and a [`HybridClock`] that survives a restart.
 ///
-/// A stamp is on disk in the event that bears it, before that event is acknowledged or sent. So a checkpoint keeps this, and
-/// [`HybridClock::raise`] is given the stamps of the events that the log has above it; a stamp that is in neither has never
-/// left the process.
+/// Each timestamp is persisted in its event before the event is acknowledged or sent. A checkpoint therefore stores
+/// this state, and [`HybridClock::raise`] replays the timestamps of later events in the log. A timestamp that is in
+/// neither the checkpoint nor the log has never left the process.
 #[deprecated = "stores correct no clocks any more: they warn when clocks differ"]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedClock {
-    /// The greatest stamp made or reduced.
+    /// The greatest timestamp issued or applied by the reducer.
     pub last: Stamp,
-    /// The time that the present has taken from other clocks, in ms. 0: none.
+    /// The time adopted from other clocks, in ms; 0 if no time was adopted.
     pub given_ms: u64,
 }
 
-/// The own wall clock is far from the clocks of other processes.
+/// The local wall clock is far from the clocks of other processes.
 #[deprecated = "stores correct no clocks any more: they warn when clocks differ"]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockWarning {
-    /// How far the clock in the middle is ahead of the own one, in milliseconds; negative if it is behind.
+    /// How far the median clock is ahead of the local clock, in milliseconds; negative if it is behind.
     pub ahead_ms: i64,
 }
 
 impl<K: Ord> Present<K> {
-    /// The present of a store that has seen no other clock yet.
+    /// Creates the time estimate for a store that has seen no other clock yet.
     #[must_use]
     pub const fn new(is_rooted: bool) -> Self {
         Self {
@@ -65,7 +67,7 @@ impl<K: Ord> Present<K> {
         }
     }
 
-    /// The present after a restart.
+    /// Restores the time estimate after a restart.
     #[must_use]
     pub fn resume(is_rooted: bool, saved: SavedClock, now: Time) -> Self {
         let mut present = Self::new(is_rooted);
@@ -75,16 +77,18 @@ impl<K: Ord> Present<K> {
         present
     }
 
-    /// Takes in the wall of a control record, of which the root has made it.
+    /// Records the wall-clock time of a control record signed by the root key.
     pub fn show_control(&mut self, wall_ms: u64, now: Time) {
         if self.is_rooted {
             self.given = self.given.max(Some(ahead(wall_ms, now)));
         }
     }
 
-    /// Takes in a reading of an admitted author's clock, which was signed in a run or sent on the author's own link.
+    /// Records a reading of an admitted author's clock. The reading was either signed as part of a run of events, or
+    /// sent on the author's own link.
     ///
-    /// A reading that comes late only counts if no later one is known. One more than [`CLOCK_READINGS_MAX`] is left out.
+    /// A delayed reading is ignored if a fresher reading of the same clock is known. Clocks beyond the first
+    /// [`CLOCK_READINGS_MAX`] are ignored.
     pub fn show(&mut self, of: K, wall_ms: u64, now: Time) {
         let reading = ahead(wall_ms, now);
         if let Some(known) = self.readings.get_mut(&of) {
@@ -97,13 +101,13 @@ impl<K: Ord> Present<K> {
         }
     }
 
-    /// The present, in milliseconds since 1970.
+    /// Returns the estimated current time, in milliseconds since 1970.
     #[must_use]
     pub fn now_ms(&self, now: Time) -> u64 {
         self.given_ms(now).max(now.wall_ms)
     }
 
-    /// The same moment as a [`Time`], for [`HybridClock::now`] and the reducer.
+    /// Returns the estimated current time as a [`Time`], for [`HybridClock::now`] and the reducer.
     #[must_use]
     pub fn time(&self, now: Time) -> Time {
         Time {
@@ -112,13 +116,14 @@ impl<K: Ord> Present<K> {
         }
     }
 
-    /// The time that was taken from other clocks, in ms, to be kept across restarts. 0: none.
+    /// Returns the time adopted from other clocks, in ms, or 0 if no time was adopted. Persist this value across
+    /// restarts.
     #[must_use]
     pub fn given_ms(&self, now: Time) -> u64 {
         self.given.map_or(0, |given| wall(given, now))
     }
 
-    /// The state of both clocks, for a checkpoint.
+    /// Returns the state of this estimate and of `clock`, for a checkpoint.
     #[must_use]
     pub fn save(&self, clock: &HybridClock, now: Time) -> SavedClock {
         SavedClock {
@@ -127,7 +132,8 @@ impl<K: Ord> Present<K> {
         }
     }
 
-    /// Whether the own wall clock is farther than [`DRIFT_MS_MAX`] from the one in the middle of three or more.
+    /// Returns a warning if the local wall clock is farther than [`DRIFT_MS_MAX`] from the median of three or more
+    /// clocks.
     #[must_use]
     pub fn warning(&self, now: Time) -> Option<ClockWarning> {
         let median = self.median(now)?;
@@ -135,7 +141,7 @@ impl<K: Ord> Present<K> {
         (ahead_ms.unsigned_abs() > DRIFT_MS_MAX).then_some(ClockWarning { ahead_ms })
     }
 
-    /// The lower one of two in the middle: a clock that is ahead needs a majority.
+    /// Returns the lower median, so that fast clocks affect the result only if they are the majority.
     fn median(&self, now: Time) -> Option<i64> {
         let own = ahead(now.wall_ms, now);
         let mut readings: Vec<_> = self.readings.values().copied().chain([own]).collect();

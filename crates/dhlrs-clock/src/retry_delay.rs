@@ -11,7 +11,7 @@ pub struct RetryDelay {
 }
 
 impl RetryDelay {
-    /// A delay that begins at `ms_min`, and grows to `ms_max`.
+    /// Creates a delay that begins at `ms_min`, and grows to `ms_max`.
     #[must_use]
     pub const fn new(ms_min: u64, ms_max: u64) -> Self {
         Self {
@@ -21,18 +21,18 @@ impl RetryDelay {
         }
     }
 
-    /// Counts a failure, and returns the delay after it in ms.
+    /// Records a failure, and returns the delay before the next attempt, in ms.
     pub fn advance_ms(&mut self) -> u64 {
         let doubled_ms = self.next_ms.saturating_mul(2).min(self.ms_max);
         std::mem::replace(&mut self.next_ms, doubled_ms)
     }
 
-    /// Counts a failure, and returns the delay after it.
+    /// Records a failure, and returns the delay before the next attempt.
     pub fn advance(&mut self) -> Duration {
         Duration::from_millis(self.advance_ms())
     }
 
-    /// Begins at the shortest delay again.
+    /// Resets the delay to its minimum.
     pub const fn reset(&mut self) {
         self.next_ms = self.ms_min;
     }

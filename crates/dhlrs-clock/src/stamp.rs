@@ -1,4 +1,4 @@
-//! A moment of the clock: its parts, order, spelling and encoding.
+//! Hybrid logical timestamps: their parts, order, string form and encoding.
 
 use core::fmt;
 use core::str::FromStr;
@@ -7,23 +7,24 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ParseStampError;
 
-/// The greatest wall reading that a stamp holds: 48 bits of milliseconds, the year 10889.
+/// The greatest wall-clock time that a timestamp can represent: 48 bits of milliseconds, which reach the year 10889.
 pub const STAMP_WALL_MS_MAX: u64 = (1 << 48) - 1;
 
-/// A moment of a hybrid logical clock: milliseconds, and a counter that orders the stamps of one millisecond.
+/// A hybrid logical timestamp: wall-clock milliseconds, and a counter that orders timestamps within one millisecond.
 ///
-/// Ordered by wall, then counter. Prints as `WALL_MS.COUNTER`.
+/// Ordered by wall-clock time, then by counter. Prints as `WALL_MS.COUNTER`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Stamp {
-    // Invariant: the wall's 48 bits above the counter's 16, so that the order of numbers is the order of stamps.
+    // Invariant: the upper 48 bits are the wall-clock time and the lower 16 bits are the counter, so integer order
+    // equals timestamp order.
     packed: u64,
 }
 
 impl Stamp {
-    /// The stamp before all others.
+    /// The smallest timestamp.
     pub const ZERO: Self = Self { packed: 0 };
 
-    /// A stamp of these parts; `None` if the wall is above [`STAMP_WALL_MS_MAX`].
+    /// Creates a timestamp from its parts; `None` if `wall_ms` is above [`STAMP_WALL_MS_MAX`].
     #[must_use]
     pub const fn new(wall_ms: u64, counter: u16) -> Option<Self> {
         if wall_ms > STAMP_WALL_MS_MAX {
@@ -46,19 +47,20 @@ impl Stamp {
         (self.packed & 0xffff) as u16
     }
 
-    /// The wall's 48 bits above the counter's 16: a number in the order of stamps.
+    /// Returns the timestamp as an integer with the same ordering: 48 bits of wall time above 16 bits of counter.
     #[must_use]
     pub const fn to_bits(self) -> u64 {
         self.packed
     }
 
-    /// The stamp of these bits; each 64 are one.
+    /// Returns the timestamp with these bits. Every `u64` is valid.
     #[must_use]
     pub const fn from_bits(bits: u64) -> Self {
         Self { packed: bits }
     }
 
-    /// The next greater stamp: an exhausted counter advances the wall. `None` at the end of time.
+    /// Returns the next greater timestamp; `None` if this is the maximum. If the counter overflows, the wall-clock part
+    /// advances.
     #[must_use]
     pub const fn next(self) -> Option<Self> {
         match self.packed.checked_add(1) {
@@ -88,7 +90,7 @@ impl FromStr for Stamp {
 }
 
 fn digits(text: &str) -> Result<u64, ParseStampError> {
-    // The standard parser takes "+3" and "03"; a stamp has one spelling only.
+    // The standard parser accepts "+3" and "03", but a timestamp must have exactly one string form.
     let canonical = text == "0" || !text.starts_with(['0', '+']);
     if !canonical {
         return Err(ParseStampError);
@@ -107,7 +109,7 @@ impl<'de> Deserialize<'de> for Stamp {
         let (wall_ms, counter) = Deserialize::deserialize(deserializer)?;
         Self::new(wall_ms, counter).ok_or_else(|| {
             serde::de::Error::custom(format_args!(
-                "stamp wall above {STAMP_WALL_MS_MAX} ms: {wall_ms}"
+                "timestamp's wall time above {STAMP_WALL_MS_MAX} ms: {wall_ms}"
             ))
         })
     }

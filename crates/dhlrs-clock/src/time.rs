@@ -1,19 +1,19 @@
 //! One reading of the clocks of a process, as a value.
 
-/// One reading of both clocks of a process.
+/// A reading of a process's wall clock and monotonic clock.
 ///
-/// The wall clock dates things and may jump; the monotonic one measures how long something took and starts
-/// anywhere. Deadlines and delays use `monotonic_ms` only.
+/// The wall clock provides the date, and may jump. The monotonic clock measures elapsed time from an arbitrary origin.
+/// Deadlines and delays use only `monotonic_ms`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time {
     /// Milliseconds since 1970-01-01T00:00:00Z.
     pub wall_ms: u64,
-    /// Milliseconds since some moment of this process; never falls.
+    /// Milliseconds since an arbitrary origin in this process. Never decreases.
     pub monotonic_ms: u64,
 }
 
 impl Time {
-    /// The same moment, `delay_ms` later on both clocks. Saturates.
+    /// Returns this time with both clocks advanced by `delay_ms`. Saturates on overflow.
     #[must_use]
     pub const fn plus_ms(self, delay_ms: u64) -> Self {
         Self {
@@ -22,13 +22,13 @@ impl Time {
         }
     }
 
-    /// How long ago `earlier` was, by the monotonic clock; 0 if it lies ahead.
+    /// Returns the monotonic milliseconds elapsed since `earlier`; 0 if `earlier` is in the future.
     #[must_use]
     pub const fn since_ms(self, earlier: Self) -> u64 {
         self.monotonic_ms.saturating_sub(earlier.monotonic_ms)
     }
 
-    /// Whether the monotonic clock has reached that of `deadline`.
+    /// Returns whether this time is at or after `deadline` on the monotonic clock.
     #[must_use]
     pub const fn has_reached(self, deadline: Self) -> bool {
         self.monotonic_ms >= deadline.monotonic_ms

@@ -1,4 +1,4 @@
-//! How far each feed is known: a set of events that has no holes.
+//! Version vectors, which record the highest known sequence number of each feed.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map;
@@ -9,13 +9,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::Dot;
 
-/// How many feeds a version vector may name when it is decoded.
+/// The maximum number of feeds in a decoded version vector.
 pub const VERSION_VECTOR_FEEDS_MAX: usize = 65_536;
 
-/// How far each feed is known: all events of a feed up to a number, and none above it.
+/// The highest known sequence number of each feed. All events of the feed up to that number are known, without gaps.
 ///
-/// It stands for a set of events. `partial_cmp` compares those sets: `None` means that each has an event which the
-/// other lacks. One look-up costs O(log of the feeds), a comparison or a join O(feeds).
+/// A version vector represents a set of events. `partial_cmp` compares those sets: `None` means that each has an event
+/// which the other lacks. One look-up costs O(log of the feeds), a comparison or a join O(feeds).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct VersionVector<F> {
     // Invariant: no entry is 0, so that equal sets are equal values.
@@ -37,7 +37,7 @@ impl<F: Ord> VersionVector<F> {
         Self::default()
     }
 
-    /// How far `feed` is known; 0 if not at all.
+    /// Returns the highest known sequence number of `feed`; 0 for an unknown feed.
     #[must_use]
     pub fn get(&self, feed: &F) -> u64 {
         self.seqs.get(feed).copied().unwrap_or(0)
@@ -49,7 +49,7 @@ impl<F: Ord> VersionVector<F> {
         dot.seq > 0 && dot.seq <= self.get(&dot.feed)
     }
 
-    /// Adds all events of the feed up to this one. Never takes one away.
+    /// Adds all events of the dot's feed up to and including `dot`. Never removes events.
     pub fn advance(&mut self, dot: Dot<F>) {
         if dot.seq > 0 {
             let seq = self.seqs.entry(dot.feed).or_insert(0);
@@ -57,7 +57,7 @@ impl<F: Ord> VersionVector<F> {
         }
     }
 
-    /// Takes away the events of `feed` above `seq`.
+    /// Removes the events of `feed` above `seq`.
     pub fn truncate(&mut self, feed: &F, seq: u64) {
         if seq == 0 {
             self.seqs.remove(feed);
@@ -76,18 +76,18 @@ impl<F: Ord> VersionVector<F> {
         }
     }
 
-    /// Whether every event of the other set is in this one.
+    /// Returns whether this set contains every event of `other`.
     #[must_use]
     pub fn includes(&self, other: &Self) -> bool {
         other.seqs.iter().all(|(feed, seq)| self.get(feed) >= *seq)
     }
 
-    /// Each feed of which something is known, and how far; in the order of feeds.
+    /// Iterates over the known feeds and their highest sequence numbers, sorted by feed.
     pub fn iter(&self) -> btree_map::Iter<'_, F, u64> {
         self.seqs.iter()
     }
 
-    /// How many feeds are named.
+    /// Returns the number of feeds in the vector.
     #[must_use]
     pub fn len(&self) -> usize {
         self.seqs.len()
@@ -135,7 +135,8 @@ impl<F: Serialize> Serialize for VersionVector<F> {
 }
 
 impl<'de, F: Deserialize<'de> + Ord> Deserialize<'de> for VersionVector<F> {
-    /// Takes only what [`Serialize`] writes: feeds that rise, no entry 0, at most [`VERSION_VECTOR_FEEDS_MAX`].
+    /// Accepts only the form that [`Serialize`] writes: feeds in ascending order, no zero entries, at most
+    /// [`VERSION_VECTOR_FEEDS_MAX`].
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_seq(Entries(core::marker::PhantomData))
     }

@@ -16,7 +16,7 @@ pub(crate) fn actor(options: TokenStream, item: TokenStream) -> TokenStream {
 fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Error> {
     let cluster = crate_path.parse2(options)?;
     let block: ItemImpl = syn::parse2(item).map_err(|_| {
-        let message = "`#[actor]` stands on the `impl` block with the methods; give the type \
+        let message = "`#[actor]` belongs on the `impl` block with the methods; give the type \
                        `#[derive(Default, Serialize, Deserialize)]`";
         Error::new(Span::call_site(), message)
     })?;
@@ -165,11 +165,11 @@ mod tests {
         refuses("impl A { fn f<T>(&self, t: T) {} }", "cannot be generic");
         refuses(
             "impl A { async fn f(&self, s: &str) {} }",
-            "its arguments travel as JSON, and a reference cannot",
+            "its arguments are sent as JSON, and a reference cannot",
         );
         refuses(
             "impl A { fn f(&self) -> Option<(u8, &str)> {} }",
-            "its result travels as JSON, and a reference",
+            "its result is sent as JSON, and a reference",
         );
         refuses(
             "impl A { fn f(&self, s: impl Into<String>) {} }",
@@ -177,14 +177,14 @@ mod tests {
         );
         refuses(
             "impl A { fn f(&self, n: u8, c: &ActorContext) {} }",
-            "the context is the first argument",
+            "the context must be the first argument",
         );
         refuses("impl A { fn call(&self) {} }", "choose another name");
     }
 
     #[test]
     fn the_attribute_says_where_it_belongs() {
-        refuses("struct A { n: i32 }", "stands on the `impl` block");
+        refuses("struct A { n: i32 }", "belongs on the `impl` block");
         refuses("impl<T> A<T> {}", "without generics");
         refuses("impl Clone for A {}", "without a trait");
     }

@@ -5,17 +5,19 @@ mod method;
 
 use proc_macro::TokenStream;
 
-/// Makes a type an actor. It stands on an `impl` block, and makes a proxy with the block's methods.
+/// Turns a type into an actor. Put it on an `impl` block to generate a proxy with the block's methods.
 ///
 /// For `impl Counter`, the proxy is `CounterProxy`. Each of its methods is `async`, and returns a `Result` with a
 /// `ClusterError`. The type needs `Default`, `Serialize` and `Deserialize`.
 ///
-/// A method takes `&self` or `&mut self`. Its arguments and its result travel as JSON, so they are owned values of serde
-/// types. Functions without `self` are left alone; put other helpers into a second `impl` block.
+/// A method takes `&self` or `&mut self`. Its arguments and its result are sent as JSON, so they must be owned values of
+/// serde types. Functions without `self` are left unchanged; put other helpers into a second `impl` block.
 ///
-/// The first argument may be `&ActorContext`, under this name. The host passes it, and the proxy leaves it out.
+/// The first argument may be an `&ActorContext`, with the type written under that name. The host supplies it, so the proxy's
+/// method omits it.
 ///
-/// The generated code names `::dhlrs::cluster`. Without the crate `dhlrs`, write `#[actor(crate = dhlrs_cluster)]`.
+/// The generated code refers to `::dhlrs::cluster`. If you do not depend on the crate `dhlrs`, write
+/// `#[actor(crate = dhlrs_cluster)]`.
 #[proc_macro_attribute]
 pub fn actor(options: TokenStream, item: TokenStream) -> TokenStream {
     expand::actor(options.into(), item.into()).into()

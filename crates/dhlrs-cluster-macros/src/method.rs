@@ -43,7 +43,7 @@ impl Method {
         if !signature.generics.params.is_empty() {
             return refuse(
                 &signature.generics,
-                "the host must know its types, so it cannot be generic",
+                "the host must know the method's types, so the method cannot be generic",
             );
         }
         if signature.ident == "call" {
@@ -63,7 +63,7 @@ impl Method {
                 if place != 1 || reference.mutability.is_some() {
                     return refuse(
                         &argument.ty,
-                        "the context is the first argument, as `&ActorContext`",
+                        "the context must be the first argument, as `&ActorContext`",
                     );
                 }
                 context = Some(reference.elem.to_token_stream());
@@ -72,7 +72,7 @@ impl Method {
             if let Some(why) = obstacle(argument.ty.to_token_stream()) {
                 return refuse(
                     &argument.ty,
-                    &format!("its arguments travel as JSON, and {why}"),
+                    &format!("its arguments are sent as JSON, and {why}"),
                 );
             }
             names.push(match &*argument.pat {
@@ -86,7 +86,7 @@ impl Method {
             ReturnType::Type(_, result) => result.to_token_stream(),
         };
         if let Some(why) = obstacle(result.clone()) {
-            return refuse(&result, &format!("its result travels as JSON, and {why}"));
+            return refuse(&result, &format!("its result is sent as JSON, and {why}"));
         }
         let named = |name| {
             function
@@ -118,10 +118,10 @@ fn is_context(of: &Type) -> bool {
 fn obstacle(of: TokenStream) -> Option<&'static str> {
     of.into_iter().find_map(|token| match token {
         TokenTree::Punct(sign) if matches!(sign.as_char(), '&' | '\'') => {
-            Some("a reference cannot: use an owned type, such as `String` or `Vec`")
+            Some("a reference cannot be sent: use an owned type, such as `String` or `Vec`")
         }
         TokenTree::Ident(word) if word == "impl" || word == "dyn" || word == "fn" => {
-            Some("a trait or a function cannot: name a type that has `Serialize` and `Deserialize`")
+            Some("a trait or a function cannot be sent: specify a type that has `Serialize` and `Deserialize`")
         }
         TokenTree::Group(group) => obstacle(group.stream()),
         _ => None,

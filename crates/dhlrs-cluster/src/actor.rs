@@ -1,6 +1,7 @@
-//! Actors: values of which one process at a time runs the methods, and whose state is in the store.
+//! Actors: objects that keep their state in the store, and run in one process at a time.
 //!
-//! The actor N of the type T runs at the holder of the lock `actor:T:N`. Its state is `actors.T.N`.
+//! The actor N of the type T runs in the process that holds the lock `actor:T:N`. The actor's state is stored at
+//! `actors.T.N`.
 
 mod calling;
 pub(crate) mod context;
@@ -8,10 +9,13 @@ pub(crate) mod dispatch;
 pub(crate) mod host;
 mod instance;
 mod mailbox;
+mod merging;
+mod stored;
 
 use std::fmt;
 use std::time::Duration;
 
+use dhlrs_store::cluster_layout::ACTOR_LOCK_PREFIX;
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -23,20 +27,22 @@ use crate::process::phase::Phase;
 
 pub use crate::actor::calling::ActorRef;
 
-/// The most bytes of a call's arguments as JSON, and of its result.
+/// The maximum size in bytes of a call's arguments as JSON, and of its result.
 pub const ACTOR_ARGUMENTS_BYTES_MAX: usize = 256 << 10;
-/// The most calls that wait for one actor.
+/// The maximum number of calls that can be queued for one actor.
 pub const ACTOR_CALLS_MAX: usize = 1_024;
-/// The time for which a call looks for a host, and then for which it waits for the answer.
+/// The timeout for finding a host. The same timeout applies again to waiting for the host's answer.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// A type whose values run as actors. [`#[actor]`](crate::actor) implements it.
+/// A type whose values run as actors. [`#[actor]`](crate::actor) implements this trait.
 ///
-/// An actor that has no state yet begins with `Default`. Each call ends with a write of the state.
+/// An actor that has no state yet begins with `Default`. A call saves the fields that it has
+/// changed. Stored fields that the type does not have are preserved.
 pub trait Actor: Default + Serialize + DeserializeOwned + Send + 'static {
-    /// The name of the type in the store, and in calls. A renamed type is another one, without the former state.
+    /// The name of the type in the store, and in calls. A renamed type is a different type, and
+    /// does not inherit the state.
     const NAME: &'static str;
-    /// The type with the same methods, which calls them at the actor's host.
+    /// The proxy type. It has the same methods as the actor, and forwards each call to the actor's host.
     type Proxy;
 
     /// Wraps the address of an actor.
@@ -47,7 +53,7 @@ pub trait Actor: Default + Serialize + DeserializeOwned + Send + 'static {
     #[doc(hidden)]
     fn dispatch<'a>(&'a mut self, method: &str, arguments: &'a str) -> Option<Dispatched<'a>>;
 
-    /// Checks that a host has the value which the contexts of the methods name.
+    /// Checks that the hosting process provides the context value that the actor's methods require.
     ///
     /// # Errors
     ///
@@ -72,7 +78,7 @@ pub fn arguments_from<T: DeserializeOwned>(json: &str) -> Result<T, ClusterError
     serde_json::from_str(json).map_err(|error| {
         ClusterError::new(
             ClusterErrorKind::BadValue,
-            format!("the arguments do not fit the host's method: {error}"),
+            format!("the arguments do not match the host's method: {error}"),
         )
     })
 }
@@ -104,7 +110,7 @@ pub(crate) struct ActorId {
 
 impl ActorId {
     fn lock_name(&self) -> String {
-        format!("actor:{}:{}", self.actor, self.name)
+        format!("{ACTOR_LOCK_PREFIX}{}:{}", self.actor, self.name)
     }
 }
 
@@ -114,14 +120,14 @@ impl fmt::Display for ActorId {
     }
 }
 
-/// A call, as JSON between members. The release a7a8b6a lacks the fields with a default.
+/// A call, sent as JSON between members. Release a7a8b6a does not send the fields that have a default.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ActorCall {
     #[serde(flatten)]
     to: ActorId,
     method: String,
     arguments: String,
-    /// A random number, for a [`Cancellation`].
+    /// A random id by which a [`Cancellation`] refers to this call.
     #[serde(default)]
     id: u64,
     /// The actors whose methods wait for this call, the outermost first.
@@ -130,7 +136,7 @@ pub(crate) struct ActorCall {
 }
 
 impl ActorCall {
-    /// A process that finishes still serves the calls of running methods, so that those can end.
+    /// A closing process still serves calls made by running actor methods, so that those methods can complete.
     fn may_begin(&self, phase: Phase) -> bool {
         phase == Phase::Serving || phase == Phase::Finishing && !self.callers.is_empty()
     }
@@ -146,7 +152,7 @@ pub(crate) enum ActorAnswer {
     Failed(ClusterErrorKind, String),
 }
 
-/// Tells a host that the caller no longer waits. A host of the release a7a8b6a ignores it.
+/// Tells a host that the caller no longer waits. A host of the release a7a8b6a ignores this message.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Cancellation {
     at: ActorId,

@@ -1,21 +1,16 @@
-//! The time of day for expiries and delays. In a test that has paused the clock of tokio, it moves on with that clock.
+//! The wall clock for expiries and delays. In a test that has paused the clock of tokio, the wall clock advances with
+//! tokio's clock.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use dhlrs_bag::Timestamp;
+use dhlrs_node::wall_time;
 use tokio::time::Instant;
 
-/// The time after a duration, or the last time that a timestamp can hold.
+/// Returns the current time plus `duration`, saturating at the maximum timestamp.
 pub(crate) fn timestamp_in(duration: Duration) -> Timestamp {
-    let skipped = Instant::now()
-        .into_std()
-        .saturating_duration_since(std::time::Instant::now());
-    let since_epoch = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default()
-        + skipped;
     Timestamp::from_ns(
-        i64::try_from(since_epoch.saturating_add(duration).as_nanos()).unwrap_or(i64::MAX),
+        i64::try_from(wall_time().saturating_add(duration).as_nanos()).unwrap_or(i64::MAX),
     )
 }
 
@@ -26,7 +21,7 @@ pub(crate) fn time_since(earlier: Timestamp) -> Duration {
     Duration::from_nanos(ns.try_into().unwrap_or(0))
 }
 
-/// Whether the clock of the present runtime is paused. tokio has no call that tells.
+/// Whether the clock of the current runtime is paused. tokio has no API for this.
 pub(crate) fn is_paused() -> bool {
     let (before, real) = (Instant::now(), std::time::Instant::now());
     while real.elapsed().is_zero() {

@@ -1,4 +1,4 @@
-//! A running member of a cluster, and the way to its primitives.
+//! A running member of a cluster, and the entry point to its primitives.
 
 pub(crate) mod actor_context;
 mod closing;
@@ -23,6 +23,7 @@ use crate::config::ClusterConfig;
 use crate::error::ClusterError;
 use crate::lock::{DLock, Place};
 use crate::map::DHashMap;
+use crate::map::opening::{check_plain, check_sharded};
 use crate::map::sharded::ShardedMap;
 use crate::member::MemberHandle;
 use crate::member::threads::Threads;
@@ -33,7 +34,8 @@ use crate::topic::DPubSub;
 
 /// This process as a member of a cluster. Cheap to clone; each primitive counts as a clone.
 ///
-/// When the last clone is dropped, the process leaves as if it had crashed. [`close`](Self::close) is quicker for the others.
+/// When the last clone is dropped, the process leaves as if it had crashed. [`close`](Self::close) lets the other members
+/// take over sooner.
 #[derive(Clone)]
 pub struct Cluster {
     member: MemberHandle,
@@ -41,11 +43,11 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Joins or founds the cluster with this name or [configuration](ClusterConfig). It waits until the cluster has a
-    /// leader, and this process can do everything; at the first start, that takes [`size`](ClusterConfig::size) processes.
-    /// Meanwhile it reports the reason of the wait on stderr, or to `tracing`.
+    /// Joins or bootstraps the cluster with this name or [configuration](ClusterConfig). The call waits until the
+    /// cluster has a leader, and this process is ready. The first start requires [`size`](ClusterConfig::size)
+    /// processes. Meanwhile the call reports the reason for the wait on stderr, or to `tracing`.
     ///
-    /// The member runs on threads of its own, unless the clock of the present runtime is paused.
+    /// The member runs on threads of its own, unless the clock of the current runtime is paused.
     ///
     /// # Errors
     ///
@@ -54,7 +56,7 @@ impl Cluster {
     pub async fn new(config: impl Into<ClusterConfig>) -> Result<Self, ClusterError> {
         let config = config.into();
         let looks_like_test = config.looks_like_test();
-        // Without the box, the futures of programs would exceed the depth that the compiler allows.
+        // Without the box, the futures of programs would exceed the compiler's recursion limit.
         let start: BoxFuture<'static, _> = Box::pin(async move {
             let mut prepared = Prepared::open(config).await?;
             let builder = prepared.node_builder();
@@ -74,21 +76,21 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// An empty cluster of one, called `test`. It opens no port and no file, and ignores the environment.
+    /// Starts an empty single-member cluster called `test`. It opens no port and no file, and ignores the environment.
     ///
     /// # Errors
     ///
-    /// [`Config`](crate::ClusterErrorKind::Config) if the system has no threads or no random numbers for it.
+    /// [`Config`](crate::ClusterErrorKind::Config) if the system cannot provide threads or random numbers.
     pub async fn for_test() -> Result<Self, ClusterError> {
         Self::new(ClusterConfig::for_test("test")).await
     }
 
-    /// Like [`new`](Self::new), for the members behind one DNS name, or `LABEL.local` for those on the LAN. The first label
-    /// is the name of the cluster.
+    /// Like [`new`](Self::new), but discovers the members through one DNS name, or on the LAN if the name is
+    /// `LABEL.local`. The first DNS label is the name of the cluster.
     ///
     /// # Errors
     ///
-    /// Those of [`new`](Self::new).
+    /// The errors of [`new`](Self::new).
     pub async fn discover(peer: &str) -> Result<Self, ClusterError> {
         let name = peer.split(['.', ':']).next().unwrap_or(peer);
         Self::new(ClusterConfig::new(name).peers([peer])).await
@@ -98,16 +100,16 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// Those of both.
+    /// The errors of reading the file and of [`new`](Self::new).
     pub async fn from_config(path: impl AsRef<Path>) -> Result<Self, ClusterError> {
         Self::new(ClusterConfig::from_file(path)?).await
     }
 
-    /// Waits until this process can do everything.
+    /// Waits until this member is ready: the cluster has a leader, and the local replica has caught up.
     ///
     /// # Errors
     ///
-    /// Those of [`new`](Self::new).
+    /// The errors of [`new`](Self::new).
     #[doc(hidden)]
     pub async fn ready(&self) -> Result<(), ClusterError> {
         tokio::select! {
@@ -122,13 +124,14 @@ impl Cluster {
         &self.member.process.name
     }
 
-    /// The strong store, with all calls of any store. Its address is `NAME/any/NAME`.
+    /// The strong store, with the same API as any other store. Its address is `NAME/any/NAME`.
     #[must_use]
     pub fn store(&self) -> StoreHandle {
         self.member.store()
     }
 
-    /// Another store: one that [`ClusterConfig::node`] has added, or one of any process that this one reaches.
+    /// Returns a handle to another store: either a store added with [`ClusterConfig::node`], or a store of any
+    /// reachable process.
     ///
     /// # Errors
     ///
@@ -152,13 +155,13 @@ impl Cluster {
         &self.member.process.node_name
     }
 
-    /// The key that all members have.
+    /// Returns the public key that all members share.
     #[must_use]
     pub fn key(&self) -> PublicKey {
         self.member.process.key
     }
 
-    /// The URL at which this process listens. `None`: it has not found a free address yet.
+    /// The URL at which this process listens. `None`: the process has not found a free address yet.
     #[must_use]
     pub fn url(&self) -> Option<String> {
         self.member.process.address.borrow().clone()
@@ -176,31 +179,36 @@ impl Cluster {
         self.member.process.member().status().leads
     }
 
-    /// The map with this name.
+    /// Opens the map with this name.
     ///
     /// # Errors
     ///
-    /// [`Closed`](crate::ClusterErrorKind::Closed). Every text is a valid name.
+    /// [`Config`](crate::ClusterErrorKind::Config) if a [sharded map](Self::sharded_map) of this name has keys in
+    /// shards other than the first; [`Closed`](crate::ClusterErrorKind::Closed). Every string is a valid name.
     pub async fn dhashmap<K, V>(&self, name: &str) -> Result<DHashMap<K, V>, ClusterError> {
         self.member.process.check_open()?;
+        check_plain(&self.member.process, name).await?;
         DHashMap::in_shard(self.member.clone(), 0, name)
     }
 
-    /// The map with this name whose keys are spread over all [shards](ClusterConfig::shards).
+    /// Opens the map with this name as a sharded map, whose keys are spread over all [shards](ClusterConfig::shards). A
+    /// map that has both plain and sharded keys can be opened as either kind, with a warning.
     ///
     /// # Errors
     ///
-    /// As [`dhashmap`](Self::dhashmap).
+    /// [`Config`](crate::ClusterErrorKind::Config) if opening the map as sharded would hide keys of a [plain
+    /// map](Self::dhashmap) of this name; [`Closed`](crate::ClusterErrorKind::Closed).
     pub async fn sharded_map<K, V>(&self, name: &str) -> Result<ShardedMap<K, V>, ClusterError> {
         self.member.process.check_open()?;
+        check_sharded(&self.member.process, name).await?;
         ShardedMap::new(&self.member, name)
     }
 
-    /// The lock with this name.
+    /// Returns a handle to the lock with this name, without acquiring the lock.
     ///
     /// # Errors
     ///
-    /// As [`dhashmap`](Self::dhashmap).
+    /// [`Closed`](crate::ClusterErrorKind::Closed). Every string is a valid name.
     pub async fn dlock(&self, name: &str) -> Result<DLock, ClusterError> {
         self.member.process.check_open()?;
         Ok(DLock::new(
@@ -209,21 +217,22 @@ impl Cluster {
         ))
     }
 
-    /// The queue with this name. It is made if it is missing. A failed job returns to the front at once, and has five tries.
-    /// Jobs that are to outlast an outage need [`dqueue_with`](Self::dqueue_with).
+    /// Opens the queue with this name, and creates it if it is missing. A failed job returns to the front of the queue
+    /// immediately, and gets five attempts in total. For jobs that must outlast an outage, use
+    /// [`dqueue_with`](Self::dqueue_with).
     ///
     /// # Errors
     ///
-    /// Those of a write. The call can always be repeated.
+    /// The errors of a write. The call can always be retried.
     pub async fn dqueue<T>(&self, name: &str) -> Result<DQueue<T>, ClusterError> {
         DQueue::open(self.member.clone(), name, None).await
     }
 
-    /// Like [`dqueue`](Self::dqueue), but a failed job is tried again after a growing delay, and others pass it meanwhile.
+    /// Like [`dqueue`](Self::dqueue), but a failed job is retried with exponential backoff, while later jobs overtake it.
     ///
     /// # Errors
     ///
-    /// Those of [`dqueue`](Self::dqueue), and [`Config`](crate::ClusterErrorKind::Config) for options that cannot work.
+    /// The errors of [`dqueue`](Self::dqueue), and [`Config`](crate::ClusterErrorKind::Config) for invalid options.
     pub async fn dqueue_with<T>(
         &self,
         name: &str,
@@ -232,11 +241,11 @@ impl Cluster {
         DQueue::open(self.member.clone(), name, Some(options)).await
     }
 
-    /// The topic with this name.
+    /// Opens the topic with this name.
     ///
     /// # Errors
     ///
-    /// As [`dhashmap`](Self::dhashmap).
+    /// [`Closed`](crate::ClusterErrorKind::Closed). Every string is a valid name.
     pub async fn dpubsub<T: Serialize + DeserializeOwned>(
         &self,
         name: &str,
@@ -245,27 +254,29 @@ impl Cluster {
         DPubSub::new(self.member.clone(), name)
     }
 
-    /// Lets this process run actors of the type `A`, on the runtime that has called [`new`](Self::new). It returns when the other
-    /// members can know that.
+    /// Lets this process run actors of the type `A`, on the runtime that has called [`new`](Self::new). Returns once
+    /// the other members can see that this process hosts the type.
     ///
     /// # Errors
     ///
-    /// [`Config`](crate::ClusterErrorKind::Config) if it hosts another type of the same name, or lacks the value that a method takes;
-    /// [`Closed`](crate::ClusterErrorKind::Closed).
+    /// [`Config`](crate::ClusterErrorKind::Config) if this process already hosts another type of the same name, or
+    /// lacks the context value that a method requires; [`Closed`](crate::ClusterErrorKind::Closed).
     pub async fn host<A: Actor>(&self) -> Result<(), ClusterError> {
         offer::<A>(&self.member, &self.hosts, None).await
     }
 
-    /// Like [`host`](Self::host), with a deadline or a value for the methods. Actors that run already keep their options.
+    /// Like [`host`](Self::host), with a deadline or a context value for the methods. Actors that are already running
+    /// keep their options.
     ///
     /// # Errors
     ///
-    /// Those of [`host`](Self::host).
+    /// The errors of [`host`](Self::host).
     pub async fn host_with<A: Actor>(&self, options: HostOptions) -> Result<(), ClusterError> {
         offer::<A>(&self.member, &self.hosts, Some(options)).await
     }
 
-    /// The proxy of the actor with this name. Its first call starts the actor at a process that [hosts](Self::host) its type.
+    /// Returns a proxy for the actor with this name. The first call starts the actor at a process that
+    /// [hosts](Self::host) the actor's type.
     #[must_use]
     pub fn actor<A: Actor>(&self, name: &str) -> A::Proxy {
         A::proxy(ActorRef::new(
@@ -276,32 +287,33 @@ impl Cluster {
         ))
     }
 
-    /// [`host`](Self::host), then [`actor`](Self::actor).
+    /// Calls [`host`](Self::host), then [`actor`](Self::actor).
     ///
     /// # Errors
     ///
-    /// Those of [`host`](Self::host).
+    /// The errors of [`host`](Self::host).
     pub async fn spawn_actor<A: Actor>(&self, name: &str) -> Result<A::Proxy, ClusterError> {
         self.host::<A>().await?;
         Ok(self.actor::<A>(name))
     }
 
-    /// Waits until this process has left the cluster, and returns why: it was closed, or cannot go on.
+    /// Waits until this process has left the cluster, and returns why: it was closed, or cannot continue.
     pub async fn stopped(&self) -> ClusterError {
         self.member.stopped().await
     }
 
     /// Leaves the cluster within the [drain timeout](ClusterConfig::drain_timeout), by default 3 s.
     ///
-    /// Running calls of actors get two fifths of that time, and waiting ones go to the next host. Taken jobs return without
-    /// using a try. The member then gives up its locks, the lead and, if a learner can take it, its vote. Afterwards the
-    /// directory is free, and all clones and primitives answer [`Closed`](crate::ClusterErrorKind::Closed).
+    /// Running actor calls get two fifths of that time, and queued calls go to the next host. Jobs in progress are
+    /// requeued, which does not count as an attempt. The member then gives up its locks and its leadership. If a
+    /// learner can replace it, the member also stops voting. Afterwards the directory is unlocked, and all clones and
+    /// primitives return [`Closed`](crate::ClusterErrorKind::Closed).
     pub async fn close(&self) {
         self.member.close().await;
     }
 
-    /// Like [`close`](Self::close), for a short program that is started once for each voter. It keeps voting until the others
-    /// have finished too, for up to 30 s, so that the last one still has a majority.
+    /// Like [`close`](Self::close), for a short program that is started once for each voter. The member keeps voting
+    /// until the other voters have finished too, for up to 30 s, so that the last voter still has a quorum.
     pub async fn finish(&self) {
         self.member.finish().await;
     }

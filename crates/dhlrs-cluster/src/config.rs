@@ -18,19 +18,19 @@ use serde::Deserialize;
 use crate::config::reporter::Reporter;
 use crate::error::ClusterError;
 
-/// The most shards of a cluster.
+/// The maximum number of shards in a cluster.
 pub const SHARDS_MAX: usize = 16;
 const DEFAULT_SIZE: usize = 3;
 /// The session timeout at the default election timeout.
 const DEFAULT_SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 const ELECTION_TIMEOUTS: RangeInclusive<Duration> =
     Duration::from_millis(300)..=Duration::from_secs(60);
-/// The least one is the default.
+/// The allowed drain timeouts. The minimum is the default.
 const DRAIN_TIMEOUTS: RangeInclusive<Duration> =
     Duration::from_secs(3)..=Duration::from_secs(24 * 60 * 60);
 const SESSION_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 const SESSION_TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
-/// The name of a cluster that was given none.
+/// The cluster name that is used if no name is configured.
 pub(crate) const DEFAULT_NAME: &str = "default";
 
 /// The configuration of one member. All members of a cluster need the same name, secret, shards and election timeout.
@@ -50,7 +50,7 @@ pub struct ClusterConfig {
     secret: Option<String>,
     data: Option<PathBuf>,
     listen: Option<String>,
-    /// The disk in memory. `None`: the file system.
+    /// An in-memory disk. `None`: the real file system is used.
     pub(crate) disk: Option<MemoryVfs>,
     session_timeout: Option<Duration>,
     pub(crate) election_timeout: Duration,
@@ -69,7 +69,7 @@ pub struct ClusterConfig {
 
 /// The options of a [`ClusterConfig`] whose defaults depend on the environment, or on other options.
 pub(crate) struct Settings {
-    /// `None`: the usual ports of this machine.
+    /// The configured peers. `None`: peers are expected at the default ports of this machine.
     pub(crate) peers: Option<Vec<String>>,
     pub(crate) size: usize,
     pub(crate) session_timeout: Duration,
@@ -79,7 +79,7 @@ pub(crate) struct Settings {
 }
 
 impl ClusterConfig {
-    /// The defaults for the cluster with this name. It is also the name of the strong store.
+    /// Creates the default configuration for the cluster with this name. The strong store gets the same name.
     pub fn new(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
@@ -113,8 +113,8 @@ impl ClusterConfig {
         }
     }
 
-    /// Reads `name`, `size` and the `addr` of each `[[nodes]]` from a TOML file. With fewer than three nodes, `size` defaults
-    /// to their number. Without a name, the cluster is called `default`.
+    /// Reads `name`, `size` and the `addr` of each `[[nodes]]` from a TOML file. With fewer than three nodes, `size`
+    /// defaults to the number of nodes. Without a name, the cluster is called `default`.
     ///
     /// # Errors
     ///
@@ -132,7 +132,7 @@ impl ClusterConfig {
         #[serde(deny_unknown_fields)]
         struct Node {
             addr: String,
-            /// Members make their own ids.
+            /// Ignored, because members generate their own ids.
             #[serde(default, rename = "id")]
             _id: Option<serde::de::IgnoredAny>,
         }
@@ -146,7 +146,7 @@ impl ClusterConfig {
         if let Some((_, twice)) =
             (peers.iter().enumerate()).find(|(at, addr)| peers[..*at].contains(addr))
         {
-            return Err(wrong(&format!("two nodes have the address {twice}")));
+            return Err(wrong(&format!("two nodes have the same address {twice}")));
         }
         let few = Some(peers.len()).filter(|nodes| (1..DEFAULT_SIZE).contains(nodes));
         Ok(Self {
@@ -156,89 +156,95 @@ impl ClusterConfig {
         })
     }
 
-    /// Where the members are. Each peer is `HOST:PORT`, a URL, a DNS name, or `LABEL.local` for the LAN.
+    /// Sets the addresses of the members. Each peer is `HOST:PORT`, a URL, a DNS name, or `LABEL.local` for the LAN.
     pub fn peers(mut self, peers: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.peers = Some(peers.into_iter().map(Into::into).collect());
         self
     }
 
-    /// The number of voters wanted, from 1 to 7. A new cluster waits for so many processes. Further ones only copy.
+    /// Sets the desired number of voters, from 1 to 7. A new cluster waits for this many processes. Additional
+    /// processes join as non-voting learners.
     pub fn size(mut self, voters: usize) -> Self {
         self.size = Some(voters);
         self
     }
 
-    /// The secret that admits a process, and seals the links. It has at least 32 characters.
+    /// Sets the shared secret that admits a process to the cluster's encrypted links. The secret must have at least 32
+    /// characters.
     pub fn secret(mut self, secret: impl Into<String>) -> Self {
         self.secret = Some(secret.into());
         self
     }
 
-    /// Sets whether every caller needs a known key or a token, also on loopback; see [`NodeBuilder::require_auth`]. The cluster
-    /// then needs a [`secret`](Self::secret).
+    /// Sets whether every caller needs a known key or a token, even on loopback; see [`NodeBuilder::require_auth`]. The
+    /// cluster then needs a [`secret`](Self::secret).
     pub fn require_auth(mut self, requires: bool) -> Self {
         self.requires_auth = requires;
         self
     }
 
-    /// The directory for the data. The member takes `NAME/N` in it, with the first N from 1 to 16 that no process holds.
+    /// Sets the data directory. The member uses the subdirectory `NAME/N`, where N is the first number from 1 to 16
+    /// that no other process has locked.
     pub fn data(mut self, dir: impl Into<PathBuf>) -> Self {
         self.data = Some(dir.into());
         self
     }
 
-    /// The `HOST:PORT` or URL at which this member listens.
+    /// Sets the `HOST:PORT` or URL at which this member listens.
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.listen = Some(address.into());
         self
     }
 
-    /// Keeps the member's log in memory. Each start is a new member then, and the data ends with the majority. The member
-    /// still joins a running cluster of its name; [`for_test`](Self::for_test) does not.
+    /// Keeps the member's log in memory. Each start then creates a new member, and the data is lost if a majority of
+    /// the voters stop. The member still joins a running cluster with the same name; [`for_test`](Self::for_test) does
+    /// not.
     pub fn in_memory(self) -> Self {
         self.disk(MemoryVfs::new())
     }
 
-    /// The time after which the locks and taken items of a silent process pass on. The default is 10 s, and grows with the
-    /// [election timeout](Self::election_timeout).
+    /// Sets the time after which the locks and jobs of an unresponsive process are released. The default is 10 s, and
+    /// grows with the [election timeout](Self::election_timeout).
     pub fn session_timeout(mut self, timeout: Duration) -> Self {
         self.session_timeout = Some(timeout);
         self
     }
 
-    /// The measure of all timers of Raft, from 300 ms to 60 s; 600 ms by default. Take five times the slowest round trip or
-    /// sync. A failover takes up to three times this time.
+    /// Sets the election timeout, from which all Raft timers are derived. The range is 300 ms to 60 s, and the default
+    /// is 600 ms. Choose five times the slowest round trip or disk sync. A failover takes up to three times this
+    /// timeout.
     pub fn election_timeout(mut self, timeout: Duration) -> Self {
         self.election_timeout = timeout;
         self
     }
 
-    /// The time that [`Cluster::close`](crate::Cluster::close) may take. The least, and the default, is 3 s.
+    /// Sets the time that [`Cluster::close`](crate::Cluster::close) may take. The minimum, and the default, is 3 s.
     pub fn drain_timeout(mut self, timeout: Duration) -> Self {
         self.drain_timeout = timeout;
         self
     }
 
-    /// Lets this member only copy, so that no majority ever depends on it. That suits a laptop, a far site or a short program.
+    /// Makes this member a permanent learner: it replicates the store, but no quorum depends on it. This suits a laptop, a
+    /// remote site or a short-lived program.
     pub fn never_vote(mut self) -> Self {
         self.never_votes = true;
         self
     }
 
-    /// Keeps old logs and checkpoints of this member, so that `dhlrs restore` finds each state of this time.
+    /// Keeps old logs and checkpoints of this member for this long, for point-in-time recovery with `dhlrs restore`.
     pub fn keep_history(mut self, time: Duration) -> Self {
         self.history = Some(time);
         self
     }
 
-    /// The number of strong stores, from 1 to 16, for [`Cluster::sharded_map`](crate::Cluster::sharded_map). It is fixed when
-    /// the cluster is founded.
+    /// Sets the number of strong stores, from 1 to 16, for [`Cluster::sharded_map`](crate::Cluster::sharded_map). The
+    /// number is fixed when the cluster is bootstrapped.
     pub fn shards(mut self, shards: usize) -> Self {
         self.shards = shards;
         self
     }
 
-    /// Extends the member's node, for example by transports, resolvers or further stores.
+    /// Extends the member's node, for example with transports, resolvers or further stores.
     pub fn node(
         mut self,
         extend: impl FnOnce(NodeBuilder) -> NodeBuilder + Send + Sync + 'static,
@@ -247,7 +253,7 @@ impl ClusterConfig {
         self
     }
 
-    /// Extends the options of each strong store, for example by limits, derived values, forwards or topics.
+    /// Extends the options of each strong store, for example with limits, derived values, forwards or topics.
     pub fn store(
         mut self,
         extend: impl Fn(StoreOptions) -> StoreOptions + Send + Sync + 'static,
@@ -256,27 +262,27 @@ impl ClusterConfig {
         self
     }
 
-    /// Takes each change of the cluster's state, in place of stderr or `tracing`.
+    /// Reports each change of the cluster's state to this callback, instead of stderr or `tracing`.
     pub fn report(mut self, report: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.reporter = Reporter::To(Arc::new(report));
         self
     }
 
-    /// Keeps the log on this disk, which a test can fail.
+    /// Keeps the log on this disk, into which a test can inject failures.
     #[doc(hidden)]
     pub fn disk(mut self, disk: MemoryVfs) -> Self {
         self.disk = Some(disk);
         self
     }
 
-    /// Writes a checkpoint after so many bytes of log, so that a test needs fewer.
+    /// Writes a checkpoint after this many bytes of log, so that a test reaches a checkpoint with fewer writes.
     #[doc(hidden)]
     pub fn checkpoint_bytes_min(mut self, bytes: u64) -> Self {
         self.checkpoint_bytes_min = bytes;
         self
     }
 
-    /// Whether the options seem to be meant for a cluster that no other process has.
+    /// Whether the options suggest a test cluster that no other process is meant to join.
     pub(crate) fn looks_like_test(&self) -> bool {
         self.size == Some(1)
             && self.disk.is_some()
@@ -285,7 +291,7 @@ impl ClusterConfig {
             && !self.never_votes
     }
 
-    /// Checks the options, and fills in those of the environment.
+    /// Validates the options, and fills in defaults from the environment.
     pub(crate) fn settings(&self) -> Result<Settings, ClusterError> {
         let variable = |name| {
             if self.is_isolated {
@@ -298,7 +304,7 @@ impl ClusterConfig {
             (Some(size), _) => size,
             (None, Some(text)) => {
                 let wrong = |_| {
-                    ClusterError::config(format!("$DHLRS_SIZE is {text:?}, which is no number"))
+                    ClusterError::config(format!("$DHLRS_SIZE is {text:?}, which is not a number"))
                 };
                 text.parse().map_err(wrong)?
             }
@@ -313,7 +319,7 @@ impl ClusterConfig {
             .unwrap_or(DEFAULT_SESSION_TIMEOUT.mul_f64(scale));
         let mistake = if !(1..=VOTERS_MAX).contains(&size) {
             format!(
-                "the size of a cluster is from 1 to {VOTERS_MAX}, not {size}; further processes join without a vote"
+                "the size of a cluster must be from 1 to {VOTERS_MAX}, not {size}; further processes join without a vote"
             )
         } else if self.is_isolated
             && (size > 1
@@ -322,19 +328,18 @@ impl ClusterConfig {
                 || self.listen.is_some()
                 || self.data.is_some())
         {
-            "a cluster for a test is one voter, without peers, an address and a directory"
-                .to_owned()
+            "a test cluster must have one voter, and no peers, address or directory".to_owned()
         } else if !(1..=SHARDS_MAX).contains(&self.shards) {
             format!(
-                "a cluster has from 1 to {SHARDS_MAX} shards, not {}",
+                "a cluster must have from 1 to {SHARDS_MAX} shards, not {}",
                 self.shards
             )
         } else if !(SESSION_TIMEOUT_MIN..=SESSION_TIMEOUT_MAX).contains(&session_timeout) {
-            "the session timeout is from 100 ms to one day".to_owned()
+            "the session timeout must be from 100 ms to one day".to_owned()
         } else if !ELECTION_TIMEOUTS.contains(&self.election_timeout) {
-            "the election timeout is from 300 ms to 60 s".to_owned()
+            "the election timeout must be from 300 ms to 60 s".to_owned()
         } else if !DRAIN_TIMEOUTS.contains(&self.drain_timeout) {
-            "the drain timeout is from 3 s to one day".to_owned()
+            "the drain timeout must be from 3 s to one day".to_owned()
         } else {
             let listed = |text: String| text.split(',').map(str::to_owned).collect();
             let data = std::env::var_os("DHLRS_DATA").filter(|dir| !dir.is_empty());
@@ -355,7 +360,7 @@ impl ClusterConfig {
     }
 }
 
-/// `None`: the variable is not set, or is empty.
+/// Reads an environment variable. Returns `None` if the variable is unset or empty.
 fn variable(name: &str) -> Result<Option<String>, ClusterError> {
     match std::env::var(name) {
         Ok(text) => Ok(Some(text.trim().to_owned()).filter(|text| !text.is_empty())),

@@ -1,4 +1,4 @@
-//! Finds the other members: it listens at one of the cluster's addresses, and dials all others.
+//! Finds the other members. This process listens at one of the cluster's addresses, and dials all other addresses.
 
 mod known;
 mod lan;
@@ -30,11 +30,12 @@ pub(crate) use crate::discovery::peer::{Peer, listen_url};
 const LOOKUP_TIME: Duration = Duration::from_secs(5);
 /// The time between two attempts to link with an address, or to listen.
 const RETRY_TIME: Duration = Duration::from_secs(1);
-/// The same for an address at which this process, or one of another cluster, has answered.
+/// The retry interval for an address that led to this process itself, or to another cluster.
 const FOREIGN_RETRY_TIME: Duration = Duration::from_secs(10);
-/// The time in which the members on a LAN answer. Until then, a process founds no group.
+/// How long to wait for members on the LAN to answer before bootstrapping a group.
 const LAN_BROWSE_TIME: Duration = Duration::from_secs(2);
-/// The time after its start in which a process stops if it meets its twin. That comes without a proof, so later it only warns.
+/// If a process finds another process with the same member id within this time after starting, the process stops. After
+/// this time it only logs a warning, because the evidence is unauthenticated.
 const TWIN_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// A peer, and the result of the last look-up that found any address.
@@ -50,18 +51,18 @@ pub(crate) struct Discovery {
     linker: Linker,
     peers: Vec<Listed>,
     known: KnownAddresses,
-    /// The URL that was configured to listen at. `None`: it is one of the peers' addresses.
+    /// The configured listen URL. `None`: the process listens at one of the peers' addresses.
     listen: Option<String>,
     has_secret: bool,
     began: Instant,
-    /// The address at which this process listens, among those of the peers. `None`: it does not listen yet.
+    /// The peer address at which this process listens. `None`: the process is not listening yet.
     own: Option<String>,
     /// Whether no peer had SRV records when this process began to listen.
     has_guessed: bool,
     lan: Option<Lan>,
     dialing: BTreeMap<String, AbortHandle>,
     tasks: JoinSet<ClusterError>,
-    /// The last problem that was reported for each peer, and for the listener under the empty name.
+    /// The last problem that was reported for each peer. The listener's problem is stored under the empty name.
     reported: BTreeMap<String, String>,
 }
 
@@ -97,7 +98,7 @@ impl Discovery {
         }
     }
 
-    /// Runs until it meets something that must stop the member.
+    /// Runs until an error requires the member to stop.
     pub(crate) async fn run(mut self) -> ClusterError {
         let (mut looked_up, mut listens_since) = (None::<Instant>, None);
         loop {
@@ -123,7 +124,7 @@ impl Discovery {
         }
     }
 
-    /// Returns whether each peer has addresses.
+    /// Resolves the peers' addresses. Returns whether every peer has an address.
     async fn look_up(&mut self) -> bool {
         let found = join_all(
             self.peers
@@ -144,7 +145,7 @@ impl Discovery {
                 // The name of a LAN need not be in DNS.
                 Err(_) if peer.is_lan() => {}
                 Err(why) => {
-                    problems.push((peer.to_string(), format!("{peer} has no address: {why}")))
+                    problems.push((peer.to_string(), format!("cannot resolve {peer}: {why}")))
                 }
             }
         }
@@ -158,7 +159,8 @@ impl Discovery {
         is_complete
     }
 
-    /// Whether this process has taken the usual port, and SRV records have named others since. It then listens there too.
+    /// Whether this process listens on the default port, but SRV records have since specified other ports. The process
+    /// then also listens on a port from the records.
     fn has_guessed_wrongly(&self) -> bool {
         let is_usual = |url: &str| url.ends_with(&format!(":{}", PORTS.start()));
         let mut addresses = self.peers.iter().flat_map(|listed| &listed.addresses);
@@ -203,7 +205,7 @@ impl Discovery {
         for candidate in &candidates {
             let url = match candidate.socket() {
                 None => candidate.url(),
-                // This shows whether the address is one of this machine.
+                // Binding tests whether the address belongs to this machine.
                 Some(socket) if TcpListener::bind(socket).is_err() => continue,
                 Some(socket) if everywhere => candidate.url_at(on_all_interfaces(socket)),
                 Some(socket) => candidate.url_at(socket),
@@ -231,7 +233,7 @@ impl Discovery {
             Some(error) => error,
             None if listed.is_empty() => "cannot listen: no peer has an address".to_owned(),
             None => format!(
-                "cannot listen: no address of the peers ({}{}) is free on this machine. Add one, or set $DHLRS_LISTEN",
+                "cannot listen: no address of the peers ({}{}) is free on this machine. Add a peer address, or set $DHLRS_LISTEN",
                 listed.join(", "),
                 if candidates.len() > listed.len() {
                     ", …"
@@ -255,7 +257,7 @@ impl Discovery {
             accepting.await;
             ClusterError::new(
                 ClusterErrorKind::Closed,
-                "the listener of this member has ended",
+                "the listener of this member has stopped",
             )
         });
         let own = match candidate {
@@ -281,7 +283,7 @@ impl Discovery {
         Ok(())
     }
 
-    /// Keeps one task for each address. A link outlasts its task.
+    /// Keeps one dialling task for each address. Stopping a task does not close its link.
     fn dial(&mut self) {
         let on_lan = self.lan.as_mut().map(Lan::addresses).unwrap_or_default();
         let addresses = self
@@ -335,15 +337,16 @@ async fn keep_linked(
 ) -> ClusterError {
     let (with_key, mut reported) = (format!("{url}?key={}", process.key), None);
     let twin = format!(
-        "the process at {url} has the member id of this one, so one of their directories is a copy of the other. \
-         Delete the copy, and start both again"
+        "the process at {url} has the same member id as this process, so one of their directories is a copy of \
+         the other. Delete the copy, and start both again"
     );
     loop {
         let error: NodeError = linker.dial(&with_key).await;
         let ending = error.ending().map(|ending| ending.kind);
         let is_twin = error.ending().is_some_and(dhlrs_link::Ending::is_twin);
         if is_twin && began.elapsed() < TWIN_TIME_MAX {
-            // Either one may be the copy, so the other gets the time to dial this one.
+            // Either process may be the clone. Give the other process time to dial this member, so that it detects the
+            // duplicate too.
             sleep(RETRY_TIME * 2).await;
             return ClusterError::new(ClusterErrorKind::Storage, twin);
         }
@@ -354,7 +357,7 @@ async fn keep_linked(
             _ if is_twin => Some(twin.clone()),
             (Some(EndingKind::Myself), _) | (_, NodeErrorKind::Unreachable) => None,
             (Some(EndingKind::WrongKey), _) | (Some(EndingKind::Denied), _) => Some(format!(
-                "the process at {url} has another secret, or is no member of this cluster"
+                "the process at {url} has a different secret, or is not a member of this cluster"
             )),
             _ => Some(error.to_string()),
         };

@@ -15,31 +15,31 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ClusterErrorKind {
-    /// Not applied: no leader was reached in time. Repeat the call.
+    /// Not applied: no leader was reached in time. Retry the call.
     NoLeader,
-    /// Not applied: too many calls wait, or the actor is busy. Repeat the call.
+    /// Not applied: too many calls are queued, or the actor is busy. Retry the call.
     Overloaded,
-    /// Not applied: no process could run the actor. Repeat the call.
+    /// Not applied: no process could run the actor. Retry the call.
     NoHost,
-    /// Not applied: a condition does not hold. Read again.
+    /// Not applied: a precondition failed. Read the value again before retrying.
     Conflict,
-    /// Not applied: the lock or the item has passed on. Lock or take again.
+    /// Not applied: the caller no longer holds the lock or the item. Acquire the lock or take an item again.
     FenceLost,
-    /// Not applied: the value is over a limit.
+    /// Not applied: the value exceeds a size limit.
     TooLarge,
-    /// Not applied: the value does not fit a tree, or the stored one does not fit the type.
+    /// Not applied: the value cannot be represented as a tree, or the stored value cannot be converted to the type.
     BadValue,
-    /// The call may have been applied, or may still be. Repeat it only with a condition.
+    /// The call may have been applied, or may be applied later. Retry it only with a precondition.
     OutcomeUnknown,
     /// A subscriber has missed messages, because the store no longer keeps them.
     Lagged,
-    /// Fatal: the configuration cannot work.
+    /// Fatal: the configuration is invalid.
     Config,
     /// Fatal: the data directory cannot be used.
     Storage,
     /// Fatal: this process has left the cluster.
     Closed,
-    /// Not applied: an actor has called itself, or one that waits for it.
+    /// Not applied: an actor has called itself, or has called an actor that is waiting for the caller.
     Cycle,
 }
 
@@ -89,7 +89,7 @@ impl ClusterError {
         )
     }
 
-    /// The outcome, and the remedy.
+    /// The kind of the error, which indicates the call's outcome and the remedy.
     #[must_use]
     pub fn kind(&self) -> ClusterErrorKind {
         self.kind
@@ -99,14 +99,14 @@ impl ClusterError {
         &self.message
     }
 
-    /// Whether the same call can simply be made again: it was not applied, and may succeed later.
+    /// Whether the call is safe to retry: it was not applied, and may succeed later.
     #[must_use]
     pub fn is_transient(&self) -> bool {
         use ClusterErrorKind::{NoHost, NoLeader, Overloaded};
         matches!(self.kind, NoLeader | Overloaded | NoHost)
     }
 
-    /// Whether a call that does no harm when it is applied twice may succeed later.
+    /// Whether retrying an idempotent call may succeed.
     pub(crate) fn may_pass(&self) -> bool {
         self.is_transient() || self.kind == ClusterErrorKind::OutcomeUnknown
     }

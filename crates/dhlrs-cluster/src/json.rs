@@ -1,4 +1,4 @@
-//! Messages, and the arguments and results of actors, as JSON.
+//! JSON encoding of topic messages, and of the arguments and results of actor calls.
 
 use dhlrs_bag::{Content, Value};
 use serde::Serialize;
@@ -19,7 +19,7 @@ pub(crate) fn to_json(value: &impl Serialize) -> Result<String, ClusterError> {
         };
     if is_lost {
         let message =
-            "messages and calls of actors travel as JSON, which has neither infinity nor NaN";
+            "messages and calls of actors are sent as JSON, which has neither infinity nor NaN";
         return Err(ClusterError::new(ClusterErrorKind::BadValue, message));
     }
     Ok(json)

@@ -1,5 +1,6 @@
-//! Where the primitives stand in the tree, and how keys and names become labels.
+//! Where the primitives are stored in the tree, and how keys and names become labels.
 
+pub(crate) mod job_ids;
 pub(crate) mod jobs;
 pub(crate) mod locks;
 pub(crate) mod retries;
@@ -14,14 +15,14 @@ use serde::de::DeserializeOwned;
 use crate::error::{ClusterError, ClusterErrorKind};
 
 pub(crate) use dhlrs_store::cluster_layout::{
-    ACTORS, EXPIRES, KEY, LOCKS, MAPS, QUEUES, SESSIONS, TOPICS, has_expired,
+    ACTORS, EXPIRES, KEY, LOCKS, MAPS, QUEUES, SESSIONS, TOPICS, has_expired, is_random_label,
 };
 
-/// The most bytes of a key that is its own label.
+/// The maximum size of a key that is used directly as its label.
 const PLAIN_BYTES_MAX: usize = 200;
 const HASHED: char = '%';
 
-/// A key or a name as the tree holds it.
+/// A key or a name in the form in which it is stored in the tree.
 #[derive(Clone, Debug)]
 pub(crate) struct Key {
     pub(crate) label: String,
@@ -30,7 +31,7 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    /// Strings and integers are their own text; other types are their JSON.
+    /// Converts a key to text. Strings and integers are used as they are, and other types are encoded as JSON.
     pub(crate) fn of(key: &impl Serialize) -> Result<Self, ClusterError> {
         Ok(
             match serde_json::to_value(key).map_err(ClusterError::bad_value)? {
@@ -52,7 +53,7 @@ impl Key {
         }
     }
 
-    /// The text of a key. `None`: the label is a hash, and `attribute` does not have the key.
+    /// Returns the text of a key. `None`: the label is a hash, and `attribute` does not contain the key.
     pub(crate) fn text_of<'a>(label: &'a str, attribute: Option<&'a Value>) -> Option<&'a str> {
         match label.starts_with(HASHED) {
             true => attribute?.as_text(),
@@ -66,7 +67,7 @@ impl Key {
             .or_else(|_| serde_json::from_str(text))
             .map_err(|error| {
                 let message =
-                    format!("the key {text:?} does not fit the type of the map's keys: {error}");
+                    format!("the key {text:?} does not match the type of the map's keys: {error}");
                 ClusterError::new(ClusterErrorKind::BadValue, message)
             })
     }
@@ -92,25 +93,24 @@ pub(crate) fn attributes<'a>(
     Ok(attributes)
 }
 
-/// 16 random hex digits.
+/// Returns 16 random hex digits.
 pub(crate) fn random_label() -> Result<String, ClusterError> {
     Ok(format!("{:016x}", dhlrs_raft::random()?))
 }
 
-/// Whether [`random_label`] can return this text.
-pub(crate) fn is_random_label(text: &str) -> bool {
-    text.len() == 16
-        && text
-            .bytes()
-            .all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
-}
-
-/// The content of a bag node as a value of a serde type. An error names the field by its whole path.
+/// Deserialises the content of a bag node into a serde type. An error includes the full path of the field.
 pub(crate) fn value_of<T: DeserializeOwned>(node: BagNode<'_>) -> Result<T, ClusterError> {
     Ok(node.to_type()?)
 }
 
-/// An edit that writes a bag node. Without content or attributes, those that it has stay.
+pub(crate) fn content_of(node: BagNode<'_>) -> Content {
+    match node.stored_value() {
+        Some(value) => value.clone().into(),
+        None => node.branch().into(),
+    }
+}
+
+/// An edit that writes a bag node. If content or attributes are omitted, the existing content or attributes are kept.
 pub(crate) fn set(
     path: Path<'static>,
     content: Option<Content>,
@@ -150,7 +150,7 @@ mod tests {
         assert_eq!(label(&|| Key::of(&"a.b c")), "a.b c");
         assert_eq!(label(&|| Key::of(&-7)), "-7");
         assert_eq!(label(&|| Key::of(&(1, "x"))), r#"[1,"x"]"#);
-        // The BLAKE3 hash of no bytes, from its test vectors.
+        // The BLAKE3 hash of the empty input, from the BLAKE3 test vectors.
         assert_eq!(label(&|| Key::of(&"")), "%af1349b9f5f9a1a6a0404dea36dcc949");
         for text in ["%20", &"x".repeat(201)] {
             assert_eq!(Key::of_text(text).text.as_deref(), Some(text));

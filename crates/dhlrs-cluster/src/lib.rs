@@ -1,7 +1,9 @@
-//! A cluster inside your program: one strong store, with maps, locks, queues, topics and actors in it.
+//! A Raft cluster embedded in your program: a strong (linearizable) store with distributed maps, locks, queues, topics and
+//! actors.
 //!
-//! Start the same program three times. The processes find each other, and each holds a full copy of the store. The store
-//! goes on when one of them dies, and each error says whether the call was applied.
+//! Start the same program three times. The processes discover each other, and each holds a full replica of the store.
+//! The store stays available when one process fails, because the other two form a quorum. Each error reports whether
+//! the call may have been applied.
 //!
 //! ```
 //! use dhlrs_cluster::Cluster;
@@ -18,7 +20,8 @@
 //! # }
 //! ```
 //!
-//! `docs/guides/cluster.md` is the manual. Raft is in `dhlrs-raft`; the store, its links and its messages are those of any node.
+//! See `docs/guides/cluster.md` for the guide. `dhlrs-raft` provides consensus. A member uses the same store, links and
+//! messages as any other node.
 
 mod actor;
 mod clock;

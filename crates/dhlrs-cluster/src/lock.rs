@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Edit, GuardedEdit, Precondition, Snapshot};
 use dhlrs_path::Path;
-use dhlrs_wire::Revision;
+use dhlrs_wire::{LockRequest, Revision};
 use tokio::time::{sleep, timeout};
 
 use crate::error::{ClusterError, ClusterErrorKind};
@@ -16,18 +16,19 @@ use crate::process::Process;
 use crate::process::claims::Claim;
 use crate::process::shard::{DEFAULT_TIMEOUT, RETRY_TIME, ReadLevel};
 
-/// A lock that one process of the cluster holds at a time. Callers get it in the order in which they asked. It is not
+/// A lock that one process of the cluster holds at a time. Callers acquire the lock in FIFO order. The lock is not
 /// reentrant.
 ///
-/// A holder that is paused past the session timeout loses the lock, and learns that too late. So pass the guard to each write
-/// that the lock protects, with [`fenced`](crate::Insert::fenced), or pass its [`token`](LockGuard::token) to other systems.
+/// A holder that is paused for longer than the session timeout loses the lock, and may keep working before it notices.
+/// So pass the guard to each write that the lock protects, with [`fenced`](crate::Insert::fenced), or pass its
+/// [`token`](LockGuard::token) to other systems.
 #[derive(Clone, Debug)]
 pub struct DLock {
     member: MemberHandle,
     place: Place,
 }
 
-/// Holds a lock until it is dropped, or its process's session is lost.
+/// Holds a lock until the guard is dropped, or the process's session is lost.
 #[derive(Debug)]
 #[must_use = "the lock is released when this is dropped"]
 pub struct LockGuard {
@@ -40,12 +41,11 @@ impl DLock {
         Self { member, place }
     }
 
-    /// Waits for the lock, without a timeout, also while the cluster has no leader. Dropping the future gives up the place in
-    /// the line.
+    /// Waits for the lock, without a timeout, even while the cluster has no leader. Dropping the future leaves the queue.
     ///
     /// # Errors
     ///
-    /// [`Closed`](ClusterErrorKind::Closed); [`BadValue`](ClusterErrorKind::BadValue) if the lock's place in the tree holds
+    /// [`Closed`](ClusterErrorKind::Closed); [`BadValue`](ClusterErrorKind::BadValue) if the lock's path in the tree holds
     /// other data.
     pub async fn lock(&self) -> Result<LockGuard, ClusterError> {
         Ok(self.guard(self.place.lock().await?))
@@ -55,7 +55,7 @@ impl DLock {
     ///
     /// # Errors
     ///
-    /// Those of a write. This process does not hold the lock then, so the call can be repeated.
+    /// The errors of a write. After an error, this process does not hold the lock, so the call can be retried.
     /// [`BadValue`](ClusterErrorKind::BadValue) as for [`lock`](Self::lock).
     pub async fn try_lock(&self) -> Result<Option<LockGuard>, ClusterError> {
         Ok(self.place.try_lock().await?.map(|held| self.guard(held)))
@@ -68,28 +68,30 @@ impl DLock {
 }
 
 impl LockGuard {
-    /// The fencing token: the revision that made this claim. It rises from holder to holder.
+    /// The fencing token: the revision that created this claim. It increases with each holder.
     #[must_use]
     pub fn token(&self) -> u64 {
         self.held.token
     }
 
-    /// Waits until the lock is lost: the session of this process has ended, or a write has removed the claim.
+    /// Waits until the lock is lost: the session of this process has ended, or a write has removed the holder's entry
+    /// from the lock's bag.
     pub async fn lost(&self) {
         self.held.claim.lost().await;
     }
 
-    /// The edit that fences a transaction of [`Cluster::store`](crate::Cluster::store). It changes nothing, and fails if the lock has passed on.
+    /// Returns the edit that fences a transaction of [`Cluster::store`](crate::Cluster::store). The edit changes
+    /// nothing, and fails if the lock was lost.
     #[must_use]
     pub fn fence(&self) -> GuardedEdit {
         self.held.fence()
     }
 
-    /// Releases the lock, and waits until that is committed.
+    /// Releases the lock, and waits until the release is committed.
     ///
     /// # Errors
     ///
-    /// The errors of a write. The lock is released despite an error, as soon as there is a leader.
+    /// The errors of a write. Even after an error, the lock is released as soon as there is a leader.
     pub async fn unlock(self) -> Result<(), ClusterError> {
         let mut claim = self.held.claim;
         claim.process.first.store.remove(&claim.path).await?;
@@ -105,7 +107,7 @@ pub(crate) struct Place {
     pub(crate) path: Path<'static>,
 }
 
-/// A claim that holds its lock.
+/// A claim (an entry in the lock's queue) that has acquired the lock.
 #[derive(Debug)]
 pub(crate) struct Held {
     pub(crate) claim: Claim,
@@ -132,7 +134,7 @@ impl Place {
             let claim = Claim::new(&self.process, &self.path).await?;
             let wait = async {
                 let revision = loop {
-                    // A repetition changes nothing.
+                    // Writing the claim is idempotent, so it can be retried.
                     match self.enter(&claim, Vec::new()).await {
                         Err(error) if error.may_pass() => sleep(RETRY_TIME).await,
                         written => break written?,
@@ -158,7 +160,7 @@ impl Place {
         let first = Edit::Remove {
             path: self.path.join(&Path::parse("#0")?)?,
         };
-        // The release of a guard that was just dropped may not have left yet.
+        // The release of a guard that was just dropped may not have been sent yet.
         let mut edits = self.dropped_claims(&claim)?;
         edits.push(only_if(Precondition::Missing, first));
         let revision = match self.enter(&claim, edits).await {
@@ -176,7 +178,7 @@ impl Place {
         Ok(Some(Held { claim, token }))
     }
 
-    /// Writes a claim and the tag, in one transaction behind `edits`.
+    /// Writes `edits`, the claim and the lock's tag in one transaction, with `edits` first.
     async fn enter(
         &self,
         claim: &Claim,
@@ -184,7 +186,7 @@ impl Place {
     ) -> Result<Revision, ClusterError> {
         let shard = &self.process.first;
         if self.check_usable(&shard.copy()?.0).is_err() {
-            // The local copy may still show data that was removed.
+            // The local replica may still show data that was removed.
             let (tree, _) = shard.read(ReadLevel::Linearizable, DEFAULT_TIMEOUT).await?;
             self.check_usable(&tree)?;
         }
@@ -193,7 +195,8 @@ impl Place {
         Ok(shard.store.transaction(edits).await?.revision)
     }
 
-    /// Refuses a bag whose first child is no claim. Nothing releases that child, so a claim behind it would wait for ever.
+    /// Refuses a lock's bag if its first child is other data rather than a lock claim. Nothing releases that child, so
+    /// later claims would wait for ever.
     fn check_usable(&self, tree: &Snapshot) -> Result<(), ClusterError> {
         let first = tree
             .stored_node(&self.path)
@@ -201,6 +204,13 @@ impl Place {
         let Some(data) = first.filter(|first| !is_claim(*first)) else {
             return Ok(());
         };
+        if data.label().as_str().starts_with(LockRequest::LABEL_PREFIX) {
+            let message = format!(
+                "{} is held by `lock`, so it cannot be a `dlock`: use one kind for each name",
+                self.path
+            );
+            return Err(ClusterError::new(ClusterErrorKind::BadValue, message));
+        }
         let message = format!(
             "{} cannot be a lock, because it holds other data: remove {}, or give the lock another name",
             self.path,
@@ -209,7 +219,8 @@ impl Place {
         Err(ClusterError::new(ClusterErrorKind::BadValue, message))
     }
 
-    /// The removals of the claims that the session of `own` has made here, and that have no owner.
+    /// Returns the edits that remove the claims on this lock whose owners were dropped. Only claims from the same
+    /// session as `own` are removed.
     fn dropped_claims(&self, own: &Claim) -> Result<Vec<GuardedEdit>, ClusterError> {
         let (tree, _) = self.process.first.copy()?;
         let claims = tree
@@ -225,7 +236,8 @@ impl Place {
             .collect())
     }
 
-    /// Waits until the local copy shows the claim first. It was there at `revision`. `None`: it is gone.
+    /// Waits until the claim is first in line in the local replica. The claim existed at `revision`. `None`: the claim
+    /// is gone.
     async fn token_when_first(
         &self,
         claim: &Claim,
@@ -241,14 +253,14 @@ impl Place {
     }
 }
 
-/// Tells the refusal of a fence from that of the other edits. The transaction begins with so many fences.
+/// Distinguishes a refused fence from a refusal of the other edits. The first `fences` edits of the transaction are fences.
 pub(crate) fn fenced_error(error: dhlrs_node::Error, fences: usize) -> ClusterError {
     let is_of_fence =
         dhlrs_wire::refused_edit(error.message()).is_some_and(|(index, _)| index < fences);
     match ClusterError::from(error) {
         error if is_of_fence && error.kind() == ClusterErrorKind::Conflict => ClusterError::new(
             ClusterErrorKind::FenceLost,
-            "the lock has passed on, so the write was refused",
+            "the lock has passed to another holder, so the write was refused",
         ),
         error => error,
     }

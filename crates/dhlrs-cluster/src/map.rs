@@ -1,7 +1,8 @@
-//! Maps. The value of a key of the map M is the bag node `maps.M.KEY`.
+//! Maps. The map M stores the value for KEY in the bag node `maps.M.KEY`.
 
 pub(crate) mod clearing;
 mod hash_order;
+pub(crate) mod opening;
 pub(crate) mod reading;
 pub(crate) mod sharded;
 pub(crate) mod watching;
@@ -28,8 +29,9 @@ use crate::process::shard::Shard;
 
 /// A map that all processes of a cluster share. Cheap to clone.
 ///
-/// Each call is a builder that does nothing until it is awaited. Writes and reads are linearizable: a read sees every write
-/// that was acknowledged before it began. A value of a struct is a bag, so queries, watches and triggers see its fields.
+/// Each call is a builder that does nothing until it is awaited. Writes and reads are linearizable: a read sees every
+/// write that was acknowledged before it began. A struct value is stored as a bag, so queries, watches and triggers see
+/// its fields.
 pub struct DHashMap<K = String, V = String> {
     place: MapPlace,
     types: PhantomData<fn(K) -> V>,
@@ -79,7 +81,8 @@ impl MapPlace {
 }
 
 impl<K, V> DHashMap<K, V> {
-    /// The last line of a short program: [`Cluster::finish`](crate::Cluster::finish) for the cluster of this map.
+    /// Calls [`Cluster::finish`](crate::Cluster::finish) on the cluster of this map. Use it at the end of a short-lived
+    /// program.
     pub async fn finish(&self) {
         self.place.member.finish().await;
     }
@@ -101,7 +104,7 @@ impl<K, V> DHashMap<K, V> {
         Ok(Self { place, types })
     }
 
-    /// Sets the value of a key, and returns the revision. A time to live that the key had is dropped.
+    /// Sets the value of a key, and returns the revision. Any existing TTL of the key is cleared.
     pub fn insert(&self, key: impl Given<K>, value: impl Given<V>) -> Insert {
         Insert::new(
             self.place.clone(),
@@ -110,17 +113,18 @@ impl<K, V> DHashMap<K, V> {
         )
     }
 
-    /// Removes a key, and returns whether it was there.
+    /// Removes a key, and returns whether the key existed.
     pub fn remove(&self, key: impl Given<K>) -> Remove {
         Remove::new(self.place.clone(), self.place.key(&key))
     }
 
-    /// Removes all keys in one write. A [watch](Self::watch) yields [`Lagged`](crate::MapEvent::Lagged) for it.
+    /// Removes all keys in one write. A [watch](Self::watch) yields [`Lagged`](crate::MapEvent::Lagged) for this write.
     pub fn clear(&self) -> Clear {
         Clear::new(vec![self.place.clone()])
     }
 
-    /// Whether a key is there. Its value is not decoded. An [expired](Insert::ttl) key counts until the leader removes it.
+    /// Returns whether a key exists. The value is not decoded. An [expired](Insert::ttl) key still exists until the
+    /// leader removes it.
     pub fn contains_key(&self, key: impl Given<K>) -> MapRead<bool> {
         read_presence(self.place.clone(), self.place.key(&key))
     }
@@ -137,21 +141,21 @@ impl<K, V> DHashMap<K, V> {
 }
 
 impl<K, V: DeserializeOwned + 'static> DHashMap<K, V> {
-    /// The value of a key. `None`: the key is missing.
+    /// Returns the value of a key, or `None` if the key is missing.
     pub fn get(&self, key: impl Given<K>) -> MapRead<Option<V>> {
         read_entry(self.place.clone(), self.place.key(&key), |entry| {
             entry.value
         })
     }
 
-    /// Like [`get`](Self::get), with the revision of the read.
+    /// Like [`get`](Self::get), but also returns the revision of the read.
     pub fn entry(&self, key: impl Given<K>) -> MapRead<Option<Entry<V>>> {
         read_entry(self.place.clone(), self.place.key(&key), |entry| entry)
     }
 
-    /// Changes the value of a key, and loses no other write. `change` gets the present value, and returns the new one, or
-    /// `None` to remove the key. It is called again if another write has come between. The result is its last one. A time to
-    /// live stays, unless [`ttl`](Compute::ttl) sets another.
+    /// Atomically updates the value of a key by compare-and-swap. `change` receives the current value and returns the
+    /// new value, or `None` to remove the key. After a conflicting write, `change` is called again, and its last result
+    /// is returned. The key keeps its TTL, unless [`ttl`](Compute::ttl) sets a new TTL.
     pub fn compute<'a>(
         &self,
         key: impl Given<K>,
@@ -165,14 +169,14 @@ impl<K, V: DeserializeOwned + 'static> DHashMap<K, V> {
 }
 
 impl<K: DeserializeOwned + 'static, V> DHashMap<K, V> {
-    /// The keys of [`entries`](Self::entries). No value is decoded.
+    /// Like [`entries`](Self::entries), but returns only the keys. No value is decoded.
     pub fn keys(&self) -> MapRead<Vec<K>> {
         MapRead::new(vec![self.place.clone()], keys)
     }
 }
 
 impl<K: DeserializeOwned + 'static, V: DeserializeOwned + 'static> DHashMap<K, V> {
-    /// All keys with their values, at one revision, in the order in which the keys were first inserted.
+    /// Returns all keys with their values, at one revision, in the order in which the keys were first inserted.
     pub fn entries(&self) -> MapRead<Vec<(K, V)>> {
         MapRead::new(vec![self.place.clone()], entries)
     }
@@ -187,7 +191,8 @@ impl<K: DeserializeOwned + 'static, V: DeserializeOwned + 'static> DHashMap<K, V
     }
 }
 
-/// The bag of a map in each shard that was read, with the revision there. `None`: the map has never had a key there.
+/// The bag of a map in each shard that was read, with the shard's revision. `None`: the map has never had a key in that
+/// shard.
 type Found<'a> = [(Option<BagNode<'a>>, Revision)];
 
 fn read_entry<V: DeserializeOwned + 'static, T: 'static>(

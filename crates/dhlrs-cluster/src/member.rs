@@ -1,4 +1,4 @@
-//! The handle that keeps a member running. Each primitive holds one.
+//! The handle that keeps a member running. Each primitive holds such a handle.
 
 pub(crate) mod threads;
 
@@ -17,7 +17,7 @@ use crate::mutex::lock;
 use crate::process::Process;
 use crate::process::phase::Phase;
 
-/// The time for which [`MemberHandle::finish`] stays for the other voters.
+/// How long [`MemberHandle::finish`] keeps voting while it waits for the other voters.
 const STAY_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// When the last clone is dropped, the process leaves as if it had crashed.
@@ -28,17 +28,18 @@ pub(crate) struct MemberHandle {
 }
 
 struct Running {
-    /// `None`: the process has left.
+    /// `None`: the process has left the cluster.
     node: Arc<Mutex<Option<Node>>>,
-    /// Asks the process to leave, and to stay so long for the other voters. `None`: it was asked before.
+    /// Asks the process to leave, after waiting up to the given time for the other voters. `None`: the request was
+    /// already sent.
     close: Mutex<Option<oneshot::Sender<Duration>>>,
-    /// Its sender is dropped when all tasks have ended.
+    /// The sender of this channel is dropped when all tasks have ended.
     has_left: watch::Receiver<()>,
-    /// The task that owns all others.
+    /// The task that owns all other tasks.
     _task: JoinSet<()>,
     /// The runtime of the member.
     runtime: Handle,
-    /// Its threads, and the runtime of the program. Unset if the two runtimes are one.
+    /// The member's threads, and the application's runtime. Unset if the member runs on the application's runtime.
     threads: OnceLock<(Threads, Handle)>,
 }
 
@@ -61,7 +62,8 @@ impl WeakMember {
 }
 
 impl MemberHandle {
-    /// Runs the member until the future of `life` ends. `life` gets the node, and the request to leave.
+    /// Runs the member until the future returned by `life` completes. `life` receives the node, and the request to
+    /// leave.
     pub(crate) fn run<F>(
         process: Arc<Process>,
         node: Node,
@@ -102,12 +104,12 @@ impl MemberHandle {
         WeakMember(Arc::downgrade(&self.process), Arc::downgrade(&self.running))
     }
 
-    /// Whether the member neither closes nor has stopped.
+    /// Whether the member is neither closing nor stopped.
     pub(crate) fn is_serving(&self) -> bool {
         self.process.phase() == Phase::Serving && self.running.has_left.has_changed().is_ok()
     }
 
-    /// Keeps the threads of the member, and notes the present runtime as that of the program.
+    /// Takes ownership of the member's threads, and records the current runtime as the application's runtime.
     pub(crate) fn keep_threads(&self, threads: Threads) {
         self.running
             .threads
@@ -124,9 +126,9 @@ impl MemberHandle {
     }
 
     pub(crate) async fn stopped(&self) -> ClusterError {
-        // Nothing is ever sent.
+        // Nothing is ever sent on this channel, so this completes when the sender is dropped.
         let _ = self.running.has_left.clone().changed().await;
-        // The end of a runtime leaves no reason.
+        // If the runtime shut down, no reason has been recorded.
         self.process.end(ClusterError::closed());
         self.process.ended().await
     }

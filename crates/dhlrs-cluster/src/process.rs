@@ -26,7 +26,7 @@ use crate::process::phase::Phase;
 use crate::process::session::Session;
 use crate::process::shard::Shard;
 
-/// The most problems of one kind that the primitives show in the status.
+/// The maximum number of problems of one kind that the primitives show in the status.
 const PROBLEMS_MAX: usize = 16;
 
 pub(crate) struct Process {
@@ -37,12 +37,12 @@ pub(crate) struct Process {
     pub(crate) session_timeout: Duration,
     pub(crate) drain_timeout: Duration,
     pub(crate) is_isolated: bool,
-    /// The cluster's own store. It holds all but the keys of sharded maps.
+    /// The cluster's own store. It holds everything except the keys of sharded maps.
     pub(crate) first: Shard,
     pub(crate) further: Vec<Shard>,
-    /// The URL at which this process listens. `None`: it does not listen yet.
+    /// The URL at which this process listens. `None`: the process is not listening yet.
     pub(crate) address: watch::Sender<Option<String>>,
-    /// The cluster session. `None`: it is lost, and the next one is not acknowledged yet.
+    /// The cluster session. `None`: the session was lost, and the next session is not acknowledged yet.
     pub(crate) session: watch::Sender<Option<Session>>,
     /// The types of actors that this process may run.
     pub(crate) offers: watch::Sender<BTreeSet<&'static str>>,
@@ -52,8 +52,10 @@ pub(crate) struct Process {
     /// The problems of the primitives, for the status.
     pub(crate) problems: Mutex<Vec<Problem>>,
     pub(crate) key_warning: Once,
+    /// The paths of the maps that were searched for both plain and sharded keys.
+    pub(crate) searched_maps: Mutex<BTreeSet<String>>,
     pub(crate) phase: watch::Sender<Phase>,
-    /// Why this process has left the cluster. `None`: it is a member.
+    /// Why this process has left the cluster. `None`: the process is still a member.
     pub(crate) ended: watch::Sender<Option<ClusterError>>,
 }
 
@@ -66,7 +68,7 @@ impl Process {
         std::iter::once(&self.first).chain(&self.further)
     }
 
-    /// The shard at this place; the first one for a place that the cluster lacks.
+    /// The shard at this index, or the first shard if the index is out of range.
     pub(crate) fn shard(&self, place: usize) -> &Shard {
         self.shards().nth(place).unwrap_or(&self.first)
     }
@@ -83,7 +85,7 @@ impl Process {
         problems.sort_by_key(|problem| problem.kind.name());
     }
 
-    /// Whether the claim with this label belongs to the present session.
+    /// Whether the claim with this label belongs to the current session.
     pub(crate) fn has_made(&self, claim: &str) -> bool {
         self.session
             .borrow()
@@ -95,7 +97,8 @@ impl Process {
         *self.phase.borrow()
     }
 
-    /// Fails from this phase on, but only when the process has left: an earlier error could end the program too soon.
+    /// Fails if the process has reached this shutdown phase. The error is delayed until the process has left the
+    /// cluster, because an earlier error could make the program exit too soon.
     pub(crate) async fn refuse_from(&self, phase: Phase) -> Result<(), ClusterError> {
         if self.phase() >= phase {
             self.ended().await;
@@ -103,7 +106,7 @@ impl Process {
         self.check_open()
     }
 
-    /// Notes why this process leaves the cluster. The first reason counts.
+    /// Notes why this process leaves the cluster. Only the first reason is kept.
     pub(crate) fn end(&self, why: ClusterError) {
         self.ended.send_modify(|ended| _ = ended.get_or_insert(why));
     }

@@ -1,6 +1,7 @@
-//! Work queues. The queue Q is the bags `ready`, `delayed`, `taken` and `dead` in `queues.Q`.
+//! Work queues. The queue Q consists of the bags `ready`, `delayed`, `taken` and `dead` in `queues.Q`.
 
 pub(crate) mod dead;
+mod ids;
 pub(crate) mod options;
 pub(crate) mod taken;
 
@@ -8,7 +9,9 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use dhlrs_bag::{BagNode, Branch, Content, Edit, Position, Precondition, Snapshot, Value};
+use dhlrs_bag::{
+    BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Snapshot, Value,
+};
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use serde::de::DeserializeOwned;
@@ -18,8 +21,9 @@ use crate::actor::context::is_in_method;
 use crate::clock::timestamp_in;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::given::Given;
-use crate::layout::jobs::{DEAD, DELAYED, DUE, READY, TAKEN, moving, new_place};
-use crate::layout::{QUEUES, attributes, only_if, path_of, set, value_of};
+use crate::layout::job_ids::JOB_ID;
+use crate::layout::jobs::{DEAD, DELAYED, DUE, READY, READY_SINCE, TAKEN, moving};
+use crate::layout::{QUEUES, attributes, only_if, path_of, random_label, set, value_of};
 use crate::member::MemberHandle;
 use crate::process::claims::{Claim, return_dropped_jobs};
 use crate::process::phase::Phase;
@@ -28,26 +32,27 @@ use crate::process::shard::{DEFAULT_TIMEOUT, RETRY_TIME, ReadLevel};
 use crate::queue::options::QueueOptions;
 use crate::queue::taken::Taken;
 
-/// A queue whose items each go to one consumer at a time, at least once, and in order unless one is returned.
+/// A work queue with at-least-once delivery. Each item goes to one consumer at a time. Items are delivered in order,
+/// unless an item is returned to the queue.
 pub struct DQueue<T> {
     member: MemberHandle,
     path: Path<'static>,
-    /// `None`: a failed job returns to the front at once.
+    /// `None`: a failed job returns to the front of the queue immediately.
     options: Option<QueueOptions>,
     items: PhantomData<fn(T) -> T>,
 }
 
-/// The numbers of a queue's jobs, at one revision.
+/// The number of jobs in each state, at one revision.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct QueueCounts {
-    /// Those that wait for a worker.
+    /// Jobs that are waiting for a worker.
     pub ready: u64,
-    /// Those that wait for their time.
+    /// Jobs whose delay has not elapsed yet.
     pub delayed: u64,
-    /// Those that workers have.
+    /// Jobs that workers are processing.
     pub taken: u64,
-    /// Those that are no longer tried.
+    /// Jobs in the dead-letter queue.
     pub dead: u64,
 }
 
@@ -90,38 +95,26 @@ impl<T> DQueue<T> {
     ///
     /// # Errors
     ///
-    /// Those of a write. After [`OutcomeUnknown`](ClusterErrorKind::OutcomeUnknown), a repetition may append it twice.
+    /// The errors of a write. After [`OutcomeUnknown`](ClusterErrorKind::OutcomeUnknown), a retry may append the item
+    /// twice; [`push_with_id`](Self::push_with_id) prevents that.
     pub async fn push(&self, item: impl Given<T>) -> Result<(), ClusterError> {
         self.push_after(item, Duration::ZERO).await
     }
 
-    /// Appends an item when this time has passed. The time begins by this machine's clock, and ends by the leader's.
+    /// Appends an item after a delay. The due time is computed from this machine's clock, and checked against the
+    /// leader's clock.
     ///
     /// # Errors
     ///
-    /// Those of [`push`](Self::push).
+    /// The errors of [`push`](Self::push).
     pub async fn push_after(
         &self,
         item: impl Given<T>,
         delay: Duration,
     ) -> Result<(), ClusterError> {
-        let (bag, due) = match delay {
-            Duration::ZERO => (READY, None),
-            _ => (
-                DELAYED,
-                Some(attributes([(DUE, Value::Timestamp(timestamp_in(delay)))])?),
-            ),
-        };
-        let edit = set(
-            new_place(&self.path, bag)?,
-            Some(Content::from_type(&item)?),
-            due,
-        );
+        let edit = self.appending(&random_label()?, Content::from_type(&item)?, delay, None)?;
         drop(item);
-        self.member
-            .store()
-            .transaction(vec![only_if(Precondition::Missing, edit)])
-            .await?;
+        self.member.store().transaction(vec![edit]).await?;
         Ok(())
     }
 
@@ -134,11 +127,11 @@ impl<T> DQueue<T> {
         Ok(self.counts().await?.ready)
     }
 
-    /// The numbers of the jobs in each state.
+    /// Returns the number of jobs in each state.
     ///
     /// # Errors
     ///
-    /// Those of [`len`](Self::len).
+    /// The errors of [`len`](Self::len).
     pub async fn counts(&self) -> Result<QueueCounts, ClusterError> {
         let tree = self.read().await?;
         let count = |bag| {
@@ -158,7 +151,7 @@ impl<T> DQueue<T> {
     ///
     /// # Errors
     ///
-    /// Those of [`len`](Self::len).
+    /// The errors of [`len`](Self::len).
     pub async fn is_empty(&self) -> Result<bool, ClusterError> {
         Ok(self.len().await? == 0)
     }
@@ -172,15 +165,48 @@ impl<T> DQueue<T> {
             .await?
             .0)
     }
+
+    /// Returns the edit that creates a job.
+    fn appending(
+        &self,
+        label: &str,
+        item: Content,
+        delay: Duration,
+        id: Option<&str>,
+    ) -> Result<GuardedEdit, ClusterError> {
+        let due = Value::Timestamp(timestamp_in(delay));
+        let (bag, mut notes) = match delay {
+            Duration::ZERO => (READY, vec![(READY_SINCE, due)]),
+            _ => (DELAYED, vec![(DUE, due.clone()), (READY_SINCE, due)]),
+        };
+        notes.extend(id.map(|id| (JOB_ID, id.into())));
+        let path = self.path.child(bag)?.child(label)?;
+        let edit = set(path, Some(item), Some(attributes(notes)?));
+        Ok(only_if(Precondition::Missing, edit))
+    }
+
+    /// Returns whether the write was applied.
+    async fn write_unless_conflict(&self, edits: Vec<GuardedEdit>) -> Result<bool, ClusterError> {
+        match self
+            .member
+            .store()
+            .transaction(edits)
+            .await
+            .map_err(ClusterError::from)
+        {
+            Err(error) if error.kind() == ClusterErrorKind::Conflict => Ok(false),
+            written => written.map(|_| true),
+        }
+    }
 }
 
 impl<T: DeserializeOwned> DQueue<T> {
-    /// Waits for an item, without a timeout, also while the cluster has no leader. Dropping the future loses no item.
+    /// Waits for an item, without a timeout, even while the cluster has no leader. Dropping the future loses no item.
     ///
     /// # Errors
     ///
-    /// [`BadValue`](ClusterErrorKind::BadValue) if the item is no `T`, and the queue has no options; that uses a try.
-    /// [`Closed`](ClusterErrorKind::Closed).
+    /// [`BadValue`](ClusterErrorKind::BadValue) if the item is not a `T`, and the queue has no options; this counts as an
+    /// attempt. [`Closed`](ClusterErrorKind::Closed).
     pub async fn take(&self) -> Result<Taken<T>, ClusterError> {
         let (process, taken) = (&self.member.process, self.path.child(TAKEN)?);
         let first = self.path.child(READY)?.join(&Path::parse("#0")?)?;
@@ -205,7 +231,7 @@ impl<T: DeserializeOwned> DQueue<T> {
             let write = process.first.store.transaction(edits);
             let revision = match write.await.map_err(ClusterError::from) {
                 Err(error) if error.kind() == ClusterErrorKind::Conflict => {
-                    // Another consumer was faster, and the local copy does not show that yet.
+                    // Another consumer took the job first, and the local replica does not show that yet.
                     claim.note_gone();
                     revision_min = seen + 1;
                     continue;
@@ -230,7 +256,7 @@ impl<T: DeserializeOwned> DQueue<T> {
         }
     }
 
-    /// `None`: the job is left to a program that can decode it.
+    /// Decodes a taken job. `None`: decoding failed, and the job is left for a program that can decode it.
     fn deliver(
         &self,
         job: BagNode<'_>,
@@ -255,13 +281,13 @@ impl<T: DeserializeOwned> DQueue<T> {
         }
     }
 
-    /// [`take`](Self::take), then [`ack`](Taken::ack). The item is lost if this process dies before it has done the job. If
-    /// the outcome of the acknowledgement is unknown, the item may come again. If the future is dropped, the item is
-    /// written to the front again, which needs a leader.
+    /// Calls [`take`](Self::take), then [`ack`](Taken::ack). The item is lost if this process dies before it has done
+    /// the job. If the outcome of the acknowledgement is unknown, the item may be delivered again. If the future is
+    /// dropped, the item is put back at the front of the queue, which needs a leader.
     ///
     /// # Errors
     ///
-    /// Those of [`take`](Self::take).
+    /// The errors of [`take`](Self::take).
     pub async fn pop(&self) -> Result<T, ClusterError> {
         loop {
             if let Some(item) = self.take().await?.pop().await? {

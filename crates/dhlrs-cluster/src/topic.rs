@@ -1,4 +1,5 @@
-//! Topics. A message of the topic T is a new value of `topics.T`, and a subscriber is a watch of that bag node.
+//! Topics. Publishing a message to the topic T writes a new value to `topics.T`, and a subscriber watches that bag
+//! node.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -17,7 +18,8 @@ use crate::json::to_json;
 use crate::layout::{TOPICS, path_of, random_label};
 use crate::member::MemberHandle;
 
-/// A topic. All subscribers get its messages in one order, each once, or learn that they have missed some.
+/// A publish-subscribe topic. All subscribers receive its messages in the same order and without duplicates. A subscriber
+/// that misses messages is notified.
 pub struct DPubSub<T> {
     member: MemberHandle,
     path: Path<'static>,
@@ -38,11 +40,12 @@ impl<T> DPubSub<T> {
     ///
     /// # Errors
     ///
-    /// Those of a write. After [`OutcomeUnknown`](ClusterErrorKind::OutcomeUnknown), a repetition may publish it twice.
+    /// The errors of a write. After [`OutcomeUnknown`](ClusterErrorKind::OutcomeUnknown), a retry may publish the
+    /// message twice.
     pub async fn publish(&self, message: impl Given<T>) -> Result<Revision, ClusterError> {
         let json = to_json(&message)?;
         drop(message);
-        // Without the id, a message that equals the one before would be no change.
+        // Without the id, a message that equals the previous message would not register as a change.
         let value = List::new(vec![random_label()?.into(), json.into()])
             .map_err(ClusterError::bad_value)?;
         Ok(self
@@ -59,7 +62,8 @@ impl<T> DPubSub<T> {
         Subscribe { topic, after }
     }
 
-    /// The newest revision of the local copy, if the topic has had no message after `revision`; otherwise `revision`.
+    /// Returns the newest revision of the local replica, if the topic has had no message after `revision`; otherwise
+    /// `revision`.
     fn quiet_until(&self, revision: u64) -> u64 {
         match self.member.process.first.copy() {
             Ok((tree, now))
@@ -83,7 +87,7 @@ impl<T> DPubSub<T> {
     }
 }
 
-/// A subscription that is about to begin.
+/// A pending subscription.
 #[derive(Debug)]
 #[must_use = "nothing is subscribed until this is awaited"]
 pub struct Subscribe<T> {
@@ -92,8 +96,9 @@ pub struct Subscribe<T> {
 }
 
 impl<T> Subscribe<T> {
-    /// Resumes after the message with this [revision](Inbox::revision), at any member. If the topic has later messages, and
-    /// the store no longer keeps all changes since, the subscription fails with [`Lagged`](ClusterErrorKind::Lagged).
+    /// Resumes after the message with this [revision](Inbox::revision), at any member. If the topic has later messages,
+    /// and the store no longer keeps all changes since that revision, the subscription fails with
+    /// [`Lagged`](ClusterErrorKind::Lagged).
     pub fn from(mut self, revision: impl Into<RevisionFrom>) -> Self {
         self.after = Some(revision.into());
         self
@@ -139,25 +144,26 @@ impl<T: 'static> IntoFuture for Subscribe<T> {
 pub struct Inbox<T> {
     watch: Watch,
     revision: Revision,
-    /// The further messages of `revision`. Only a transaction by hand makes several.
+    /// The remaining messages of `revision`. Only a hand-written transaction can publish several in
+    /// one revision.
     waiting: VecDeque<Value>,
     topic: DPubSub<T>,
 }
 
 impl<T: DeserializeOwned> Inbox<T> {
-    /// Waits for the next message. Dropping the future loses none.
+    /// Waits for the next message. This method is cancel safe.
     ///
     /// # Errors
     ///
-    /// After these two, the next call goes on: [`Lagged`](ClusterErrorKind::Lagged) if the subscriber was too slow, and
-    /// [`BadValue`](ClusterErrorKind::BadValue) if a message is no `T`. [`Closed`](ClusterErrorKind::Closed) is final.
+    /// Two errors are recoverable: [`Lagged`](ClusterErrorKind::Lagged) if the subscriber was too slow, and
+    /// [`BadValue`](ClusterErrorKind::BadValue) if a message is not a `T`. [`Closed`](ClusterErrorKind::Closed) is final.
     pub async fn recv(&mut self) -> Result<T, ClusterError> {
         loop {
             if let Some(value) = self.waiting.pop_front() {
                 let json = value.as_list().and_then(|list| list.get(1)?.as_text());
                 let message = || {
                     format!(
-                        "{} was set to something that is no message",
+                        "{} was set to something that is not a message",
                         self.topic.path
                     )
                 };
@@ -187,8 +193,9 @@ impl<T: DeserializeOwned> Inbox<T> {
         }
     }
 
-    /// The revision of the last message, or that before the subscription began. Pass it to [`Subscribe::from`]. After a
-    /// [`recv`](Self::recv) that has waited in vain, it is the revision up to which the topic was quiet.
+    /// The revision of the last message, or the revision before the subscription began. Pass it to [`Subscribe::from`].
+    /// If [`recv`](Self::recv) has waited without getting a message, the revision advances over the period in which the
+    /// topic had no messages.
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.revision
@@ -203,7 +210,8 @@ impl<T: DeserializeOwned> Inbox<T> {
     }
 }
 
-/// Moves the revision of an inbox on when a wait ends, so that changes of other data do not make it too old to resume from.
+/// Advances an inbox's revision when a wait ends. Otherwise unrelated changes could make the revision too old to resume
+/// from.
 struct Idle<'a, T>(&'a mut Inbox<T>);
 
 impl<T> Drop for Idle<'_, T> {

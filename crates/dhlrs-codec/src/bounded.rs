@@ -1,4 +1,4 @@
-//! Fields that hold no more than their type says.
+//! Deserializers for fields of bounded size.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -9,7 +9,7 @@ use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
 ///
 /// # Errors
 ///
-/// That of the deserializer; a longer list is refused before its first element is read.
+/// Returns the deserializer's error. A longer list is rejected before its first element is read.
 pub fn bounded_vec<'de, D, T, const ELEMENTS_MAX: usize>(
     deserializer: D,
 ) -> Result<Vec<T>, D::Error>
@@ -20,11 +20,11 @@ where
     deserializer.deserialize_seq(VecVisitor::<T, ELEMENTS_MAX>(PhantomData))
 }
 
-/// Decodes a text of at most `BYTES_MAX` bytes: `#[serde(deserialize_with = "bounded_string::<_, 255>")]`.
+/// Decodes a string of at most `BYTES_MAX` bytes: `#[serde(deserialize_with = "bounded_string::<_, 255>")]`.
 ///
 /// # Errors
 ///
-/// That of the deserializer; a longer text is refused without a copy of it.
+/// Returns the deserializer's error. A longer string is rejected without being copied.
 pub fn bounded_string<'de, D, const BYTES_MAX: usize>(deserializer: D) -> Result<String, D::Error>
 where
     D: Deserializer<'de>,
@@ -32,11 +32,11 @@ where
     deserializer.deserialize_str(StringVisitor::<BYTES_MAX>)
 }
 
-/// Decodes at most `BYTES_MAX` bytes, written as bytes or as a list of them.
+/// Decodes at most `BYTES_MAX` bytes, written either as a byte string or as a sequence of bytes.
 ///
 /// # Errors
 ///
-/// That of the deserializer; more bytes are refused without a copy of them.
+/// Returns the deserializer's error. Longer input is rejected without being copied.
 pub fn bounded_bytes<'de, D, const BYTES_MAX: usize>(deserializer: D) -> Result<Vec<u8>, D::Error>
 where
     D: Deserializer<'de>,

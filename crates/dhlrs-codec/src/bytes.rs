@@ -1,29 +1,30 @@
-//! Fields of bytes, which are read and written at once. Without these functions, serde takes them one by one.
+//! Reads and writes byte fields in bulk. Without these functions, serde handles one byte at a time.
 
 use core::fmt;
 
 use serde::de::{Deserializer, Error, SeqAccess, Visitor};
 use serde::ser::Serializer;
 
-/// By this name, the reader of this crate knows a tuple that has nothing but bytes.
+/// The type name by which this crate's decoder recognises a tuple that consists only of bytes.
 pub(crate) const ARRAY: &str = "dhlrs_codec::array";
 
 /// Decodes an array of bytes: `#[serde(deserialize_with = "dhlrs_codec::array")]`.
 ///
 /// # Errors
 ///
-/// That of the deserializer.
+/// Returns the deserializer's error.
 pub fn array<'de, D: Deserializer<'de>, const BYTES: usize>(
     deserializer: D,
 ) -> Result<[u8; BYTES], D::Error> {
     deserializer.deserialize_tuple_struct(ARRAY, BYTES, ArrayVisitor::<BYTES>)
 }
 
-/// Encodes a list of bytes: `#[serde(serialize_with = "dhlrs_codec::as_bytes")]`. The result is that of a list.
+/// Encodes a list of bytes: `#[serde(serialize_with = "dhlrs_codec::as_bytes")]`. The output is identical to the
+/// ordinary encoding of a list.
 ///
 /// # Errors
 ///
-/// That of the serializer.
+/// Returns the serializer's error.
 pub fn as_bytes<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_bytes(bytes)
 }

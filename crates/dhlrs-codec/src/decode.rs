@@ -1,28 +1,29 @@
-//! Decoding, and the limits that hold for all of an input.
+//! Decoding, and the limits that apply to an input as a whole.
 
 use serde::Deserialize;
 
 use crate::deserializer::Reader;
 use crate::{DecodeError, DecodeErrorKind};
 
-/// How deep containers (sequences, structs, options, enums) may stand in one another, in levels.
+/// The maximum nesting depth of containers (sequences, structs, options, enums).
 pub const DEPTH_MAX: usize = 64;
 
-/// Memory that the elements of all sequences of one input may take however short the input is, in bytes.
+/// The base memory budget for all sequence elements decoded from one input, in bytes. It applies regardless of the
+/// input's length.
 pub const ELEMENT_BYTES_FREE: usize = 1024 * 1024;
 
-/// Memory that those elements may take for each byte of input beyond that, in bytes.
+/// The additional memory budget for sequence elements, in bytes per byte of input.
 pub const ELEMENT_BYTES_PER_INPUT_BYTE_MAX: usize = 32;
 
 /// Decodes one value that takes up the whole input.
 ///
-/// Never panics, never recurses deeper than [`DEPTH_MAX`] levels, and never holds more than
-/// [`ELEMENT_BYTES_FREE`] bytes plus [`ELEMENT_BYTES_PER_INPUT_BYTE_MAX`] times the input in the elements of
-/// sequences. A sequence has at most as many elements as the input has bytes. O(length of the input).
+/// Never panics, and never recurses deeper than [`DEPTH_MAX`] levels. Sequence elements use at most
+/// [`ELEMENT_BYTES_FREE`] bytes plus [`ELEMENT_BYTES_PER_INPUT_BYTE_MAX`] times the input length. A sequence has at
+/// most as many elements as the input has bytes. O(length of the input).
 ///
 /// # Errors
 ///
-/// [`DecodeError`] says what was wrong at which byte.
+/// [`DecodeError`] has the kind of error and its byte offset.
 pub fn decode<'de, T: Deserialize<'de>>(
     input: &'de [u8],
     bytes_max: usize,
@@ -38,13 +39,14 @@ pub fn decode<'de, T: Deserialize<'de>>(
     Ok(value)
 }
 
-/// Decodes one value from the beginning of the input and says how many bytes it took.
+/// Decodes one value from the beginning of the input and also returns the number of bytes consumed.
 ///
-/// For a header in front of bytes that are to be passed on without a copy. Promises and limits as [`decode`].
+/// Use it for a header that precedes bytes to be passed on without copying. The guarantees and limits of [`decode`]
+/// apply.
 ///
 /// # Errors
 ///
-/// [`DecodeError`] says what was wrong at which byte.
+/// [`DecodeError`] has the kind of error and its byte offset.
 pub fn decode_head<'de, T: Deserialize<'de>>(
     input: &'de [u8],
     bytes_max: usize,

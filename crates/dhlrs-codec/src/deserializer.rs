@@ -1,4 +1,4 @@
-//! The reader of the format, with its budgets.
+//! The postcard decoder, which limits depth, element count and memory.
 
 use serde::de::value::U32Deserializer;
 use serde::de::{
@@ -12,7 +12,7 @@ use crate::{DecodeError, DecodeErrorKind as Kind};
 
 type Result<T> = core::result::Result<T, DecodeError>;
 
-/// Reads postcard's format from a slice and keeps the budgets.
+/// Reads postcard's format from a slice and enforces the decoding limits.
 pub(crate) struct Reader<'de> {
     input: &'de [u8],
     at: usize,
@@ -27,7 +27,8 @@ impl<'de> Reader<'de> {
             input,
             at: 0,
             depth: 0,
-            // Every element that has a size takes a byte of its own, so only those without one can run out.
+            // Each non-empty element consumes at least one input byte, so only zero-sized elements can exhaust this
+            // budget.
             elements_left: input.len(),
             element_bytes_left: ELEMENT_BYTES_FREE
                 .saturating_add(input.len().saturating_mul(ELEMENT_BYTES_PER_INPUT_BYTE_MAX)),
@@ -74,10 +75,10 @@ impl<'de> Reader<'de> {
         bytes.try_into().map_err(|_| self.malformed())
     }
 
-    /// A number of at most `bits` bits, seven a byte, the lowest first.
+    /// Reads a varint of at most `bits` bits: seven bits per byte, least significant first.
     #[inline]
     fn varint(&mut self, bits: u32) -> Result<u128> {
-        // Most numbers are short, and no type has less than seven bits.
+        // Fast path for one-byte numbers. No range check is needed, because every type has at least seven bits.
         match self.input.get(self.at) {
             Some(byte) if *byte < 0x80 => {
                 self.at += 1;
@@ -308,7 +309,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         self.nested(|reader| visitor.visit_enum(reader))
     }
 
-    // Postcard writes neither types nor names, so there is nothing to look at or to skip.
+    // Unsupported: postcard encodes neither types nor names, so an unknown value cannot be inspected or skipped.
     fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value> {
         Err(self.malformed())
     }
@@ -361,7 +362,7 @@ impl<'de> MapAccess<'de> for Elements<'_, 'de> {
     }
 }
 
-/// The fields of a struct or tuple; their number is the type's own.
+/// The fields of a struct or tuple. Their number is fixed by the type.
 struct Fields<'a, 'de> {
     reader: &'a mut Reader<'de>,
     left: usize,

@@ -7,7 +7,7 @@ use crate::EncodeError;
 
 /// Encodes a value into at most `bytes_max` bytes.
 ///
-/// Stops as soon as the limit is passed, so a value over it costs no more than one that meets it.
+/// Encoding stops as soon as the limit is exceeded, so an oversized value costs no more than a value at the limit.
 ///
 /// # Errors
 ///
@@ -23,11 +23,11 @@ pub fn encode<T: Serialize + ?Sized>(value: &T, bytes_max: usize) -> Result<Vec<
     .map_err(|source| EncodeError::new(source, bytes_max))
 }
 
-/// How many bytes [`encode`] would return.
+/// Returns how many bytes [`encode`] would return.
 ///
 /// # Errors
 ///
-/// Those of [`encode`].
+/// Returns the errors of [`encode`].
 pub fn encoded_bytes<T: Serialize + ?Sized>(
     value: &T,
     bytes_max: usize,
@@ -37,7 +37,7 @@ pub fn encoded_bytes<T: Serialize + ?Sized>(
         .map_err(|source| EncodeError::new(source, bytes_max))
 }
 
-/// Most values are longer, so the first bytes cause no allocations of their own.
+/// The initial capacity of the output buffer. Most values are longer, so this avoids several small reallocations.
 const BYTES_AT_FIRST: usize = 64;
 
 struct Capped {

@@ -10,24 +10,24 @@ pub enum DecodeErrorKind {
     TooLarge,
     /// The input ends within the value.
     Truncated,
-    /// The value ends before the input does.
+    /// The input has extra bytes after the value.
     TrailingBytes,
-    /// Bytes that no encoder writes: an overlong number, a flag above 1, text that is no UTF-8, an unknown variant.
+    /// Bytes that no encoder writes: an overlong number, a flag above 1, text that is not UTF-8, an unknown variant.
     Malformed,
-    /// A sequence announces more elements than the rest of the input can hold, or their memory is over the budget.
+    /// A sequence declares more elements than the rest of the input can hold, or their memory is over the budget.
     TooManyElements,
-    /// Containers stand in one another more than [`DEPTH_MAX`](crate::DEPTH_MAX) levels deep.
+    /// Containers are nested more than [`DEPTH_MAX`](crate::DEPTH_MAX) levels deep.
     TooDeep,
-    /// The type itself refused what it was given; the message is its own.
+    /// The target type rejected the value, and supplied the message.
     Refused,
 }
 
-/// An input is no valid encoding of the wanted type.
+/// The input is not a valid encoding of the requested type.
 #[derive(Clone, PartialEq, Eq)]
 pub struct DecodeError {
     kind: DecodeErrorKind,
     at: usize,
-    // The limit that was passed, where there is one; for trailing bytes their number.
+    // The exceeded limit, if any. For `TrailingBytes`, the number of extra bytes.
     limit: usize,
     message: Option<Box<str>>,
 }
@@ -42,7 +42,7 @@ impl DecodeError {
         }
     }
 
-    // serde makes custom errors without knowing where; the decoder adds the place on the way out.
+    // serde creates custom errors without an offset, so the decoder adds it as the error propagates.
     pub(crate) fn placed(mut self, at: usize) -> Self {
         if self.kind == DecodeErrorKind::Refused {
             self.at = at;
@@ -50,13 +50,13 @@ impl DecodeError {
         self
     }
 
-    /// What was wrong.
+    /// The kind of error.
     #[must_use]
     pub const fn kind(&self) -> DecodeErrorKind {
         self.kind
     }
 
-    /// The offset of the byte where it was noticed; for `TooLarge` the length of the input.
+    /// Returns the byte offset at which the error was detected. For `TooLarge`, returns the length of the input.
     #[must_use]
     pub const fn at(&self) -> usize {
         self.at
@@ -69,7 +69,9 @@ impl fmt::Display for DecodeError {
         match self.kind {
             DecodeErrorKind::TooLarge => write!(f, "input too large: {at} bytes, limit {limit}"),
             DecodeErrorKind::Truncated => write!(f, "input ends too early at byte {at}"),
-            DecodeErrorKind::TrailingBytes => write!(f, "{limit} bytes too many at byte {at}"),
+            DecodeErrorKind::TrailingBytes => {
+                write!(f, "{limit} unexpected trailing bytes at byte {at}")
+            }
             DecodeErrorKind::Malformed => write!(f, "malformed input at byte {at}"),
             DecodeErrorKind::TooManyElements => {
                 write!(
@@ -109,7 +111,7 @@ impl serde::de::Error for DecodeError {
     }
 }
 
-// Types quote what they refuse, and what they refuse may be a whole frame.
+// Shortens an error message, which could otherwise quote a whole rejected frame.
 fn truncate(text: &mut String) {
     const MESSAGE_BYTES_MAX: usize = 256;
     if text.len() > MESSAGE_BYTES_MAX {
@@ -128,7 +130,7 @@ pub enum EncodeErrorKind {
     Unsupported,
 }
 
-/// A value was not encoded.
+/// A value could not be encoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EncodeError {
     kind: EncodeErrorKind,
@@ -149,7 +151,7 @@ impl EncodeError {
         }
     }
 
-    /// What was wrong.
+    /// The kind of error.
     #[must_use]
     pub const fn kind(&self) -> EncodeErrorKind {
         self.kind

@@ -1,4 +1,4 @@
-//! Postcard, with limits: encode at most so many bytes, decode hostile input without harm.
+//! Postcard serialisation with limits: bounded output, and safe decoding of untrusted input.
 //!
 //! ```
 //! use dhlrs_codec::{decode, encode};
@@ -7,15 +7,15 @@
 //! let back: (String, u32) = decode(&bytes, 64)?;
 //! assert_eq!(back, ("orders".to_owned(), 3));
 //!
-//! // Five bytes that announce a billion elements of no size.
+//! // These five bytes declare a billion zero-sized elements.
 //! let err = decode::<Vec<()>>(&[0x80, 0x94, 0xeb, 0xdc, 0x03], 64).unwrap_err();
 //! assert_eq!(err.kind(), dhlrs_codec::DecodeErrorKind::TooManyElements);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! The format is postcard's, byte for byte. The decoder is ours, because the stock one neither bounds depth and
-//! element counts nor says where and why it failed. What a single field may hold is its type's business; the
-//! `bounded_*` functions help there.
+//! The format is exactly that of postcard. The crate has its own decoder, because postcard's does not limit depth or
+//! element counts, and does not report where and why it failed. Each type limits the size of its own fields, for
+//! example with the `bounded_*` functions.
 
 mod bounded;
 mod bytes;

@@ -25,14 +25,14 @@ pub struct Unreached {
     error: io::Error,
 }
 
-/// Connects to the address that answers first. They are tried one after the other, IPv6 and IPv4 in
-/// turns, each [`NEXT_ADDRESS_MS`] after the one before it, or at once when that has failed; so one
-/// that never answers does not keep the others waiting.
+/// Connects to the address that answers first. Attempts alternate between IPv6 and IPv4. Each starts
+/// [`NEXT_ADDRESS_MS`] after the previous attempt, or as soon as that fails, so an unresponsive address does not block
+/// the others.
 ///
-/// There is no limit in time. Dropping the future ends all attempts.
+/// There is no timeout. Dropping the future cancels all attempts.
 ///
 /// # Errors
-/// The most telling one: a refusal rather than a network that is not there.
+/// Returns the most informative error: a refused connection rather than an unreachable network.
 pub async fn connect(
     addresses: impl IntoIterator<Item = SocketAddr>,
 ) -> Result<TcpStream, Unreached> {
@@ -96,7 +96,7 @@ impl Unreached {
         self.address
     }
 
-    /// What the operating system says.
+    /// The error from the operating system.
     #[must_use]
     pub fn error(&self) -> &io::Error {
         &self.error
@@ -115,7 +115,7 @@ impl fmt::Display for Unreached {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.address {
             Some(address) => write!(f, "{address}: {}", self.error),
-            None => f.write_str("the name has no address"),
+            None => f.write_str("the host name resolves to no address"),
         }
     }
 }
@@ -145,7 +145,7 @@ mod tests {
         texts.iter().map(parse).collect()
     }
 
-    /// What each attempt does: answers after so many milliseconds, fails, or never ends.
+    /// A mock attempt, which succeeds after some milliseconds, fails, or hangs.
     async fn attempt(address: SocketAddr) -> io::Result<SocketAddr> {
         let text = address.ip().to_string();
         match text.rsplit(['.', ':']).next().unwrap() {
@@ -191,7 +191,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn without_an_address_that_is_said() {
         let failure = reaches(&[]).await.0.unwrap_err();
-        assert_eq!(failure.to_string(), "the name has no address");
+        assert_eq!(failure.to_string(), "the host name resolves to no address");
     }
 
     #[test]

@@ -10,7 +10,7 @@ use rustls::pki_types::pem::{self, PemObject};
 ///
 /// # Errors
 ///
-/// Those of reading, and `InvalidData` if the file has no certificate or a damaged one.
+/// Any read error, and `InvalidData` if the file has no certificate or a damaged one.
 pub fn ca_file(path: &Path) -> io::Result<Vec<u8>> {
     let shown = path.display();
     let text = std::fs::read(path);

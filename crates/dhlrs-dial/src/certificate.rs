@@ -5,8 +5,8 @@ use std::io;
 
 use rustls::CertificateError;
 
-/// Why the certificate of a server is not trusted. `remedy` says how a CA is made known here: it
-/// reads after "if the CA is yours,".
+/// Why the certificate of a server is not trusted. `remedy` explains how to add a trusted CA, and follows the words "if
+/// the CA is yours,".
 #[must_use]
 pub fn distrust(host: &str, why: &CertificateError, remedy: &str) -> String {
     match why {
@@ -14,10 +14,11 @@ pub fn distrust(host: &str, why: &CertificateError, remedy: &str) -> String {
             "its certificate comes from a CA that is not trusted here; if the CA is yours, {remedy}"
         ),
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
-            "its certificate has expired: renew it there, or set the clock here".to_owned()
+            "its certificate has expired: renew it on the server, or correct this machine's clock"
+                .to_owned()
         }
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
-            "its certificate is not valid yet: wait, or set the clock here".to_owned()
+            "its certificate is not valid yet: wait, or correct this machine's clock".to_owned()
         }
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
             format!("its certificate is not for {host:?}: use a name that it lists")
@@ -26,15 +27,15 @@ pub fn distrust(host: &str, why: &CertificateError, remedy: &str) -> String {
     }
 }
 
-/// What is wrong with a certificate itself.
+/// Describes a defect of the certificate itself.
 #[must_use]
 pub fn defect(why: &CertificateError) -> &'static str {
     match why {
         CertificateError::BadEncoding => "it is damaged, or not a certificate",
-        CertificateError::BadSignature => "its signature is not that of the CA it names",
+        CertificateError::BadSignature => "its signature does not match its issuing CA",
         CertificateError::Revoked => "its CA has revoked it",
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
-            "it is not made for servers"
+            "it is not valid for server authentication"
         }
         CertificateError::UnhandledCriticalExtension => {
             "it has a critical extension that is not supported here"
@@ -56,7 +57,7 @@ pub fn defect(why: &CertificateError) -> &'static str {
             }
             _ => BROKEN_RULE,
         },
-        // What the library prints of these is its own code.
+        // For these errors, the library prints only its internal identifiers.
         _ => BROKEN_RULE,
     }
 }

@@ -1,4 +1,4 @@
-//! The way to a server: one of the addresses of its name, and what is wrong with its certificate.
+//! Helpers for clients: connect to one of a server's addresses, and explain errors in its TLS certificate.
 //!
 //! ```
 //! # #[tokio::main(flavor = "current_thread")]
@@ -10,8 +10,7 @@
 //! # }
 //! ```
 //!
-//! Looks up no names and judges no addresses: who calls this has done both. What is said over the
-//! connection is the caller's too.
+//! The caller resolves the host name, validates the addresses, and implements the protocol on the connection.
 
 mod ca_file;
 mod certificate;

@@ -14,7 +14,7 @@ use dhlrs_wire::access::{KeyLine, Permit, Principal, PrincipalKind};
 pub(crate) use limit::Limit;
 pub(crate) use sight::Sight;
 
-/// The content of an access file.
+/// The parsed content of an access file.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct AccessList {
@@ -27,12 +27,13 @@ pub struct AccessList {
 #[derive(Clone, Debug)]
 pub(crate) struct Trust {
     pub(crate) principal: Arc<Principal>,
-    /// `None`: it reads and writes everywhere, and vouches for the processes behind it.
+    /// The neighbour's restrictions. `None`: the neighbour may read and write everything, and vouches for the processes
+    /// whose requests it relays.
     limit: Option<Arc<Limit>>,
 }
 
 impl AccessList {
-    /// The key of an invitation may connect, and has no right.
+    /// Combines the rights from the lines of an access file. An invitation's key may connect, but has no rights.
     pub fn new<'a>(lines: impl IntoIterator<Item = &'a KeyLine>) -> Self {
         let mut holders = BTreeMap::<PublicKey, (Vec<Permit>, BTreeSet<NodeName>)>::new();
         for line in lines {
@@ -55,7 +56,8 @@ impl AccessList {
         list
     }
 
-    /// These keys get no rights from a listener on loopback. Their lines hold, if they have any.
+    /// Marks keys as removed, so that connecting over loopback gives them no rights. Any lines for them in the access
+    /// file still apply.
     #[must_use]
     pub fn with_removed(mut self, keys: impl IntoIterator<Item = PublicKey>) -> Self {
         self.removed.extend(keys);
@@ -95,7 +97,7 @@ impl Trust {
         Self { principal, limit }
     }
 
-    /// A key that has no line.
+    /// Returns the rights of a key that is not listed in the access file.
     pub(crate) fn unlisted(kind: PrincipalKind, key: &PublicKey, permit: Option<Permit>) -> Self {
         Self::new(
             Principal::new(kind, key.to_string(), Vec::from_iter(permit)),
@@ -107,7 +109,8 @@ impl Trust {
         Self::unlisted(PrincipalKind::Key, key, None)
     }
 
-    /// The part whose change ends a link session. A further line changes nothing for an admin.
+    /// Returns the rights that are compared to decide whether a link session must end. For an admin, an additional line
+    /// in the access file changes nothing.
     pub(crate) fn rights(&self) -> (bool, Option<&Arc<Limit>>) {
         (self.principal.is_admin(), self.limit())
     }

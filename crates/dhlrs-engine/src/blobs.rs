@@ -21,13 +21,12 @@ use crate::requests::origin::{BlobQuery, QueryKind, Requester};
 const REQUESTS_MAX: usize = 64;
 /// Maximum number of blobs that are fetched from other processes at the same time.
 pub const ARRIVALS_MAX: usize = 8;
-/// Maximum number of [`Output::Blob`](crate::Output::Blob) jobs
-/// without their [`Input::Blob`](crate::Input::Blob): requests, and pieces of blobs
-/// that are being fetched.
+/// Maximum number of [`Output::Blob`](crate::Output::Blob) jobs that still await their
+/// [`Input::Blob`](crate::Input::Blob): requests, and pieces of blobs that are being fetched.
 pub const BLOB_JOBS_MAX: usize = REQUESTS_MAX + ARRIVALS_MAX * 8;
-/// Timeout in ms for a process to say whether it has a blob.
+/// Timeout in ms for a process to report whether it has a blob.
 const FIND_TIMEOUT_MS: u64 = 4_000;
-/// Timeout in ms for an outline or a piece. A release may send it behind others on a thin line.
+/// Timeout in ms for an outline or a piece. A released version may queue the reply behind other replies on a slow link.
 const PIECE_TIMEOUT_MS: u64 = 120_000;
 
 /// Identifies a blob of one store.
@@ -35,13 +34,13 @@ type Key = (StoreName, BlobId);
 
 #[derive(Debug, Default)]
 pub(crate) struct Blobs {
-    /// Jobs of the disk without a result, by number.
+    /// The unfinished disk jobs, keyed by job number.
     jobs: BTreeMap<u64, Job>,
-    /// Blobs that are being fetched, each with the number of its download.
+    /// Blobs that are being fetched, each with its download id.
     downloads: BTreeMap<Key, (u64, Download)>,
-    /// The request whose blobs are being pruned. Its number is that of the job. `None`: none are.
+    /// The id of the running prune request, which is also its job id. `None`: no pruning is in progress.
     pruning: Option<u64>,
-    /// The last number of a job or a download. A download's number tells it from earlier ones of the same blob.
+    /// The last id assigned to a job or a download. The id distinguishes repeated downloads of the same blob.
     last: u64,
 }
 
@@ -54,16 +53,17 @@ enum Job {
         /// The part to fetch from other processes if the disk does not have it. `None`: do not fetch.
         missing: Option<(BlobId, Wanted)>,
     },
-    /// Read a piece that was fetched before: the blob, its download's number and the id of the request that gets the piece.
+    /// Read an already fetched piece. The fields are the blob, the download id, and the id of the request that gets the
+    /// piece.
     Read(Key, u64, u64),
-    /// Prepare the disk for a blob that is being fetched: the blob and its download's number.
+    /// Prepare the disk for a blob that is being fetched. The fields are the blob and the download id.
     Begin(Key, u64),
     /// Write a fetched piece: the blob, its download's number and the piece's index.
     Keep(Key, u64, u32),
 }
 
 impl Blobs {
-    /// Takes a request for a blob. `id` is the request's number.
+    /// Handles a request for a blob. `id` is the request's number.
     pub(crate) fn request(
         &mut self,
         router: &mut Router<'_>,
@@ -91,7 +91,7 @@ impl Blobs {
         self.start_request_job(router, id, store, job, request);
     }
 
-    /// Takes the result of a disk job. `None`: the disk does not have the blob or the piece.
+    /// Handles the result of a disk job. `None`: the disk does not have the blob or the piece.
     pub(crate) fn job_done(
         &mut self,
         router: &mut Router<'_>,
@@ -129,7 +129,7 @@ impl Blobs {
                 Err(refusal) => router.complete(id, Err(refusal)),
                 Ok(None) => {
                     // The download fails, so that the requests for other pieces begin again too.
-                    let message = "the blob was removed while it was read: ask again";
+                    let message = "the blob was removed while it was being read: try again";
                     let refusal = Refusal::new(RefusalKind::Unavailable, message);
                     self.with_download(router, key, number, |download, steps| {
                         download.fail(&refusal, steps);
@@ -150,7 +150,7 @@ impl Blobs {
         }
     }
 
-    /// Takes another process's answer to a query of a download.
+    /// Handles another process's answer to a query of a download.
     pub(crate) fn answered(
         &mut self,
         router: &mut Router<'_>,
@@ -175,12 +175,12 @@ impl Blobs {
         });
     }
 
-    /// A request was cancelled or has timed out: its blob is no longer fetched for it.
+    /// Stops fetching a blob for a request that was cancelled or has timed out.
     pub(crate) fn forget(&mut self, router: &mut Router<'_>, id: u64) {
         for (_, download) in self.downloads.values_mut() {
             download.forget(id);
         }
-        // On a thin line, the pieces in flight could take hours. The slices that have arrived are kept.
+        // On a slow link, the pieces in flight could take hours. The slices that have arrived are kept.
         let is_idle = |query: &BlobQuery| {
             self.downloads
                 .get(&query.key)
@@ -204,8 +204,8 @@ impl Blobs {
         }
     }
 
-    /// After a change of routes, repeats the queries that went to another neighbour than the present route does. It does
-    /// not wait for the old link's session to resume.
+    /// After a change of routes, retries the queries whose next hop has changed. The retry does not wait for the old
+    /// link's session to resume.
     pub(crate) fn reroute(&mut self, router: &mut Router<'_>) {
         let asked = router.requests.pending().blob_queries();
         let astray = asked.filter_map(|(id, query, peer)| {
@@ -223,7 +223,7 @@ impl Blobs {
             self.with_download(router, key, number, |download, steps| match has_route {
                 true => download.retry(&from, kind, steps),
                 false => {
-                    let message = format!("{from} is out of reach");
+                    let message = format!("{from} is unreachable");
                     let refusal = Refusal::new(RefusalKind::Unavailable, message);
                     download.answered(&from, kind, Err(refusal), steps);
                 }
@@ -237,8 +237,8 @@ impl Blobs {
             return;
         }
         let present = self.downloads.get(&key);
-        // A download without requests and sources is replaced: it knows only the processes that were reachable when it
-        // began.
+        // A download with neither requests nor sources is replaced: it knows only the processes that were reachable
+        // when it began.
         let present = present.filter(|(_, download)| download.is_wanted() || download.has_source());
         let number = match present {
             Some((number, _)) => *number,
@@ -263,14 +263,15 @@ impl Blobs {
         let mut downloads = self.downloads.iter();
         let idle = downloads.find(|(_, (_, download))| !download.is_wanted());
         let Some(idle) = idle.map(|(key, _)| key.clone()) else {
-            let message = format!("{ARRIVALS_MAX} blobs are being fetched: wait for one");
+            let message =
+                format!("{ARRIVALS_MAX} blobs are being fetched: wait for a fetch to finish");
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         };
         self.downloads.remove(&idle);
         Ok(())
     }
 
-    /// Starts to fetch a blob. Returns the number of the new download.
+    /// Starts to fetch a blob. Returns the id of the new download.
     fn begin_download(&mut self, router: &Router<'_>, key: &Key) -> u64 {
         let routes = router.peers.routes().iter();
         let mut names: Vec<(u8, NodeName)> = routes
@@ -372,7 +373,7 @@ impl Blobs {
                     .next_hop(&from)
                     .map(|next_hop| next_hop.via.clone());
                 let by_way = match via {
-                    Some(via) if via != from => format!(" by way of {via}"),
+                    Some(via) if via != from => format!(" via {via}"),
                     _ => String::new(),
                 };
                 router.peers.count_refused();
@@ -385,7 +386,7 @@ impl Blobs {
         }
     }
 
-    /// Starts a disk job for a request, or refuses the request if [`REQUESTS_MAX`] of them wait for the disk.
+    /// Starts a disk job for a request, or refuses the request if [`REQUESTS_MAX`] requests already wait for the disk.
     fn start_request_job(
         &mut self,
         router: &mut Router<'_>,
@@ -396,7 +397,7 @@ impl Blobs {
     ) {
         let is_request = |job: &&Job| matches!(job, Job::Request { .. } | Job::Read(..));
         if self.jobs.values().filter(is_request).count() >= REQUESTS_MAX {
-            let message = "too many blob requests wait for the disk: wait for answers";
+            let message = "too many blob requests are waiting for the disk: wait for answers";
             let refusal = Refusal::new(RefusalKind::Overloaded, message);
             return router.complete(id, Err(refusal));
         }

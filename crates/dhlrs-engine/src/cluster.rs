@@ -1,5 +1,6 @@
-//! A process as a member of a cluster: its further names, and its links with the other members.
+//! A process as a member of a cluster: its additional node names, and its links with the other members.
 
+mod clock;
 mod links;
 
 use std::collections::BTreeMap;
@@ -16,19 +17,20 @@ use crate::stores::Stores;
 
 #[derive(Debug, Default)]
 pub(crate) struct Cluster {
-    /// `None`: the process has no strong store, and is no member.
+    /// The cluster's node names. `None`: the process has no strong store, and is not a member.
     names: Option<ClusterNames>,
-    /// The strong stores, by the id under which their members talk.
+    /// The strong stores, keyed by the id that their members use in messages.
     stores: BTreeMap<[u8; 32], StoreName>,
     links: MemberLinks,
     /// Whether the process announces [`ClusterNames::any`].
     is_announced: bool,
-    /// Monotonic time in ms at which a strong store will have known no leader for too long. `None`: each knows one.
+    /// Monotonic time in ms at which a strong store will have been leaderless for too long. `None`: every strong store
+    /// has a known leader.
     overdue_at_ms: Option<u64>,
 }
 
 impl Cluster {
-    /// Adds a strong store. The names of the first one hold for all.
+    /// Adds a strong store. The cluster names of the first store apply to all stores.
     pub(crate) fn add(&mut self, store: StoreName, names: ClusterNames) {
         let id = self.names.get_or_insert(names).id_of(&store);
         self.stores.insert(id, store);
@@ -40,7 +42,7 @@ impl Cluster {
             .is_some_and(|names| *name == names.any || *name == names.leader)
     }
 
-    /// The name of any member. `None`: the process is no member.
+    /// Returns the node name that addresses any member. `None`: the process is not a member.
     pub(crate) fn any_name(&self) -> Option<&NodeName> {
         Some(&self.names.as_ref()?.any)
     }
@@ -49,12 +51,13 @@ impl Cluster {
         self.is_announced
     }
 
-    /// The name under which followers pass requests on. `None`: the process is no member.
+    /// Returns the node name that followers use to forward requests to the leader. `None`: the process is not a member.
     pub(crate) fn leader_name(&self) -> Option<&NodeName> {
         Some(&self.names.as_ref()?.leader)
     }
 
-    /// Announces or withdraws the cluster's name, as the leaders come and go. Returns whether this call has withdrawn it.
+    /// Announces or withdraws the cluster's name, depending on whether its stores have leaders. Returns whether this
+    /// call has withdrawn the name.
     pub(crate) fn note_leaders(
         &mut self,
         now: Time,
@@ -82,7 +85,7 @@ impl Cluster {
         !is_announced
     }
 
-    /// Monotonic time in ms at which the announcement is withdrawn. `None`: that is not due.
+    /// Returns the monotonic time in ms at which the announcement is withdrawn. `None`: no withdrawal is scheduled.
     pub(crate) fn next_wake_ms(&self) -> Option<u64> {
         self.overdue_at_ms.filter(|_| self.is_announced)
     }

@@ -1,4 +1,5 @@
-//! The two released ports of an engine, as conversions to and from its one port. They get no further variants.
+//! The two released input/output interfaces (ports) of an engine, implemented as conversions to and from its internal
+//! port. The released ports get no new variants.
 
 pub(crate) mod extended;
 pub(crate) mod plain;
@@ -12,22 +13,23 @@ use crate::compat::plain::{Input, Local, Output};
 use crate::engine::Engine;
 use crate::port::{CallId, Input as PortInput, Output as PortOutput, Turn};
 
-const NO_ADMIN: &str = "this program takes no requests of admins";
+const NO_ADMIN: &str = "this program does not accept admin requests";
 
 impl Engine {
-    /// Takes one input and appends the resulting outputs, in the order in which the driver must carry them out.
+    /// Handles one input and appends the resulting outputs, in the order in which the driver must execute them.
     pub fn handle(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
         self.step_plain(now, input.into(), Turn::Ends, out);
     }
 
-    /// Like [`handle`](Self::handle), but further inputs follow at once. Stores log and publish the writes among them together,
-    /// and writes to another process leave in one message.
-    /// After the last one, [`next_wake_ms`](Self::next_wake_ms) says whether an [`Input::Tick`] is due.
+    /// Like [`handle`](Self::handle), but further inputs follow at once. Stores log and publish the writes of these
+    /// inputs together, and writes to another process are sent in one message. After the last input,
+    /// [`next_wake_ms`](Self::next_wake_ms) says whether an [`Input::Tick`] is due.
     pub fn gather(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
         self.step_plain(now, input.into(), Turn::Continues, out);
     }
 
-    /// [`handle`](Self::handle) of the extended port. A driver that uses this port passes all inputs through it.
+    /// Like [`handle`](Self::handle), for the extended port. A driver that uses the extended port must use it for all
+    /// inputs.
     pub fn handle_extended(
         &mut self,
         now: Time,
@@ -37,7 +39,7 @@ impl Engine {
         self.step_extended(now, input.into(), Turn::Ends, out);
     }
 
-    /// [`gather`](Self::gather) of the extended port.
+    /// Like [`gather`](Self::gather), for the extended port.
     pub fn gather_extended(
         &mut self,
         now: Time,
@@ -47,8 +49,9 @@ impl Engine {
         self.step_extended(now, input.into(), Turn::Continues, out);
     }
 
-    /// Takes an open channel, and offers to seal its connection, as [`Links::open`](dhlrs_link::Links::open) describes. It
-    /// stands in place of [`LinkInput::Opened`](dhlrs_link::LinkInput::Opened), which makes no offer.
+    /// Registers an open channel, and offers to encrypt its connection, as [`Links::open`](dhlrs_link::Links::open)
+    /// describes. Use this method instead of [`LinkInput::Opened`](dhlrs_link::LinkInput::Opened), which does not offer
+    /// encryption.
     pub fn open_link(
         &mut self,
         now: Time,
@@ -73,7 +76,7 @@ impl Engine {
         self.step_plain(now, PortInput::ShutDown, Turn::Ends, out);
     }
 
-    /// [`shut_down`](Self::shut_down) of the extended port.
+    /// Like [`shut_down`](Self::shut_down), for the extended port.
     pub fn shut_down_extended(&mut self, now: Time, out: &mut Vec<ExtendedOutput>) {
         self.step_extended(now, PortInput::ShutDown, Turn::Ends, out);
     }
@@ -98,7 +101,7 @@ impl Engine {
         }
     }
 
-    /// Runs a step, and stands in for the driver where an output has no plain form.
+    /// Runs a step, and internally handles each output that the plain port cannot represent.
     fn step_plain(&mut self, now: Time, input: PortInput, turn: Turn, out: &mut Vec<Output>) {
         let (mut outputs, mut results) = (Vec::new(), Vec::new());
         self.step_extended(now, input, turn, &mut outputs);
@@ -186,6 +189,7 @@ fn released(output: PortOutput) -> ExtendedOutput {
         PortOutput::Work { store, work } => ExtendedOutput::Work { store, work },
         PortOutput::Admin { .. } => Output::Warning(NO_ADMIN.to_owned()).into(),
         PortOutput::Decided { store, line } => Output::Log { store, line }.into(),
+        PortOutput::Roster(_) => Output::Warning("this driver keeps no roster".to_owned()).into(),
         PortOutput::Names(names) => ExtendedOutput::Names(names),
         PortOutput::Member { store, output } => ExtendedOutput::Member { store, output },
     }
@@ -205,11 +209,11 @@ fn released_answer(call: CallId, answer: AnyAnswer) -> ExtendedOutput {
     Output::Answer { call, result }.into()
 }
 
-/// The answer to a call for which a peer has sent the reply of a later request.
+/// Returns the answer for a call that received an unexpected reply: a reply to a newer request type.
 fn unexpected_reply(call: CallId) -> Output {
     let refusal = Refusal::new(
         RefusalKind::Unsupported,
-        "the reply does not fit the request",
+        "the reply does not match the request",
     );
     Output::Answer {
         call,

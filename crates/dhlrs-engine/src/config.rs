@@ -15,14 +15,15 @@ pub struct Config {
     pub signer: Arc<dyn Signer>,
     /// Verifies the signatures of peers.
     pub verifier: Arc<dyn Verifier>,
-    /// Whether neighbours learn the process's name. `false` for a client: answers return to it by the route of its requests.
+    /// Whether neighbours learn the process's name. `false` for a client: answers return to a client along the route of
+    /// its requests.
     pub announced: bool,
     /// 32 random bytes. They must differ at each start.
     pub entropy: [u8; 32],
 }
 
 impl Config {
-    /// The process's name.
+    /// Returns the process's name.
     #[must_use]
     pub fn node(&self) -> &NodeName {
         &self.link.name

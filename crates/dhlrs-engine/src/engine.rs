@@ -1,4 +1,4 @@
-//! The engine: all links and stores of a process behind one port.
+//! The engine: all links and stores of a process behind one interface.
 
 mod link_events;
 mod status;
@@ -36,8 +36,8 @@ use crate::stores::Stores;
 
 /// One whole process as a state machine without IO.
 ///
-/// [`handle`](Self::handle) takes an input at the time `now` and appends the resulting outputs. The same inputs give the
-/// same outputs, so a whole cluster runs in one thread.
+/// [`handle`](Self::handle) takes an input at the time `now` and appends the resulting outputs. The same inputs produce
+/// the same outputs, so a whole cluster can run in one thread.
 pub struct Engine {
     config: Config,
     peers: Peers,
@@ -71,7 +71,7 @@ impl Engine {
         }
     }
 
-    /// Takes one input and appends the resulting outputs, in the order in which the driver must execute them.
+    /// Handles one input and appends the resulting outputs, in the order in which the driver must execute them.
     #[doc(hidden)]
     pub fn step(&mut self, now: Time, input: Input, turn: Turn, out: &mut Vec<Output>) {
         let router = Router {
@@ -94,36 +94,38 @@ impl Engine {
         step.run(input, turn);
     }
 
-    /// Monotonic time in ms at which [`Input::Tick`](crate::Input::Tick) is due.
-    /// `None`: no tick is due. Early and extra ticks are harmless.
+    /// Returns the monotonic time in ms at which [`Input::Tick`](crate::Input::Tick) is due. `None`: no tick is due.
+    /// Early and extra ticks are harmless.
     #[must_use]
     pub fn next_wake_ms(&self) -> Option<u64> {
         let due = [
             self.peers.links().deadline(),
             self.peers.next_round_ms(),
             self.requests.pending().next_deadline_ms(),
+            self.requests.probes.next_wake_ms(),
             self.writer.next_wake_ms(),
             self.watches.next_wake_ms(),
             self.cluster.next_wake_ms(),
             self.stores.next_wake_ms(),
+            self.replication.roster.save_ms,
         ];
         due.into_iter().flatten().min()
     }
 
-    /// The process's name.
+    /// Returns the process's name.
     #[must_use]
     pub fn node(&self) -> &NodeName {
         self.config.node()
     }
 
-    /// 32 pseudorandom bytes for a store's configuration. They differ for each store and at each start.
+    /// Returns 32 pseudorandom bytes for a store's configuration. They differ for each store and at each start.
     #[must_use]
     pub fn entropy_for(&self, store: &StoreName) -> [u8; 32] {
         let key = blake3::derive_key("dhlrs engine store 1", &self.config.entropy);
         *blake3::keyed_hash(&key, store.as_str().as_bytes()).as_bytes()
     }
 
-    /// The process's signer and verifier, for the configuration of a replicated store.
+    /// Returns the process's signer and verifier, for the configuration of a replicated store.
     #[must_use]
     pub fn keys(&self) -> Keys {
         Keys {
@@ -136,7 +138,7 @@ impl Engine {
     ///
     /// # Errors
     ///
-    /// Those of [`Store::new`]: the configuration is invalid.
+    /// The errors of [`Store::new`]: the configuration is invalid.
     pub fn open_store(
         &mut self,
         config: dhlrs_store::Config,
@@ -146,12 +148,12 @@ impl Engine {
         Ok(())
     }
 
-    /// Adds a rule store: rules make its nodes from the content of other stores of this process. Call this before any log is
-    /// read.
+    /// Adds a rule store: rules derive its nodes from the content of other stores of this process. Call this before any
+    /// log is read.
     ///
     /// # Errors
     ///
-    /// Those of [`open_store`](Self::open_store).
+    /// The errors of [`open_store`](Self::open_store).
     pub fn open_rules(
         &mut self,
         config: dhlrs_store::Config,
@@ -162,18 +164,18 @@ impl Engine {
         Ok(())
     }
 
-    /// Adds a store that [`Store::ruled`] or one of its kin has made.
+    /// Adds a store that was created by [`Store::ruled`] or a related constructor.
     #[doc(hidden)]
     pub fn add_rules(&mut self, store: Store) {
         self.stores.expect_rules();
         self.add_store(store);
     }
 
-    /// Adds a mirror: a read-only copy of another store, which follows its original.
+    /// Adds a mirror: a read-only copy of another store, which follows its source.
     ///
     /// # Errors
     ///
-    /// Those of [`Store::mirror`].
+    /// The errors of [`Store::mirror`].
     pub fn open_mirror(
         &mut self,
         config: dhlrs_store::Config,
@@ -185,11 +187,11 @@ impl Engine {
     }
 
     /// Adds a strong store, and makes the process a member of the cluster. All strong stores of a process belong to the
-    /// cluster of the first one.
+    /// cluster of the first strong store.
     ///
     /// # Errors
     ///
-    /// Those of [`Store::strong`].
+    /// The errors of [`Store::strong`].
     #[doc(hidden)]
     pub fn open_strong(
         &mut self,
@@ -203,7 +205,7 @@ impl Engine {
         Ok(())
     }
 
-    /// A store of this process. `None`: there is no store of this name.
+    /// Returns a store of this process. `None`: there is no store of this name.
     #[must_use]
     pub fn store(&self, name: &StoreName) -> Option<&Store> {
         self.stores.get(name)
@@ -214,60 +216,62 @@ impl Engine {
         self.stores.iter().map(|(_, store)| store)
     }
 
-    /// Like [`store`](Self::store), to register subscribers and resolvers.
+    /// Like [`store`](Self::store), but mutable, for registering subscribers and resolvers.
     pub fn store_mut(&mut self, name: &StoreName) -> Option<&mut Store> {
         self.stores.get_mut(name)
     }
 
-    /// Names the functions of the process with their options. Call it after the stores were added.
+    /// Registers the functions of the process with their options. Call it after the stores were added.
     #[doc(hidden)]
     pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         self.stores.know_functions(functions);
     }
 
-    /// Sets whether the process passes the requests of neighbours on, and announces its routes to them. By default it does.
-    /// Call this before the first link opens.
+    /// Sets whether the process relays its neighbours' requests, and announces its routes to neighbours. Relaying is on
+    /// by default. Call this before the first link opens.
     pub fn set_relay(&mut self, relays: bool) {
         self.peers.set_relay(relays);
     }
 
-    /// Refuses all requests of neighbours but reads, so that this process signs only its own writes. Events still arrive.
+    /// Refuses all requests from neighbours except reads, so that this process signs only its own writes. Replicated
+    /// events are still accepted.
     #[doc(hidden)]
     pub const fn refuse_writes_of_neighbours(&mut self) {
         self.requests.neighbours_only_read = true;
     }
 
-    /// Sets the most links. One key leaves a tenth of them to the others.
+    /// Sets the maximum number of links. A single key must leave a tenth of the links for other keys.
     #[doc(hidden)]
     pub const fn limit_links(&mut self, links: usize) {
         self.peers.limit_links(links);
     }
 
-    /// Whether an established connection is sealed. `None`: it is not established, or has ended.
+    /// Whether an established connection is encrypted. `None`: the connection is not established, or has ended.
     #[must_use]
     pub fn is_sealed(&self, link: LinkId) -> Option<bool> {
         self.peers.links().is_sealed(link)
     }
 
-    /// Demands that the peer of a dialled connection is admitted like one that dials. Call it before the first frame.
+    /// Makes the peer of this outgoing connection pass the same admission check as incoming peers. Call it before the
+    /// first frame.
     #[doc(hidden)]
     pub fn require_admission(&mut self, link: LinkId) {
         self.peers.require_admission(link);
     }
 
-    /// Refuses the peer of a connection unless it seals. Call it before the first frame.
+    /// Refuses the peer of a connection unless it encrypts the link. Call it before the first frame.
     #[doc(hidden)]
     pub fn require_seal(&mut self, link: LinkId) {
         self.peers.require_seal(link);
     }
 
-    /// Refuses the peer of a connection unless the access file has its key. Call it before the first frame.
+    /// Refuses the peer of a connection unless the access file lists the peer's key. Call it before the first frame.
     #[doc(hidden)]
     pub fn require_listing(&mut self, link: LinkId) {
         self.peers.require_listing(link);
     }
 
-    /// The principals that the keys of a holder would be, on loopback and elsewhere.
+    /// Returns the principals that a holder's keys would map to, both on loopback and on other connections.
     #[doc(hidden)]
     #[must_use]
     pub fn principals_of(&self, holder: &Holder) -> Vec<(PublicKey, Arc<Principal>)> {
@@ -281,8 +285,8 @@ impl Engine {
         self.peers.admits_key(key)
     }
 
-    /// The processes to which a further link would bring nothing: neighbours, and those behind a neighbour that has a copy of
-    /// each replicated store.
+    /// Returns the processes that need no additional link: neighbours, and processes reached through a neighbour that
+    /// has a replica of every replicated store.
     #[doc(hidden)]
     pub fn reached(&self) -> impl Iterator<Item = &NodeName> {
         let has_all = |neighbour| {
@@ -298,14 +302,21 @@ impl Engine {
             .map(|(name, _)| name)
     }
 
-    /// Takes over the last [`Output::Names`] of an earlier start.
+    /// Restores the last [`Output::Names`] of a previous run.
     #[doc(hidden)]
     pub fn recall_names(&mut self, names: impl IntoIterator<Item = KnownName>) {
         self.replication.names.restore(names);
     }
 
-    /// Makes a broker's topic a neighbour of one store, under the name `node`. The store's messages to it come as
-    /// [`Output::Topic`](crate::Output::Topic). Like all changes of topics, this takes effect with the next input.
+    /// Restores the last [`Output::Roster`] of a previous run. Without this call, the engine never emits that output.
+    #[doc(hidden)]
+    pub fn recall_roster(&mut self, rows: Vec<dhlrs_wire::KnownReplica>) {
+        self.replication.roster.restore(rows);
+    }
+
+    /// Makes a broker's topic a neighbour of one store, under the name `node`. The store's messages to the topic are
+    /// emitted as [`Output::Topic`](crate::Output::Topic). Like all changes of topics, this takes effect with the next
+    /// input.
     pub fn open_topic(&mut self, store: &StoreName, node: NodeName, key: PublicKey) -> FeedLinkId {
         let link = self.replication.next_link_id();
         self.replication
@@ -314,7 +325,7 @@ impl Engine {
         link
     }
 
-    /// Passes messages that were read from a topic to its store.
+    /// Passes messages that were read from a topic to the topic's store.
     pub fn topic_says(&mut self, link: FeedLinkId, messages: impl IntoIterator<Item = Vec<u8>>) {
         for bytes in messages {
             self.replication.topics.receive(link, bytes);

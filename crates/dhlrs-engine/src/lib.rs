@@ -1,7 +1,7 @@
-//! A whole process as a state machine: stores, links, names, routes, requests and streams.
+//! A whole dhlrs process as a sans-IO state machine: stores, links, names, routes, requests and streams.
 //!
-//! An [`Engine`] takes inputs and returns instructions. The driver does all IO: sockets, files, timers and the code of
-//! resolvers. `dhlrs-node` drives an engine with tokio, a test with a loop.
+//! An [`Engine`] accepts inputs and returns instructions. Its driver handles sockets, files and timers, and runs the
+//! resolvers. `dhlrs-node` drives an engine on tokio; a test can drive one in a plain loop.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -37,7 +37,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! No IO, no clock, no random source: the same inputs give the same outputs.
+//! The engine is deterministic. It uses no IO, clock or random source, so the same inputs produce the same outputs.
 
 mod access;
 mod blobs;
@@ -65,7 +65,7 @@ pub use replication::topic_sync::checkpoints::checkpoint_records;
 pub use replication::topic_sync::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
 pub use requests::pending::PENDING_OF_PEER_MAX;
 
-// For the other crates of this workspace.
+// Exported for the other crates of this workspace.
 #[doc(hidden)]
 pub use client::outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};
 #[doc(hidden)]

@@ -36,9 +36,9 @@ pub(crate) struct Peers {
     key: PublicKey,
     /// Whether neighbours learn the name of this process.
     is_announced: bool,
-    /// A further name that the process announces: that of its cluster.
+    /// An additional name that the process announces: its cluster's name.
     alias: Option<NodeName>,
-    /// Whether the process passes the requests of neighbours on.
+    /// Whether the process relays its neighbours' requests.
     relays: bool,
     links: Links,
     gate: Gate,
@@ -50,7 +50,7 @@ pub(crate) struct Peers {
     connected: BTreeMap<NodeName, Neighbour>,
     queues: SendQueues,
     slicing: Slicing,
-    /// Number of refused frames and messages, beside those that the links count.
+    /// Number of refused frames and messages, in addition to the refusals that the links count.
     refused_messages: u64,
 }
 
@@ -62,7 +62,8 @@ pub(crate) struct Neighbour {
     announced: Option<Vec<Route>>,
     /// Whether the neighbour has sent an announcement.
     has_announced: bool,
-    /// Difference in ms between the neighbour's wall clock and ours at its greeting. Positive: the neighbour's is ahead.
+    /// Difference in ms between the neighbour's wall clock and ours at its greeting. Positive: the neighbour's clock is
+    /// ahead.
     pub(crate) clock_ahead_ms: i64,
 }
 
@@ -74,7 +75,7 @@ impl Neighbour {
     }
 }
 
-/// An output of the links that is no frame.
+/// Any output of the links other than a frame.
 #[derive(Debug)]
 pub(crate) enum LinkEvent {
     Up {
@@ -138,6 +139,10 @@ impl Peers {
         &self.routes
     }
 
+    pub(crate) const fn routes_mut(&mut self) -> &mut Routes {
+        &mut self.routes
+    }
+
     pub(crate) const fn relays(&self) -> bool {
         self.relays
     }
@@ -150,10 +155,10 @@ impl Peers {
         self.connected.get(name)
     }
 
-    /// The connected neighbour that reaches a process.
+    /// Returns the connected neighbour through which `target` is reached.
     pub(crate) fn next_hop(&self, target: &NodeName) -> Option<&Arc<Peer>> {
-        // A connected neighbour is always reached directly, even before it has announced its name and if others announce the
-        // same name: the link has proven its identity.
+        // A connected neighbour is always reached directly, because the link has proven its identity. This applies even
+        // before the neighbour has announced its name, and even if other neighbours announce the same name.
         let direct = self.neighbour(target);
         let neighbour = direct
             .filter(|direct| direct.has_proven_name())
@@ -166,13 +171,13 @@ impl Peers {
         self.links.medium(peer) == Some(Medium::Slow)
     }
 
-    /// Whether the neighbour has [`THIN_LEVEL`].
+    /// Whether the neighbour's protocol level is at least [`THIN_LEVEL`].
     pub(crate) fn suits_thin_lines(&self, peer: &Peer) -> bool {
         self.links.level(peer) >= Some(THIN_LEVEL)
     }
 
-    /// Whether a late answer of this neighbour is still on its way. A release may drop an answer, but by radio a repetition
-    /// is the greater risk.
+    /// Whether to assume that an overdue answer from this neighbour will still arrive. An older release may drop
+    /// answers, but over radio a retry is the greater risk.
     pub(crate) fn will_answer(&self, peer: &Peer) -> bool {
         self.links.link(peer).is_some() && (self.suits_thin_lines(peer) || self.is_slow(peer))
     }
@@ -207,15 +212,16 @@ impl Peers {
         self.links.require_listing(link);
     }
 
-    /// Whether a neighbour can decode messages of this level, or pass them on.
+    /// Whether a neighbour can decode or relay messages of this protocol level.
     pub(crate) fn accepts(&self, peer: &Peer, level: u16) -> bool {
-        // Without a session the level is unknown. The message is then dropped, and its request refused when the loss of the
-        // session is noticed.
+        // Without a session the peer's protocol level is unknown. The message is then dropped, and its request is
+        // refused when the loss of the session is noticed.
         let theirs = self.links.level(peer);
         theirs.is_none_or(|theirs| theirs >= level.min(RELAY_LEVEL))
     }
 
-    /// Calls the links. Their frames leave at once, so that no reaction to one of their events overtakes them.
+    /// Calls the links. The resulting frames are output immediately, so that no reaction to a link event overtakes
+    /// those frames.
     pub(crate) fn with_links<T>(
         &mut self,
         out: &mut Vec<Output>,
@@ -266,7 +272,7 @@ impl Peers {
         self.events.pop_front()
     }
 
-    /// Adds a neighbour whose connection is established. `clock_ms` is its wall clock at its greeting.
+    /// Adds a neighbour whose connection is established. `clock_ms` is the wall-clock time in the neighbour's greeting.
     pub(crate) fn add(
         &mut self,
         now: Time,
@@ -294,7 +300,7 @@ impl Peers {
         }
     }
 
-    /// Whether a neighbour is listed as connected, and has no connection any more.
+    /// Whether a neighbour is listed as connected, although its connection has ended.
     pub(crate) fn is_gone(&self, peer: &Arc<Peer>) -> bool {
         self.links.link(peer).is_none()
             && self
@@ -313,13 +319,15 @@ impl Peers {
         self.routes.announced(&self.node, from, routes)
     }
 
-    /// Notes that a neighbour has sent an announcement. Returns whether it is the first one of its connection.
+    /// Records that a neighbour has sent an announcement. Returns whether this is the first announcement on the
+    /// connection.
     pub(crate) fn note_announcement(&mut self, from: &NodeName) -> bool {
         let neighbour = self.connected.get_mut(from);
         neighbour.is_some_and(|neighbour| !std::mem::replace(&mut neighbour.has_announced, true))
     }
 
-    /// Takes a message of a link. `None`: it is a slice that completes no message, or it is invalid.
+    /// Handles a message from a link. Returns `None` if the message is invalid, or is a slice that completes no
+    /// message.
     pub(crate) fn receive(
         &mut self,
         now: Time,
@@ -336,7 +344,7 @@ impl Peers {
         self.decode(now, peer, &whole?, out)
     }
 
-    /// Decodes a message, or its header. `None`: it is invalid, and the connection was ended.
+    /// Decodes a message, or its header. `None`: the message is invalid, and the connection was ended.
     fn decode(
         &mut self,
         now: Time,
@@ -348,7 +356,7 @@ impl Peers {
             Ok(message) => return Some(message.into()),
             Err(error) => error,
         };
-        // A neighbour that passes on only the messages that it can decode sends none of a later build.
+        // Only a neighbour that can relay undecoded messages may send a message from a newer build.
         if self.accepts(peer, RELAY_LEVEL)
             && let Some(opaque) = Opaque::decode(bytes)
         {
@@ -382,7 +390,7 @@ impl Peers {
         self.refused_messages += 1;
     }
 
-    /// The number of frames, messages and connections that were refused since the start.
+    /// Returns the number of frames, messages and connections that were refused since the start.
     pub(crate) fn refused(&self) -> u64 {
         let counters = self.links.counters();
         self.refused_messages + counters.malformed + counters.violations + counters.bad_signatures

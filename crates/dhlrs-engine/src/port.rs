@@ -45,7 +45,7 @@ pub enum Input {
     },
     /// An event on a connection.
     Link(LinkInput),
-    /// A channel has moved bytes of a frame that is not whole yet.
+    /// A channel has transferred part of a frame.
     Advanced { link: LinkId },
     /// Sends a request to a process, or to one of its stores.
     Request {
@@ -54,7 +54,7 @@ pub enum Input {
         store: Option<StoreName>,
         request: AnyRequest,
         timeout_ms: u64,
-        /// Whether the caller has named no timeout. Then a long read of a local store may take longer.
+        /// Whether the caller specified no timeout. If so, a long read of a local store may exceed the default timeout.
         is_default_timeout: bool,
     },
     /// Writes to a local or remote store. Each write is applied at most once, and in the order of the calls.
@@ -65,19 +65,19 @@ pub enum Input {
         extras: Vec<Extra>,
         cause: Vec<SubscriberId>,
         timeout_ms: u64,
-        /// The principal that the history of a local store names. `None`: this process writes for itself.
+        /// The principal that the history of a local store records. `None`: this process writes for itself.
         principal: Option<Arc<Principal>>,
     },
-    /// Opens a stream of changes. It resumes by itself after a lost link.
+    /// Opens a stream of changes. The stream resumes automatically after a lost link.
     Watch {
         call: CallId,
         target: StoreAddress,
         watch: Watch,
-        /// Whether it ends instead when its node is away, or is a member without a leader.
+        /// Whether the stream ends, instead of resuming, when its node is unreachable or is a member without a leader.
         ends_if_away: bool,
         timeout_ms: u64,
     },
-    /// Opens the notices of a live query. They resume like a watch, and then begin with a notice.
+    /// Opens a live query's stream of notices. The stream resumes like a watch, and sends a notice after resuming.
     WatchSearch {
         call: CallId,
         target: StoreAddress,
@@ -85,13 +85,13 @@ pub enum Input {
         ends_if_away: bool,
         timeout_ms: u64,
     },
-    /// The caller of a watch can take more changes.
+    /// The caller of a watch can accept more changes.
     Credit { call: CallId, changes: u32 },
     /// The caller no longer waits for the answer. A write is executed anyway.
     Cancel { call: CallId },
     /// The process is about to stop: closes the request sessions that have no unanswered writes.
     Close,
-    /// The process stops: ends all connections and link sessions. It follows [`Input::Close`].
+    /// The process stops: ends all connections and link sessions. Send this input after [`Input::Close`].
     ShutDown,
     /// A part of a store's recovered log.
     Recovered {
@@ -99,14 +99,15 @@ pub enum Input {
         chunk: Recovered,
         last: bool,
     },
-    /// A ticket of a store is on disk: the answer to [`Output::Persist`].
+    /// A commit group of a store is on disk: the answer to [`Output::Persist`].
     Durable { store: StoreName, ticket: u64 },
-    /// Persisting a ticket failed: it may or may not be on disk. The store is fenced until its log has been recovered again.
+    /// Persisting a commit group failed: it may or may not be on disk. The store is fenced until its log has been recovered
+    /// again.
     PersistFailed { store: StoreName, message: String },
     /// The answer to [`Output::Checkpoint`]: the checkpoint was written, or writing it failed.
     ///
-    /// While the log is read for the first time, hand this over once behind the records that the newest checkpoint covers,
-    /// unless the reading began at that checkpoint.
+    /// During the first read of the log, send this input once after the records that the newest checkpoint covers,
+    /// unless the read started at that checkpoint.
     Checkpointed { store: StoreName, is_written: bool },
     /// A resolver's result: the answer to [`Output::Resolve`].
     Resolved {
@@ -132,12 +133,13 @@ pub enum Input {
     },
     /// The result of an [`Output::Work`].
     Worked { store: StoreName, worked: Worked },
-    /// A message of the Raft group of a strong store.
+    /// A message from the Raft group of a strong store.
     Member {
         store: StoreName,
         input: MemberInput,
     },
-    /// The present content of the access file. From the first one on, a dialled peer needs a right too.
+    /// The current content of the access file. After the first such input, peers that this process dials also need a
+    /// right.
     Access(AccessList),
     /// The answer to an [`Output::Admin`].
     Administered {
@@ -153,19 +155,19 @@ pub enum Input {
 pub struct Write {
     /// The edits.
     pub edits: Vec<GuardedEdit>,
-    /// `true`: one refused edit refuses the whole write. `false`: refused edits are skipped.
+    /// `true`: if any edit is refused, the whole write is refused. `false`: refused edits are skipped.
     pub atomic: bool,
     /// The incarnation to which the revisions in `if_revision` belong. A store in another incarnation refuses the write.
     /// `None`: any incarnation.
     pub incarnation: Option<Incarnation>,
     /// The reason for the write, for people and for filters.
     pub reason: Option<String>,
-    /// Events of kinds that the tree does not know. They follow the edits. Only replicated stores accept them.
+    /// Non-tree events. They follow the edits. Only replicated stores accept them.
     pub emitted: Vec<OtherEvent>,
 }
 
 impl Write {
-    /// A transaction without further options.
+    /// Creates a transaction without further options.
     pub(crate) const fn atomic(edits: Vec<GuardedEdit>, reason: Option<String>) -> Self {
         Self {
             edits,
@@ -176,7 +178,7 @@ impl Write {
         }
     }
 
-    /// The write in its wire format. The session that sends it sets `msg_id`.
+    /// Returns the write in its wire format. The session that sends it sets `msg_id`.
     pub(crate) fn into_intent(self, stamp: Stamp, cause: Vec<SubscriberId>) -> Intent {
         let Self {
             edits,
@@ -201,7 +203,7 @@ impl Write {
     }
 }
 
-/// An instruction to the driver. Execute instructions in the order in which the engine gives them.
+/// An instruction to the driver. Execute instructions in the order in which the engine emits them.
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum Output {
@@ -211,7 +213,7 @@ pub enum Output {
     Close { link: LinkId },
     /// A connection is established.
     LinkUp { link: LinkId, peer: Arc<Peer> },
-    /// A neighbour has sent its first announcement of the names that it reaches.
+    /// A neighbour has sent its first announcement of the node names that it can reach.
     Announced { peer: Arc<Peer> },
     /// A connection has ended.
     LinkDown {
@@ -236,8 +238,8 @@ pub enum Output {
     /// The driver may delete all checkpoints of a store except the newest, and the part of the log that the newest covers.
     Prune { store: StoreName },
     /// Execute a request on a store's local blobs, then report [`Input::Blob`]. Run the jobs of one store one after the
-    /// other. At most [`BLOB_JOBS_MAX`](crate::BLOB_JOBS_MAX) jobs are unanswered at a time; the driver may refuse any
-    /// beyond that.
+    /// other. At most [`BLOB_JOBS_MAX`](crate::BLOB_JOBS_MAX) jobs are unanswered at a time; the driver may refuse jobs
+    /// above this limit.
     Blob {
         store: StoreName,
         job: u64,
@@ -272,7 +274,7 @@ pub enum Output {
     Decided { store: StoreName, line: String },
     /// The answer to a call.
     Answer { call: CallId, result: AnyAnswer },
-    /// The next piece of a watch's stream.
+    /// The next delivery of a watch's stream.
     Deliver { call: CallId, delivery: Delivery },
     /// A warning for the operator.
     Warning(String),
@@ -281,19 +283,21 @@ pub enum Output {
         link: dhlrs_feed::FeedLinkId,
         message: ToTopic,
     },
-    /// Delete the whole blobs of a store, except for the named ones, then report [`Input::PrunedBlobs`]. The job keeps its
-    /// place among those of [`Output::Blob`].
+    /// Delete all complete blobs of a store that are not in `named`, then report [`Input::PrunedBlobs`]. Run this job
+    /// in order with the [`Output::Blob`] jobs.
     PruneBlobs {
         store: StoreName,
         job: u64,
         named: BTreeSet<BlobHash>,
         dry_run: bool,
     },
-    /// Run this in another thread, then report [`Input::Worked`].
+    /// Run this job in another thread, then report [`Input::Worked`].
     Work { store: StoreName, work: Work },
-    /// The remembered names of neighbours have changed, the oldest first. A driver may keep them for the next start.
+    /// The last contacts with replicas, which the driver keeps for the next start.
+    Roster(Vec<dhlrs_wire::KnownReplica>),
+    /// The updated list of remembered neighbour names, oldest first. A driver may store the list for the next start.
     Names(Vec<KnownName>),
-    /// Execute a request of this key, which has the right to it, then report [`Input::Administered`].
+    /// Execute an already authorised request from this key, then report [`Input::Administered`].
     Admin {
         id: u64,
         caller: PublicKey,
@@ -306,16 +310,17 @@ pub enum Output {
     },
 }
 
-/// A message from a replica to a broker's topic. The replica repeats lost messages.
+/// A message from a replica to a broker's topic. The replica resends lost messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ToTopic {
     /// A gossip message, as the replica sends it to any neighbour.
     Says(Vec<u8>),
-    /// A request for the checkpoint of a Mark. Answer it with [`Engine::topic_answers`](crate::Engine::topic_answers).
+    /// A request for the checkpoint of a compaction point. Answer it with
+    /// [`Engine::topic_answers`](crate::Engine::topic_answers).
     Asks {
         /// The request's number, for the answer.
         id: u64,
-        /// The number of the Mark.
+        /// The sequence number of the compaction point.
         mark: u64,
         /// Index of the piece, from 0. `None` requests the outline.
         piece: Option<u32>,

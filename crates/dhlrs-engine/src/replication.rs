@@ -1,71 +1,85 @@
 //! Gossip between the replicas of this process and those of its neighbours.
 //!
-//! The replicas decide what to send. This module only keeps their links: one for each neighbour that has announced its name,
-//! for as long as the connection to it lasts.
+//! The replicas decide what to send. This module only manages their links: one link for each neighbour that has
+//! announced its name, for as long as the connection to that neighbour lasts.
 
 pub(crate) mod names;
 mod pack;
 mod roots;
+mod roster;
 pub(crate) mod topic_links;
 pub(crate) mod topic_sync;
+mod twins;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use dhlrs_clock::Time;
 use dhlrs_feed::{FeedLinkId, LinkOptions};
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::port::Input as StoreInput;
 use dhlrs_store::{Gossip, Neighbour, Store};
-use dhlrs_wire::Message;
 use dhlrs_wire::access::{Right, writable_paths};
+use dhlrs_wire::{Message, Problem};
 
+use crate::peers::Peers;
 use crate::port::{Output, ToTopic};
 use crate::replication::names::KnownNames;
+use crate::replication::roster::Roster;
 use crate::replication::topic_links::TopicLinks;
+use crate::replication::twins::Twins;
 use crate::requests::Router;
+use crate::stores::Stores;
 
-/// Unknown store ids of one neighbour whose cause is looked for.
+/// Maximum number of unknown store ids per neighbour that are diagnosed.
 const UNKNOWN_IDS_MAX: usize = 256;
-/// The first level whose replicas merge shares.
+/// The first protocol level whose replicas merge shares.
 const SHARES_LEVEL: u16 = 4;
 /// Maximum size in bytes of a replica's message on a slow link.
 const SLOW_MESSAGE_BYTES_MAX: usize = 2 << 10;
-/// Maximum size in bytes of a replica's runs in flight on a slow link. With their headers, they fit one pack.
+/// Maximum size in bytes of a replica's event batches in flight on a slow link. With their headers, the batches fit one
+/// compressed message (pack).
 const SLOW_WINDOW_BYTES_MAX: usize = pack::PACK_BYTES * 3 / 4;
-/// Time in ms between two looks whether slow links are busy.
+/// Interval in ms between checks of whether slow links are busy.
 const SLOW_LOOK_MS: u64 = 30_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Replication {
     links: BTreeMap<FeedLinkId, GossipLink>,
     link_ids: BTreeMap<NodeName, FeedLinkId>,
-    /// The number of the newest link, to a neighbour or to a topic.
+    /// The id of the newest link, to a neighbour or to a topic.
     last_link: u64,
     /// Stores that were added since the last input, and do not know the connected neighbours yet.
     new_stores: Vec<StoreName>,
-    /// The messages of this step that leave in packs, by link and store id.
+    /// The messages of this step that will be sent in packs, keyed by link and store id.
     unpacked: BTreeMap<(FeedLinkId, [u8; 32]), Vec<Vec<u8>>>,
-    /// Monotonic time in ms from which the next tick looks at the slow links.
+    /// Monotonic time in ms from which the next tick checks the slow links.
     next_look_ms: u64,
     pub(crate) topics: TopicLinks,
     pub(crate) names: KnownNames,
+    pub(crate) roster: Roster,
+    pub(crate) twins: Twins,
 }
 
 #[derive(Debug)]
 struct GossipLink {
     peer: Arc<Peer>,
+    level: u16,
+    incarnation: [u8; 16],
+    /// The stores for which the neighbour is on another branch of the control log.
+    forked_stores: BTreeSet<StoreName>,
     /// The store ids that the neighbour has gossiped about, and that no store of this process has.
     unknown_ids: BTreeSet<[u8; 32]>,
-    /// The stores that have another root at the neighbour, each with a description of both roots.
+    /// The stores for which the neighbour has a different root key, each with a description of both keys.
     other_roots: BTreeMap<StoreName, String>,
-    /// Whether the neighbour takes packs, and the link is a radio.
+    /// Whether the neighbour accepts packs, and the link is a radio.
     is_packed: bool,
     /// The stores of this process that the neighbour has gossiped about.
     shared_stores: BTreeSet<StoreName>,
-    /// The stores of which the neighbour has a copy, and no right to one.
+    /// The stores that the neighbour replicates without permission.
     denied_stores: BTreeSet<StoreName>,
-    /// Whether a warning has said that the neighbour cannot merge shares.
+    /// Whether a warning was logged that the neighbour cannot merge shares.
     is_reported_outdated: bool,
 }
 
@@ -91,10 +105,30 @@ impl Replication {
 
     /// Opens a gossip link to a neighbour that has announced its own name: it may have replicas.
     pub(crate) fn open(&mut self, router: &mut Router<'_>, peer: &Arc<Peer>) {
+        let incarnation = router
+            .peers
+            .links()
+            .incarnation_of(peer)
+            .unwrap_or_default();
+        if let Some(old) = self
+            .link_ids
+            .get(&peer.name)
+            .and_then(|id| self.links.get(id))
+            && old.peer == *peer
+            && old.incarnation != incarnation
+            && self
+                .twins
+                .note_takeover(router.now, peer, old.incarnation, incarnation)
+        {
+            router.warn(twins::twins_of(peer));
+        }
         self.close(router, &peer.name);
         let id = self.next_link_id();
         let link = GossipLink {
             peer: peer.clone(),
+            level: router.peers.links().level(peer).unwrap_or(1),
+            incarnation,
+            forked_stores: BTreeSet::new(),
             unknown_ids: BTreeSet::new(),
             other_roots: BTreeMap::new(),
             is_packed: router.peers.is_slow(peer) && router.peers.suits_thin_lines(peer),
@@ -114,14 +148,15 @@ impl Replication {
         let Some(link) = self.link_ids.remove(peer) else {
             return;
         };
+        self.note_contact(router, link);
         self.links.remove(&link);
         for store in router.stores.names() {
             router.store_input(&store, StoreInput::Gossip(Gossip::Closed { link }));
         }
     }
 
-    /// Passes gossip from a neighbour to its store. Replicas send their gossip to all neighbours, so gossip about a store that
-    /// this process lacks is no fault, unless it has a store of that name.
+    /// Passes gossip from a neighbour to its store. Replicas send their gossip to all neighbours, so gossip about a
+    /// store that this process lacks is not an error, unless this process has a store with the same name.
     pub(crate) fn receive(
         &mut self,
         router: &mut Router<'_>,
@@ -148,7 +183,8 @@ impl Replication {
             }
             return;
         }
-        if link.shared_stores.insert(store.clone()) && link.shared_stores.len() == 1 {
+        let is_new = link.shared_stores.insert(store.clone());
+        if is_new && link.shared_stores.len() == 1 {
             self.names.remember(peer, router.out);
         }
         let received = |bytes| StoreInput::Gossip(Gossip::Received { link: id, bytes });
@@ -175,10 +211,36 @@ impl Replication {
                 peer.name
             ));
         }
+        let has_forked = router
+            .stores
+            .get(&store)
+            .is_some_and(|own| own.is_on_other_branch(id))
+            && link.forked_stores.insert(store.clone());
+        if has_forked {
+            router.warn(format!(
+                "store {store}: {}",
+                roster::other_branch(&peer.name)
+            ));
+        }
+        if is_new || has_forked {
+            self.note_contact(router, id);
+        }
+    }
+
+    /// Returns the problems that prevent replication with neighbours.
+    pub(crate) fn problems(&mut self, now: Time, peers: &Peers, stores: &Stores) -> Vec<Problem> {
+        let own = Peer {
+            key: peers.key(),
+            name: peers.node().clone(),
+        };
+        let mut problems = self.fork_problems(now, stores);
+        problems.extend(self.root_problems());
+        problems.extend(self.twin_problems(now, &own, stores));
+        problems
     }
 
     /// Sends a replica's gossip to a neighbour or topic. If the link's session has no room, the gossip is dropped: the
-    /// replica repeats lost messages.
+    /// replica resends lost messages.
     pub(crate) fn send(
         &mut self,
         router: &mut Router<'_>,
@@ -200,7 +262,7 @@ impl Replication {
         }
     }
 
-    /// Sends the gossip that this step has gathered for slow links. Returns whether there was any.
+    /// Sends the gossip that this step has gathered for slow links. Returns whether any gossip was pending.
     pub(crate) fn send_packs(&mut self, router: &mut Router<'_>) -> bool {
         let has_any = !self.unpacked.is_empty();
         while let Some(((link, store), messages)) = self.unpacked.pop_first() {
@@ -213,7 +275,7 @@ impl Replication {
         has_any
     }
 
-    /// Stops the timers of replicas for the slow links that still carry messages, or wait for airtime.
+    /// Pauses the replicas' resend timers for slow links that are still carrying messages, or waiting for airtime.
     pub(crate) fn look_at_slow_links(&mut self, router: &mut Router<'_>) {
         if router.now.monotonic_ms < self.next_look_ms {
             return;
@@ -237,7 +299,7 @@ impl Replication {
         }
     }
 
-    /// Whether a neighbour has a copy of this store.
+    /// Whether a neighbour has a replica of this store.
     pub(crate) fn shares(&self, neighbour: &NodeName, store: &StoreName) -> bool {
         let link = self
             .link_ids
@@ -290,6 +352,6 @@ fn introduce(router: &mut Router<'_>, store: &StoreName, link: FeedLinkId, peer:
 
 fn denied_copy(peer: &Peer) -> String {
     format!(
-        "nothing is exchanged with the copy of {peer}, because its key has no right to the whole store"
+        "nothing is exchanged with the replica of {peer}, because its key has no right to the whole store"
     )
 }

@@ -1,13 +1,15 @@
-//! The one path of all requests: to a local store, to this process, or to the next neighbour on the route, and back.
+//! The router: sends every request to a local store, to this process or to the next neighbour on the route, and routes
+//! the answer back.
 //!
-//! The router never calls the parts that use it. It queues an [`Event`] for them, which the engine passes on before it takes
-//! anything else. So an immediate refusal reaches a part like any other answer.
+//! The router never calls the engine components that use it. Instead it queues an [`Event`], which the engine delivers
+//! before handling anything else. So a component receives an immediate refusal like any other answer.
 
 mod access;
 mod answers;
 mod bulk;
 mod decisions;
 mod dispatch;
+mod failover;
 mod inbound;
 mod last;
 pub(crate) mod origin;
@@ -26,6 +28,7 @@ use crate::cluster::Cluster;
 use crate::peers::Peers;
 use crate::peers::send_queue::Unsent;
 use crate::port::{CallId, Output};
+use crate::requests::failover::Probes;
 use crate::requests::last::LastRequest;
 use crate::requests::origin::{Origin, Requester};
 use crate::requests::pending::{PendingTable, Place};
@@ -34,16 +37,17 @@ use crate::stores::Stores;
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
     pending: PendingTable,
+    pub(crate) probes: Probes,
     events: VecDeque<Event>,
     pub(crate) last: LastRequest,
-    /// Whether all requests of neighbours but reads are refused.
+    /// Whether all requests from neighbours except reads are refused.
     pub(crate) neighbours_only_read: bool,
 }
 
-/// A message of the router to a part of the engine that uses it.
+/// A message from the router to a part of the engine that uses the router.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// A request that names no store, or concerns a store's attachments. Answer it with [`Router::complete`].
+    /// A request that specifies no store, or concerns a store's attachments. Answer it with [`Router::complete`].
     Request {
         id: u64,
         source: NodeName,
@@ -53,11 +57,11 @@ pub(crate) enum Event {
     /// A request for an attachment was cancelled, or has timed out.
     BlobRequestEnded(u64),
     Answer(Requester, AnyAnswer),
-    /// The next piece of a watch by this process's own code.
+    /// The next delivery for a watch that this process's own code has opened.
     Delivery(CallId, Delivery),
 }
 
-/// The requests, with the parts below them, for the time of one input.
+/// The request table and the engine parts that it depends on, borrowed while one input is handled.
 pub(crate) struct Router<'a> {
     pub(crate) now: Time,
     pub(crate) out: &'a mut Vec<Output>,
@@ -70,18 +74,18 @@ pub(crate) struct Router<'a> {
 /// A request that was not dispatched yet.
 struct NewRequest {
     origin: Origin,
-    /// The neighbour, or the caller for whom this process writes. `None`: this process asks for itself.
+    /// The neighbour, or the caller for whom this process writes. `None`: this process makes the request for itself.
     principal: Option<Arc<Principal>>,
-    /// The process that made the request: this one, or the one that the neighbour names.
+    /// The process that made the request: this process, or the source that the neighbour specifies.
     source: NodeName,
     target: NodeName,
     /// The store that gets the request. `None`: the process itself.
     store: Option<StoreName>,
-    /// Whether the neighbour names itself as the source.
+    /// Whether the neighbour specifies itself as the source.
     is_of_neighbour: bool,
-    /// Whether an admin makes the request itself.
+    /// Whether the request comes directly from an admin, and was not relayed.
     is_of_admin: bool,
-    /// Number of processes that the request may still pass.
+    /// Number of processes that the request may still pass through.
     hops: u8,
     body: Body,
     timeout_ms: u64,
@@ -90,7 +94,7 @@ struct NewRequest {
 #[derive(Debug)]
 pub(crate) enum Body {
     Known(AnyRequest),
-    /// The request of a later build.
+    /// An undecoded request from a newer build.
     Unknown(Vec<u8>),
 }
 
@@ -106,7 +110,8 @@ impl Body {
         }
     }
 
-    /// Whether the request moves a part of an attachment. Its caller limits only the time without progress.
+    /// Whether the request transfers a part of an attachment. The caller's timeout then limits only the time without
+    /// progress.
     fn is_transfer(&self) -> bool {
         matches!(self, Self::Known(AnyRequest::Blob(request)) if !matches!(**request, BlobRequest::Find(_)))
     }
@@ -176,7 +181,8 @@ impl Router<'_> {
         request: AnyRequest,
         timeout_ms: u64,
     ) -> NewRequest {
-        // A session belongs to one source, and the next leader continues those of forwards.
+        // A strong store sends requests under the cluster's name. A session belongs to one source name, and the next
+        // leader must be able to continue the forwards' sessions.
         let is_of_cluster =
             matches!(&origin, Origin::Store { store, .. } if self.stores.is_strong(store));
         let source = self
@@ -199,19 +205,19 @@ impl Router<'_> {
         }
     }
 
-    /// Notes a request that a broker's topic will answer, and returns its number.
+    /// Records a request that a broker's topic will answer, and returns the request id.
     pub(crate) fn await_topic(&mut self, origin: Origin, timeout_ms: u64) -> u64 {
         self.requests
             .pending
             .insert(self.now, origin, Place::Topic, false, timeout_ms)
     }
 
-    /// Lets a request wait for a part of the engine that is sure to answer it.
+    /// Removes the deadline of a request that a part of the engine is certain to answer.
     pub(crate) fn lift_deadline(&mut self, id: u64) {
         self.requests.pending.lift_deadline(id);
     }
 
-    /// The name of this process.
+    /// Returns the name of this process.
     pub(crate) const fn node(&self) -> &NodeName {
         self.peers.node()
     }
@@ -231,7 +237,7 @@ impl Router<'_> {
 
     /// Sends the messages that wait for a neighbour, because its session has room again.
     pub(crate) fn flush(&mut self, peer: &Arc<Peer>) {
-        // Members first: a flood of writes must not look like a dead leader.
+        // Send cluster messages first: a flood of writes must not look like a dead leader.
         self.cluster.flush(self.now, self.peers, peer, self.out);
         let left_ms = |id| self.requests.pending.left_ms(self.now, id);
         self.peers.flush(self.now, peer, left_ms, self.out);

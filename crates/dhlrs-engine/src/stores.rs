@@ -1,5 +1,6 @@
 //! The stores of this process, and the queue of their outputs.
 
+mod shards;
 mod sources;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -9,24 +10,27 @@ use dhlrs_path::StoreName;
 use dhlrs_store::port::{Input, Output, Turn};
 use dhlrs_store::{Recovered, Role, Store};
 
+use shards::ShardNotes;
+
 #[derive(Debug, Default)]
 pub(crate) struct Stores {
     by_name: BTreeMap<StoreName, Store>,
-    /// The names, by the id that all replicas of a store share.
+    /// The store names, keyed by the id that all replicas of a store share.
     names: BTreeMap<[u8; 32], StoreName>,
     /// Outputs that the engine has not processed yet. With this queue, stores that answer each other cause no recursion.
     outputs: VecDeque<(StoreName, Output)>,
-    /// Whether further inputs follow the engine's present one.
+    shard_notes: ShardNotes,
+    /// Whether further inputs follow the engine's current input.
     turn: Turn,
-    /// The watches that each store takes beyond its own limit.
+    /// The number of watches that each store accepts in addition to its own limit.
     extra_watches: usize,
     /// Whether this process has a rule store.
     has_rules: bool,
-    /// Whether some store has not opened yet, so that more rules may come.
+    /// Whether some store has not opened yet, so that more rules may appear.
     awaits_stores: bool,
     /// For each store, the stores that its rules read. Empty for a store without rules.
     reads: BTreeMap<StoreName, BTreeSet<StoreName>>,
-    /// `reads`, with the stores that are read through other rule stores.
+    /// Like `reads`, but including the stores that are read indirectly through other rule stores.
     follows: BTreeMap<StoreName, BTreeSet<StoreName>>,
 }
 
@@ -74,14 +78,14 @@ impl Stores {
         self.by_name.keys().cloned().collect()
     }
 
-    /// The store whose replicas have this id.
+    /// Returns the store whose replicas have this id.
     pub(crate) fn with_id(&self, id: &[u8; 32]) -> Option<&StoreName> {
         let name = self.names.get(id)?;
-        // A store can have got another id from its log since it was added.
+        // Reading its log may have changed a store's id since the store was added.
         (self.get(name)?.id().as_bytes() == id).then_some(name)
     }
 
-    /// The role of this process in a strong store. `None`: there is no such strong store.
+    /// Returns the role of this process in a strong store. `None`: there is no such strong store.
     pub(crate) fn role(&self, name: &StoreName) -> Option<&Role> {
         self.get(name)?.role()
     }
@@ -100,6 +104,7 @@ impl Stores {
 
     /// Passes an input to a store, and queues its outputs.
     pub(crate) fn input(&mut self, now: Time, name: &StoreName, input: Input) {
+        self.shard_notes.prepare(&self.by_name, name, &input);
         self.inputs(now, name, [input]);
     }
 
@@ -126,17 +131,19 @@ impl Stores {
             .extend(outputs.into_iter().map(|output| (name.clone(), output)));
     }
 
-    /// Passes a part of its log to a store.
+    /// Passes a part of a store's log to that store.
     pub(crate) fn recover(&mut self, now: Time, name: StoreName, chunk: Recovered, last: bool) {
         self.input(now, &name, Input::Recovered { chunk, last });
-        // The log may contain a root, which changes the store's id.
+        // The log may contain a root key, which changes the store's id.
         if let Some(store) = self.by_name.get(&name) {
             self.names.insert(*store.id().as_bytes(), name);
         }
     }
 
     pub(crate) fn next_output(&mut self) -> Option<(StoreName, Output)> {
-        self.outputs.pop_front()
+        let (name, mut output) = self.outputs.pop_front()?;
+        self.shard_notes.attach(&mut output);
+        Some((name, output))
     }
 
     pub(crate) fn tick(&mut self, now: Time) {

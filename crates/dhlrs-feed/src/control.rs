@@ -1,4 +1,4 @@
-//! The control log of a store with a root: its records, and the grants that follow from them.
+//! The control log of a store with a root key: its records, and the grants that follow from them.
 
 pub(crate) mod ask;
 pub(crate) mod capability;

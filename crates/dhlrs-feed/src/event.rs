@@ -1,4 +1,4 @@
-//! Events: each is one change, with its place in its feed and the events that its author had seen.
+//! Events. An event records one change, its position in a feed, and which other events the author had seen.
 
 pub(crate) mod error;
 pub(crate) mod feed_id;
@@ -17,31 +17,33 @@ use serde::{Deserialize, Serialize};
 use crate::keyed_hash::Context;
 use crate::{EventError, FeedId, TreeOp};
 
-/// The most bytes of an encoded event.
+/// The maximum size in bytes of an encoded event.
 pub const EVENT_BYTES_MAX: usize = 512 * 1024;
-/// The most events of one transaction.
+/// The maximum number of events of one transaction.
 pub const TRANSACTION_EVENTS_MAX: usize = 4096;
-/// The most dependencies of one event.
+/// The maximum number of dependencies of one event.
 pub const DEPS_MAX: usize = 16_384;
-/// The most bytes in a [`Payload::Other`].
+/// The maximum number of bytes in a [`Payload::Other`].
 pub const OTHER_PAYLOAD_BYTES_MAX: usize = 256 * 1024;
 
-/// The name of an event: its feed, and its number there, from 1.
+/// Identifies an event by its feed and its sequence number, starting at 1.
 pub type EventDot = Dot<FeedId>;
 
 /// One event of a feed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Event {
-    /// Its name.
+    /// The event's feed and sequence number.
     pub dot: EventDot,
-    /// When it was made, by its author's clock.
+    /// The time at which the event was created, according to its author's clock.
     pub stamp: Stamp,
-    /// The number of the newest control record that its author had reduced; 0 in a store without a root.
+    /// The sequence number of the newest control record that the event's author had applied; 0 in a store without a
+    /// root key.
     pub control: u64,
-    /// The heads of the other feeds that had advanced at its author since the author's event before.
+    /// The event's dependencies: the latest event of each other feed, as the author saw it. Feeds that are unchanged
+    /// since the author's previous event are omitted.
     #[serde(deserialize_with = "dhlrs_codec::bounded_vec::<_, _, DEPS_MAX>")]
     pub deps: Vec<Dep>,
-    /// The number of events after it in the same transaction; below [`TRANSACTION_EVENTS_MAX`].
+    /// The number of later events in the same transaction. Less than [`TRANSACTION_EVENTS_MAX`].
     pub following: u16,
     /// The change.
     pub payload: Payload,
@@ -52,7 +54,8 @@ impl Event {
     ///
     /// # Errors
     ///
-    /// When it breaks a limit or its dependencies are out of order; see [`EventErrorKind`](crate::EventErrorKind).
+    /// When the event exceeds a limit or its dependencies are out of order; see
+    /// [`EventErrorKind`](crate::EventErrorKind).
     pub fn encode(&self) -> Result<Vec<u8>, EventError> {
         self.check()?;
         dhlrs_codec::encode(self, EVENT_BYTES_MAX).map_err(EventError::encode)
@@ -62,7 +65,8 @@ impl Event {
     ///
     /// # Errors
     ///
-    /// When the bytes are no event, or it breaks a limit; see [`EventErrorKind`](crate::EventErrorKind).
+    /// When the bytes are not a valid event, or the event exceeds a limit; see
+    /// [`EventErrorKind`](crate::EventErrorKind).
     pub fn decode(bytes: &[u8]) -> Result<Self, EventError> {
         let event: Self =
             dhlrs_codec::decode(bytes, EVENT_BYTES_MAX).map_err(EventError::decode)?;
@@ -91,45 +95,45 @@ impl Event {
 /// A dependency: the head of another feed, as the author had seen it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Dep {
-    /// The event.
+    /// The feed and sequence number of the event that is depended on.
     pub dot: EventDot,
-    /// Its id, which identifies its branch in a forked feed.
+    /// The event's id, which identifies the branch if the feed has forked.
     pub id: EventId,
 }
 
-/// A position in a feed: after an event, and all events before it.
+/// A position in a feed, directly after a given event. It identifies the whole feed up to that event.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct FeedEnd {
-    /// The number of events up to here; 0 at the beginning of the feed.
+    /// The number of events before this position; 0 at the beginning of the feed.
     pub seq: u64,
     /// The id of the last event; [`EventId::NONE`] at the beginning of the feed.
     pub id: EventId,
 }
 
-/// The hash of an event and, through the one before it, of all its feed up to there.
+/// The hash of an event, chained to its predecessor so that it covers the whole feed up to that event.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct EventId(#[serde(deserialize_with = "dhlrs_codec::array")] [u8; 32]);
 
 static CHAIN: Context = Context::new("dhlrs 1 event id");
 
 impl EventId {
-    /// The id that stands before the first event of a feed.
+    /// The id that precedes the first event of a feed.
     pub const NONE: Self = Self([0; 32]);
 
-    /// The id of the event with these bytes that follows this one.
+    /// Computes the id of the next event in the chain, given that event's bytes.
     #[must_use]
     pub fn followed_by(&self, event: &[u8]) -> Self {
         let hash = CHAIN.hash(&self.0, event);
         Self(*hash.as_bytes())
     }
 
-    /// The id of these bytes.
+    /// Creates an id from its raw bytes.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// The bytes.
+    /// Returns the raw bytes of the id.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
@@ -146,11 +150,11 @@ impl fmt::Debug for EventId {
 /// The change that an event makes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Payload {
-    /// No change: the event only states, by its dependencies, which events its author has seen.
+    /// An acknowledgement that changes no data. Its dependencies state which events the author has seen.
     Seen,
     /// A change of the tree.
     Tree(TreeOp),
-    /// Data for another reducer than the tree's. Replicas without that reducer keep and relay it.
+    /// Data for a custom reducer. Replicas without that reducer still store and relay the event.
     Other {
         /// The name of the reducer.
         #[serde(with = "kind")]
@@ -165,7 +169,7 @@ pub enum Payload {
 }
 
 mod kind {
-    //! A kind is as long as a label at most.
+    //! A kind has the same length limit as a label.
 
     use dhlrs_bag::Text;
     use dhlrs_path::LABEL_BYTES_MAX;

@@ -1,14 +1,14 @@
-//! Faults that tests plant in the code, to show that they would find them.
+//! Faults that can be injected into the code to verify that the tests detect them.
 
-/// A fault that can be planted.
+/// A fault that can be injected.
 ///
-/// Without the feature `_planted-faults` none can be planted.
+/// Injecting a fault requires the feature `_planted-faults`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Fault {
-    /// An author takes any feed that was opened for it, even one that another copy of the author has asked for.
+    /// An author uses any feed opened for its key, even a feed requested by another process with the same key.
     OpenWithoutNonce,
-    /// A run stays open after its author has reduced another control record.
+    /// An author keeps adding events to an unsigned batch after applying a new control record.
     RunAcrossRecords,
 }
 
@@ -18,7 +18,7 @@ thread_local! {
 }
 
 impl Fault {
-    /// Plants the fault in all code that this thread runs from now on.
+    /// Injects the fault in all code that this thread runs from now on.
     #[cfg(feature = "_planted-faults")]
     pub fn plant(self) {
         PLANTED.set(Some(self));

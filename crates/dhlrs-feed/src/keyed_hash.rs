@@ -1,10 +1,10 @@
-//! Hashes for one purpose: blake3's key derivation, with a key that is computed once.
+//! Domain-separated hashes, using blake3's key derivation with a key that is computed once.
 
 use std::sync::OnceLock;
 
 use blake3::hazmat::{self, HasherExt};
 
-/// The purpose of a hash. Hashes of equal bytes differ between two contexts.
+/// The domain of a hash. Identical input hashes differently in different contexts.
 pub(crate) struct Context {
     name: &'static str,
     key: OnceLock<[u8; 32]>,
@@ -22,7 +22,7 @@ impl Context {
     #[inline]
     pub(crate) fn hash<const HEAD: usize>(&self, head: &[u8; HEAD], rest: &[u8]) -> blake3::Hash {
         let mut hasher = self.hasher();
-        // Most inputs fit one block, and each `update` costs as much as hashing a short text.
+        // Most inputs fit one block, and each `update` costs as much as hashing a short string.
         let mut block = [0; blake3::BLOCK_LEN];
         match block.get_mut(..HEAD + rest.len()) {
             Some(both) => {

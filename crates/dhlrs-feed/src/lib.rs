@@ -1,4 +1,4 @@
-//! The events that replicas exchange, in signed runs, and the protocol that finds the runs that a peer lacks.
+//! Signed event logs for replication, and the anti-entropy protocol that finds the events that a peer lacks.
 //!
 //! ```
 //! use dhlrs_bag::{Label, Value};
@@ -6,7 +6,7 @@
 //! use dhlrs_feed::{Cell, Epoch, Event, FeedId, HomePath, Payload, TreeOp};
 //! use dhlrs_identity::PublicKey;
 //!
-//! // Two processes that never met derive the same id for the same path.
+//! // Two processes derive the same id for the same path without communicating.
 //! let orders = HomePath::root().child(Label::new("orders")?, 0)?;
 //! let status = orders.child(Label::new("status")?, 0)?;
 //!
@@ -27,11 +27,12 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! An author logs its events one by one and signs them in runs ([`Run`]). A replica checks the runs that it receives and
-//! keeps each feed without a gap. It exchanges missing runs with its peers, whichever author wrote them. `dhlrs-store` drives
-//! these steps through items that are hidden here; this documentation shows the data that replicas exchange.
+//! Each author appends events to its own log, called a *feed*, and signs them in batches called *runs* ([`Run`]). A
+//! replica verifies the runs that it receives, and stores each feed without gaps. It exchanges missing runs with its
+//! peers, whichever author wrote them. `dhlrs-store` drives these steps through items that are hidden from rustdoc;
+//! this documentation covers the data that replicas exchange.
 //!
-//! In a store with a root, the control log says which authors may write, how much, and where feeds end ([`ControlLog`]).
+//! In a store with a root key, the [`ControlLog`] records which authors may write, their quotas, and where feeds end.
 //!
 //! `dhlrs-reducer` computes the tree from the events. No IO, no clock, no random source.
 

@@ -17,11 +17,11 @@ use crate::run::cursor::{Cursor, put_varint};
 use crate::run::packed_run::decode_events;
 use crate::{Event, EventId, FeedEnd, FeedId, RunError, StoreId, TRANSACTION_EVENTS_MAX};
 
-/// The most events of one run; an author cuts at `RunLimits::events_max`, unless a transaction is
-/// longer.
+/// The hard limit on the events in one batch. An author normally ends a batch at `RunLimits::events_max`, but never
+/// splits a transaction.
 pub const RUN_EVENTS_MAX: usize = TRANSACTION_EVENTS_MAX;
-/// The most bytes of one run; an author cuts at `RunLimits::bytes_max`, unless a transaction or
-/// one event is longer.
+/// The hard limit on the size of one event batch, in bytes. An author normally ends a batch at `RunLimits::bytes_max`,
+/// but never splits a transaction or an event.
 pub const RUN_BYTES_MAX: usize = 576 * 1024;
 
 const RUN: Domain = Domain::new("dhlrs 1 run");
@@ -29,31 +29,31 @@ static OPENING: Context = Context::new("dhlrs 1 run opening");
 const FORMAT: u8 = 1;
 const SIGNATURE_BYTES: usize = 64;
 
-/// The header of a run.
+/// The header of an event batch.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct RunHeader {
-    /// The number of its first event.
+    /// The sequence number of the batch's first event.
     pub first: u64,
-    /// The wall-clock time of its first event's stamp, in milliseconds.
+    /// The wall-clock time of the first event's timestamp, in milliseconds.
     pub wall_ms: u64,
     /// The number of events; at least 1.
     pub count: u16,
-    /// The number of the newest control record that the author had reduced when it made the events; 0 in a store without a
-    /// root.
+    /// The sequence number of the newest control record that the author had applied when it made the events; 0 in a
+    /// store without a root key.
     pub control: u64,
 }
 
 impl RunHeader {
-    /// The header at the beginning of these bytes. O(1).
+    /// Decodes the header at the start of `bytes`. O(1).
     ///
     /// # Errors
     ///
-    /// [`RunError`] when the bytes do not begin with a header, or it breaks a limit.
+    /// [`RunError`] when the bytes do not begin with a header, or the header exceeds a limit.
     pub fn peek(bytes: &[u8]) -> Result<Self, RunError> {
         Self::take(&mut Cursor::new(bytes))
     }
 
-    /// The number of its last event.
+    /// Returns the sequence number of the batch's last event.
     #[must_use]
     pub fn last(&self) -> u64 {
         self.first
@@ -94,8 +94,8 @@ impl RunHeader {
         Stamp::new(self.wall_ms, 0).unwrap_or_default()
     }
 
-    /// The hash that the ids of the run's events start from. It binds them to one store, one feed, one place in it, and one
-    /// way to decode the bodies.
+    /// Returns the hash from which the batch's event ids are chained. The hash makes the ids specific to the store, the
+    /// feed, the position in the feed, and the way the event bodies are decoded.
     pub(crate) fn opening(&self, store: &StoreId, feed: &FeedId, prev: &EventId) -> EventId {
         let hash = OPENING
             .hasher()
@@ -112,14 +112,14 @@ impl RunHeader {
     }
 }
 
-/// The signed statement of a run's author: these events, and no others, follow this head of its feed.
+/// The author's signed statement that exactly this batch of events follows the event `prev` in the feed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RunClaim {
     /// The header.
     pub header: RunHeader,
-    /// The id of the event before the run; [`EventId::NONE`] if the run is the feed's first.
+    /// The id of the event before the batch; [`EventId::NONE`] if the batch is the feed's first.
     pub prev: EventId,
-    /// The id of its last event.
+    /// The id of the batch's last event.
     pub last: EventId,
     /// The author's signature.
     pub signature: Signature,
@@ -145,7 +145,8 @@ impl RunClaim {
 
     /// Checks the signature.
     ///
-    /// `control_head` is the id of the control record with the header's number; [`EventId::NONE`] without a root.
+    /// `control_head` is the id of the control record that the header refers to, or [`EventId::NONE`] in a store
+    /// without a root key.
     ///
     /// # Errors
     ///
@@ -164,7 +165,7 @@ impl RunClaim {
             .map_err(RunError::signature)
     }
 
-    /// The end of the feed after this run.
+    /// The end of the feed after this event batch.
     #[must_use]
     pub fn end(&self) -> FeedEnd {
         FeedEnd {
@@ -173,7 +174,7 @@ impl RunClaim {
         }
     }
 
-    /// Whether no feed can have both claims: an author signs each event once, in one run.
+    /// Whether the two claims contradict each other. An author signs each event only once, in a single event batch.
     #[must_use]
     pub fn contradicts(&self, other: &Self) -> bool {
         let (low, high) = match self.header.first <= other.header.first {
@@ -187,8 +188,8 @@ impl RunClaim {
         low_last + 1 == high_first && low.last != high.prev
     }
 
-    /// Whether the claim contradicts a run of which only the ends are known: `before` is the end of the run before it, `end`
-    /// its own.
+    /// Whether the claim contradicts an event batch that is known only by its boundaries: the batch starts after
+    /// `before` and ends at `end`.
     pub(crate) fn contradicts_ends(&self, before: &FeedEnd, end: &FeedEnd) -> bool {
         let (first, last) = (self.header.first, self.header.last());
         if end.seq < first {
@@ -214,23 +215,24 @@ impl RunClaim {
     }
 }
 
-/// A run whose signature was checked, or that was written here.
+/// A signed batch of consecutive events of one feed. This replica either wrote the batch or verified its signature.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Run {
     feed: FeedId,
     claim: RunClaim,
-    // Invariant: the bytes that the claim is about.
+    // Invariant: the claim covers exactly these bytes.
     bytes: Vec<u8>,
 }
 
 impl Run {
-    /// Reads and checks a run that follows `prev` in the feed. Returns it with its events and their ids.
+    /// Decodes and verifies an event batch that follows `prev` in the feed. Returns the batch with its events and their
+    /// ids.
     ///
-    /// Never panics; memory is at most 32 times the input and 1 MiB, time is in proportion to it.
+    /// Never panics. Uses at most 32 times the input size plus 1 MiB of memory, and time proportional to the input.
     ///
     /// # Errors
     ///
-    /// [`RunError`] when any part of the run is invalid; then none of its events counts.
+    /// [`RunError`] when any part of the event batch is invalid. The whole batch is then rejected.
     pub fn read(
         store: &StoreId,
         feed: &FeedId,
@@ -244,11 +246,12 @@ impl Run {
         Ok((run, events))
     }
 
-    /// Reads a run that this replica checked before it stored it. The signature is not checked again.
+    /// Decodes an event batch from this replica's storage. The signature was verified before storing, and is not
+    /// verified again.
     ///
     /// # Errors
     ///
-    /// As [`Run::read`], except for an invalid signature.
+    /// The errors of [`Run::read`], except that an invalid signature is not detected.
     pub fn read_own(
         store: &StoreId,
         feed: &FeedId,
@@ -291,19 +294,19 @@ impl Run {
         &self.feed
     }
 
-    /// The claim that its author signed.
+    /// The statement about this batch that the author signed.
     #[must_use]
     pub const fn claim(&self) -> &RunClaim {
         &self.claim
     }
 
-    /// The encoded run, as it is sent and stored.
+    /// The encoded event batch, as it is sent and stored.
     #[must_use]
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// The encoded run, as it is sent and stored.
+    /// The encoded event batch, as it is sent and stored.
     #[must_use]
     pub fn into_bytes(self) -> Vec<u8> {
         self.bytes

@@ -1,4 +1,4 @@
-//! The feeds of one replica: the runs that it has checked, holds without a gap, and can pass on.
+//! The feeds of one replica: verified, gap-free sequences of event batches that the replica can forward to peers.
 
 pub(crate) mod accepted;
 pub(crate) mod admission;
@@ -26,23 +26,23 @@ use crate::{
     FeedState, ForkProof, NewRun, Outcome, Run, RunClaim, RunErrorKind, RunHeader, StoreId,
 };
 
-/// The most feeds that the processes of one key begin in a store without a root.
+/// The maximum number of feeds that one author key may start, across all processes, in a store without a root key.
 pub const FEEDS_OF_A_KEY_MAX: usize = 10_000;
 
-/// Limits on the feeds and waiting runs of a replica.
+/// Limits on the feeds and waiting event batches of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FeedLimits {
-    /// The most feeds in a store without a root. Authors begin no more; a replica accepts 10 % more from its peers, so that
-    /// replicas never differ in the feeds that they refuse.
+    /// The maximum number of feeds in a store without a root key. Authors do not start feeds beyond this limit. A
+    /// replica accepts 10 % more from its peers, so that replicas never disagree about which feeds to refuse.
     pub authors_max: usize,
-    /// The most bytes of runs that wait for earlier runs, over all feeds.
+    /// The maximum total size in bytes of buffered out-of-order event batches, over all feeds.
     pub pending_bytes_max: usize,
-    /// The most bytes of runs that wait for earlier runs, for one feed.
+    /// The maximum total size in bytes of buffered out-of-order event batches, for one feed.
     pub pending_feed_bytes_max: usize,
 }
 
 impl Default for FeedLimits {
-    /// 100,000 feeds; 16 MiB of waiting runs, 1 MiB for one feed.
+    /// 100,000 feeds; 16 MiB of waiting event batches, 1 MiB for one feed.
     fn default() -> Self {
         Self {
             authors_max: 100_000,
@@ -52,12 +52,12 @@ impl Default for FeedLimits {
     }
 }
 
-/// The feeds of one replica, and in a store with a root its control log.
+/// The feeds of one replica, plus the control log if the store has a root key.
 ///
-/// Runs arrive in any order, any number of times. The set holds only checked runs, and each feed without a gap from its
-/// first event. The caller stores the runs themselves. Memory: 40 bytes a run (56 with a root, for the runs since the Mark
-/// of the last prune), and the waiting runs, within [`FeedLimits`]. Accepting a run costs its decoding, one signature check,
-/// and O(log feeds).
+/// Event batches arrive in any order, any number of times. The set holds only verified batches, and each feed is
+/// gap-free from its first event. The set keeps only metadata: the caller stores the batches' bytes. Memory use is 40
+/// bytes per batch, or 56 per unpruned batch in a store with a root key. Out-of-order batches are buffered within
+/// [`FeedLimits`]. Accepting a batch costs its decoding, one signature check, and O(log feeds).
 #[derive(Clone, Debug)]
 pub struct FeedSet {
     store: StoreId,
@@ -68,7 +68,7 @@ pub struct FeedSet {
 }
 
 impl FeedSet {
-    /// The empty set of a store without a root.
+    /// Creates an empty set for a store without a root key.
     #[must_use]
     pub fn new(store: StoreId, limits: FeedLimits) -> Self {
         Self {
@@ -80,12 +80,13 @@ impl FeedSet {
         }
     }
 
-    /// Takes a run of this feed from a peer. `prev` is the id of the event before the run, if the peer has sent it.
+    /// Accepts an event batch of this feed from a peer. `prev` is the id of the event before the batch, if the peer has
+    /// sent that id.
     ///
     /// # Errors
     ///
-    /// [`FeedError`] when the run is invalid, cannot be checked yet, or would begin one feed too many; then nothing has
-    /// changed.
+    /// [`FeedError`] when the event batch is invalid, cannot be checked yet, or would exceed the feed limit. The set is
+    /// then unchanged.
     pub fn accept(
         &mut self,
         feed: &FeedId,
@@ -108,7 +109,7 @@ impl FeedSet {
         };
         let unconnected = FeedError::new(FeedErrorKind::Unconnected, feed);
         let told = told.ok_or(unconnected.clone())?;
-        // A run that is held already needs no second signature check.
+        // A batch that is already stored needs no second signature check.
         if held_id == Some(told)
             && self.end(feed, header.last()).is_some()
             && let Ok((run, _)) = Run::read_own(&self.store, feed, &told, bytes)
@@ -120,7 +121,7 @@ impl FeedSet {
         let (run, events) = Run::read(&self.store, feed, &told, &control_head, bytes, verifier)
             .map_err(|source| {
                 match source.kind() {
-                    // The run may be valid, but follow another head than the one that is held.
+                    // The batch may be valid, but follow a different event than this replica's head of the feed.
                     RunErrorKind::BadSignature if prev.is_none() && header.first > 1 => unconnected,
                     _ => FeedError::refused(feed, source),
                 }
@@ -131,10 +132,11 @@ impl FeedSet {
         Ok(accepted)
     }
 
-    /// Restores a run of an own feed. Returns whether the set holds it now. A full set takes it too: [`FeedSet::is_full`] is
-    /// checked before the first event of a feed is written.
+    /// Restores an event batch of a local feed. Returns whether the set now holds the batch. Even a full set accepts
+    /// the batch, because [`FeedSet::is_full`] is checked before the first event of a feed is written.
     ///
-    /// Returns `false` if the storage has lost an earlier run; with a root, also if the run exceeds the grant.
+    /// Returns `false` if the storage has lost an earlier event batch, or if the batch exceeds the feed's grant in a
+    /// store with a root key.
     pub fn restore_own(&mut self, run: &Run) -> bool {
         let (feed, claim) = (run.feed(), run.claim());
         match self.control.is_some() {
@@ -165,18 +167,20 @@ impl FeedSet {
         Ok(())
     }
 
-    /// Restores a run that this replica had stored, without another check of its signature. The runs of a feed come in the
-    /// order in which they were stored. With a root, a run that is held already changes nothing.
+    /// Restores an event batch that this replica had stored, without another check of its signature. The batches of a
+    /// feed must be restored in the order in which they were stored. In a store with a root key, duplicates are
+    /// ignored.
     ///
     /// # Errors
     ///
-    /// [`FeedError`] when the run does not follow the one restored before it: the storage has lost a run. Runs of other
-    /// feeds, and those that peers send again, are still accepted.
+    /// [`FeedError`] when the event batch does not follow the one restored before it: the storage has lost a batch.
+    /// Batches of other feeds, and batches that peers send again, are still accepted.
     pub fn restore(&mut self, feed: &FeedId, bytes: &[u8]) -> Result<Accepted, FeedError> {
         let header = RunHeader::peek(bytes).map_err(|source| FeedError::refused(feed, source))?;
         let none = Feed::default();
         let held = self.feeds.get(feed).unwrap_or(&none);
-        // With a root, two runs may have been stored for one place; the later one counts.
+        // In a store with a root key, two batches may have been stored for one feed position. The batch stored last
+        // wins.
         let other = held.run_at(header.first).filter(|_| self.control.is_some());
         let before = other.map_or(held.last(), |(before, _)| before);
         if before.seq + 1 != header.first {
@@ -195,15 +199,15 @@ impl FeedSet {
         Ok(accepted)
     }
 
-    /// Takes a proof that a feed ends. All replicas that know the proof end the feed at the same event.
+    /// Accepts a proof that a feed ends. All replicas that know the proof end the feed at the same event.
     ///
-    /// A store with a root takes only proofs of forks, and keeps the runs that it holds until the root has listed the branch
-    /// that counts.
+    /// A store with a root key accepts only fork proofs, and keeps the forked feed's events until the root-key node has
+    /// chosen the valid branch.
     ///
     /// # Errors
     ///
-    /// [`FeedError`] when the proof is invalid, cannot be checked yet, or is about one feed too many; then nothing has
-    /// changed.
+    /// [`FeedError`] when the proof is invalid, cannot be checked yet, or would exceed the feed limit. The set is then
+    /// unchanged.
     pub fn accept_proof(
         &mut self,
         proof: &CloseProof,
@@ -228,12 +232,14 @@ impl FeedSet {
         accepted
     }
 
-    /// Closes a feed with the proof of a conflict. `stored` is the run that begins at [`Conflict::first`].
+    /// Builds a fork proof from a conflict, and closes the feed. `stored` is the event batch that begins at
+    /// [`Conflict::first`].
     ///
     /// # Errors
     ///
-    /// [`OutOfPlace`](FeedErrorKind::OutOfPlace) if `stored` is a run that does not contradict the claim,
-    /// [`Refused`](FeedErrorKind::Refused) if it is no run: the storage has lost the right one.
+    /// [`OutOfPlace`](FeedErrorKind::OutOfPlace) if `stored` is an event batch that does not contradict the claim,
+    /// [`Refused`](FeedErrorKind::Refused) if `stored` is not a batch at all. Either error means that the storage has
+    /// lost the expected batch.
     pub fn prove(&mut self, conflict: &Conflict, stored: &[u8]) -> Result<Accepted, FeedError> {
         let feed = &conflict.feed;
         let (run, _) = Run::read_own(&self.store, feed, &conflict.prev, stored)
@@ -243,14 +249,16 @@ impl FeedSet {
         Ok(self.restore_proof(&CloseProof::Fork(proof)))
     }
 
-    /// Whether the proof ends the feed lower than the known proof, or proves a fork where the author had ended the feed.
+    /// Whether the proof adds information. It does if it ends the feed earlier than the known proof, or reveals a fork
+    /// in a feed that the author had closed.
     fn is_news(&self, proof: &CloseProof) -> bool {
         let rank = |proof: &CloseProof| (proof.close_at(), !proof.is_fork());
         let known = self.proof(proof.feed());
         !self.is_decided(proof.feed()) && known.is_none_or(|known| rank(proof) < rank(known))
     }
 
-    /// Drops the runs of a feed that end above `seq`, because the storage has lost them. Peers send them again.
+    /// Drops the event batches of a feed that end above `seq`, because the storage has lost them. Peers send them
+    /// again.
     pub fn forget(&mut self, feed: &FeedId, seq: u64) {
         if let Some(held) = self.feeds.get_mut(feed) {
             held.drop_above(seq);
@@ -258,20 +266,22 @@ impl FeedSet {
     }
 
     fn check_room(&self, feed: &FeedId) -> Result<(), FeedError> {
-        // A feed with nothing but waiting runs does not count as a feed: the bytes of those runs are limited.
+        // A feed that has only buffered out-of-order event batches does not count towards the feed limit, because the
+        // buffer has its own byte limit.
         match self.is_full() && !self.feeds.contains_key(feed) {
             true => Err(FeedError::new(FeedErrorKind::Full, feed)),
             false => Ok(()),
         }
     }
 
-    /// Adds a checked run to its feed, or to the waiting runs, or finds its conflict.
+    /// Appends a verified event batch to its feed, buffers the batch if it is out of order, or reports a conflict with
+    /// a stored batch.
     fn place(&mut self, new: NewRun, accepted: &mut Accepted) -> Outcome {
         let (feed, claim) = (*new.run.feed(), *new.run.claim());
         let (first, last) = (claim.header.first, claim.header.last());
         if let Some(close) = self.proof(&feed) {
-            // A run that begins below the end of the feed and contradicts a claim of the closing proof proves a fork lower
-            // down.
+            // If an event batch begins before the feed's closing position and contradicts the closing proof, the feed
+            // forked earlier than that proof shows.
             let is_below = first <= close.close_at();
             let mut others = close.claims().iter().filter(|_| is_below);
             let lower = others.find_map(|other| ForkProof::new(feed, *other, claim));
@@ -328,7 +338,7 @@ impl FeedSet {
         Outcome::Forked
     }
 
-    /// Adds the waiting runs that now follow the head of the feed.
+    /// Adds the waiting event batches that now follow the head of the feed.
     fn drain(&mut self, feed: FeedId, accepted: &mut Accepted) {
         loop {
             let last = self.feeds.get(&feed).map_or(NOTHING, Feed::last);
@@ -365,7 +375,7 @@ impl FeedSet {
         if let Some((before, end)) = stored.filter(|(_, end)| at > 0 && end.seq > settled) {
             let mut claims = proof.claims().iter();
             let claim = claims.find(|claim| claim.contradicts_ends(&before, &end));
-            // The held run contradicts the proof too, so the fork began lower still.
+            // The stored batch also contradicts the proof, so the feed forked earlier than the proof shows.
             accepted.conflicts.extend(claim.map(|claim| Conflict {
                 feed,
                 claim: *claim,
@@ -392,8 +402,8 @@ impl FeedSet {
         });
     }
 
-    /// The end of the run whose last event has this number; `None` if no held run ends there. The base of the feed counts as
-    /// an end; see [`FeedSet::base`].
+    /// Returns the end position of the stored event batch that ends at `seq`, if any. The position up to which the feed
+    /// was compacted also counts; see [`FeedSet::base`].
     #[must_use]
     pub fn end(&self, feed: &FeedId, seq: u64) -> Option<FeedEnd> {
         let base = self.base(feed);
@@ -405,8 +415,9 @@ impl FeedSet {
         ends.get(at).copied()
     }
 
-    /// The last end of a run at or below this number; `None` if there is none. It may lie above a fork that the root has not
-    /// decided yet. The root's next record may list this end for a feed that the root has reduced up to `seq`.
+    /// Returns the last boundary between event batches at or before `seq`, if any. The result may lie after an
+    /// unresolved fork. Once the root-key node has applied the feed up to `seq`, it may use the result in its next
+    /// control record.
     #[must_use]
     pub fn end_upto(&self, feed: &FeedId, seq: u64) -> Option<FeedEnd> {
         let held = self.feeds.get(feed)?;
@@ -415,7 +426,7 @@ impl FeedSet {
         end.or(Some(held.base()).filter(|base| (1..=seq).contains(&base.seq)))
     }
 
-    /// The end of the first run that ends above this number; `None` if there is none.
+    /// Returns the end of the first event batch that ends after `seq`, if any.
     #[must_use]
     pub fn next_end(&self, feed: &FeedId, seq: u64) -> Option<FeedEnd> {
         let ends = self.ends(feed);
@@ -423,25 +434,26 @@ impl FeedSet {
             .copied()
     }
 
-    /// The ends of the held runs of a feed, without the runs that were compacted.
+    /// Returns the end positions of a feed's stored event batches, excluding compacted batches.
     #[must_use]
     pub fn ends(&self, feed: &FeedId) -> &[FeedEnd] {
         self.feeds.get(feed).map_or(&[], Feed::told)
     }
 
-    /// The end up to which the history of a feed was compacted, so that its runs are not kept; seq 0 if it was not.
+    /// Returns the position up to which a feed was compacted and its event batches dropped. `seq` is 0 if nothing was
+    /// compacted.
     #[must_use]
     pub fn base(&self, feed: &FeedId) -> FeedEnd {
         self.feeds.get(feed).map_or(NOTHING, Feed::base)
     }
 
-    /// The end of the last run that is held of a feed; seq 0 if none is.
+    /// Returns the end of the feed's last stored event batch. `seq` is 0 if no batch is stored.
     #[must_use]
     pub fn head(&self, feed: &FeedId) -> FeedEnd {
         self.feeds.get(feed).map_or(NOTHING, Feed::head)
     }
 
-    /// Whether the feed takes no more events, because it was closed or forked.
+    /// Whether the feed accepts no more events, because it was closed or forked.
     #[must_use]
     pub fn is_closed(&self, feed: &FeedId) -> bool {
         self.feeds
@@ -449,31 +461,33 @@ impl FeedSet {
             .is_some_and(|held| held.takes_upto().is_some())
     }
 
-    /// The proof that closed the feed; `None` while the feed is open, and after a control record has closed it.
+    /// Returns the proof that closed the feed. Returns `None` if the feed is open or was closed by a control record.
     #[must_use]
     pub fn proof(&self, feed: &FeedId) -> Option<&CloseProof> {
         self.feeds.get(feed)?.close.as_deref()
     }
 
-    /// The proofs that closed feeds, in the order of feeds. In a store with a root, these are the forks that the root has
-    /// not decided yet.
+    /// Returns the proofs that feeds have ended, sorted by feed id. In a store with a root key, only proofs of
+    /// unresolved forks are returned.
     pub fn proofs(&self) -> impl Iterator<Item = &CloseProof> + '_ {
         (self.feeds.values()).filter_map(|feed| feed.close.as_deref())
     }
 
-    /// The state of a feed; `None` if this replica holds no run and no proof of it, and the root key has not opened it.
+    /// Returns the state of a feed, or `None` if the feed is unknown: this replica has no event batch, proof or Open
+    /// record for it.
     #[must_use]
     pub fn state(&self, feed: &FeedId) -> Option<FeedState> {
         self.feeds.get(feed).and_then(Feed::state)
     }
 
-    /// The state of each feed that has a held run, was closed, or was opened by the root. In the order of feeds.
+    /// Returns the state of each feed that has a stored event batch, was closed, or was opened by the root-key node.
+    /// Sorted by feed id.
     pub fn frontier(&self) -> impl Iterator<Item = (FeedId, FeedState)> + '_ {
         (self.feeds.iter()).filter_map(|(feed, held)| Some((*feed, held.state()?)))
     }
 
-    /// Each feed that a proof has closed, with the number of its last event, whether or not that event is held. In the order
-    /// of feeds.
+    /// Returns each feed that a proof has closed, with its final sequence number, even if that event has not arrived.
+    /// Sorted by feed id.
     pub fn closed(&self) -> impl Iterator<Item = (FeedId, u64)> + '_ {
         self.proofs().map(|proof| (*proof.feed(), proof.close_at()))
     }
@@ -483,23 +497,23 @@ impl FeedSet {
         self.feeds.get(feed).unwrap_or(&none).is_next(claim)
     }
 
-    /// Whether the set takes no new feed, not even an own one. Always `false` with a root, which controls the number of
-    /// feeds.
+    /// Whether the set rejects new feeds, even local ones. Always `false` in a store with a root key, because the
+    /// root-key node controls the number of feeds.
     #[must_use]
     pub fn is_full(&self) -> bool {
         let most = self.limits.authors_max;
         self.control.is_none() && self.feeds.len() >= most.saturating_add(most / 10)
     }
 
-    /// Whether an author may begin another feed in a store without a root: there are fewer than [`FeedLimits::authors_max`]
-    /// in all, and fewer than [`FEEDS_OF_A_KEY_MAX`] of its key. O(feeds of the key).
+    /// Whether an author may begin another feed in a store without a root key. The store must have fewer than
+    /// [`FeedLimits::authors_max`] feeds, and the author fewer than [`FEEDS_OF_A_KEY_MAX`]. O(feeds of the key).
     #[must_use]
     pub fn may_begin(&self, author: &PublicKey) -> bool {
         self.feeds.len() < self.limits.authors_max
             && self.feeds_of(author).count() < FEEDS_OF_A_KEY_MAX
     }
 
-    /// The feeds of one key, in their order.
+    /// Returns the feeds of one author key, sorted by feed id.
     pub fn feeds_of<'a>(
         &'a self,
         author: &'a PublicKey,
@@ -509,13 +523,13 @@ impl FeedSet {
         self.feeds.range(first..=last).map(|(feed, _)| feed)
     }
 
-    /// Bytes of runs that wait for earlier runs.
+    /// Returns the total size in bytes of the buffered event batches that wait for earlier batches.
     #[must_use]
     pub fn pending_bytes(&self) -> usize {
         self.pending.bytes()
     }
 
-    /// The store.
+    /// Returns the id of the store.
     #[must_use]
     pub const fn store(&self) -> &StoreId {
         &self.store

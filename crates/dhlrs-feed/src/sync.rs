@@ -1,4 +1,4 @@
-//! The protocol by which replicas find and send the runs that a peer lacks.
+//! The protocol by which replicas find and send the event batches that a peer lacks.
 
 pub(crate) mod anti_entropy;
 pub(crate) mod control_exchange;

@@ -5,15 +5,19 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use dhlrs_node::NodeError;
-use dhlrs_storage::file_names::{LOCK, NODE_FILES};
+use dhlrs_storage::file_names::{ACCESS_BACKUP, ACCESS_COPY, LOCK, MESH_PREFIX, NODE_FILES};
 use dhlrs_storage::{DataDir, OsVfs, StorageError};
 use dhlrs_wire::Revision;
 
+use crate::attached::attachments;
 use crate::error::{FileError, FileErrorKind};
-use crate::past::{StoreFiles, check_features, data_dir, is_of_member};
+use crate::manifest::write_manifest;
+use crate::past::{StoreFiles, check_features, data_dir};
 use crate::progress::Progress;
+use crate::verify::{reported_name, stores_of};
 
-/// Copies a data directory, also while its node runs. The copy is a data directory itself, and has the node's secret key.
+/// Copies a data directory, even while its node runs. The copy is a data directory itself, and contains the node's
+/// secret key.
 #[derive(Debug)]
 #[must_use = "nothing is copied without `run`"]
 pub struct Backup {
@@ -23,7 +27,7 @@ pub struct Backup {
 }
 
 /// The content of a backup.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct BackupReport {
     /// The names of the copied stores.
@@ -32,10 +36,17 @@ pub struct BackupReport {
     pub bytes: u64,
     /// The last revision of each strong store. A member may lag behind its cluster.
     pub revisions: BTreeMap<String, Revision>,
-    /// The attached files that are damaged in the copy. The rest of the backup is whole.
+    /// The attached files that are damaged in the copy. The rest of the backup is intact.
     pub damaged_attachments: Vec<StorageError>,
-    /// The spool files that are damaged in the copy. A forward or publication lacks their changes.
+    /// The spool files that are damaged in the copy. A forward or publication will lack the changes in these files.
     pub damaged_spool_files: Vec<StorageError>,
+    /// For each store, the paths of attachments that are missing from the backup because the source directory lacks
+    /// their files.
+    pub missing_attachments: BTreeMap<String, Vec<dhlrs_path::Path<'static>>>,
+    /// The error for each store that was copied, but could not be searched for missing attachments.
+    pub unsearched: Vec<FileError>,
+    /// Whether the backup has a copy of the node's access file.
+    pub has_access_file: bool,
     /// The entries of the directory that do not belong to the node, and were not copied.
     pub left_out: Vec<String>,
 }
@@ -50,17 +61,19 @@ impl Backup {
         }
     }
 
-    /// Sets a callback that gets the bytes that have been copied. Their total is unknown.
+    /// Sets a callback that receives the number of bytes copied so far. The total is unknown.
     pub fn progress(mut self, callback: impl FnMut(u64, Option<u64>) + Send + 'static) -> Self {
         self.progress = Progress::new(callback);
         self
     }
 
-    /// Copies the files, and checks the copy. It blocks: in async code, use `spawn_blocking`.
+    /// Copies the files, and checks the copy. A store is read into memory only if it is a strong store, or may lack
+    /// attachments. This method blocks: in async code, use `spawn_blocking`.
     ///
     /// # Errors
     ///
-    /// If one of the two directories cannot be used, the kind says why. After `Copy`, delete the incomplete target.
+    /// If the source or the target directory cannot be used, the error kind gives the reason. After a `Copy` error,
+    /// delete the incomplete target.
     pub fn run(mut self) -> Result<BackupReport, FileError> {
         let data = DataDir::beside(OsVfs::new(), data_dir(&self.data)?.dir())?;
         check_features(data.dir())?;
@@ -77,7 +90,7 @@ impl Backup {
         {
             return Err(FileError::new(
                 FileErrorKind::TargetInside,
-                format!("{} lies in the data directory", target.display()),
+                format!("{} is inside the data directory", target.display()),
             ));
         }
         if target.is_file() || names_in(target).next().is_some() {
@@ -92,30 +105,72 @@ impl Backup {
         copied.map_err(|cause| {
             FileError::of(FileErrorKind::Copy(cause.kind()), NodeError::from(cause))
         })?;
+        write_manifest(target)?;
 
-        let copy = data_dir(target)?;
-        let stores = copy.stores()?;
-        let mut revisions = BTreeMap::new();
-        let mut damaged_attachments = Vec::new();
-        let mut damaged_spool_files = Vec::new();
-        for store in &stores {
-            damaged_attachments.extend(copy.inspect_blobs(store, |_| {})?.damaged);
-            damaged_spool_files.extend(copy.spool(store)?.inspect(|_| {})?.damaged);
-            if let (true, Ok(name)) = (is_of_member(target), store.parse()) {
-                let state = StoreFiles::open(&copy, &name, &dhlrs_path::Path::ROOT)?.state(None)?;
-                revisions.insert(store.clone(), state.revision());
-            }
-        }
-        let is_left_out =
-            |name: &String| name != LOCK && !name.ends_with(".tmp") && !target.join(name).exists();
-        Ok(BackupReport {
-            stores,
+        let dirs = data_dir(target)?.walk()?;
+        let is_left_out = |name: &String| {
+            ![LOCK, ACCESS_COPY].contains(&name.as_str())
+                && !name.starts_with(MESH_PREFIX)
+                && !name.ends_with(".tmp")
+                && !target.join(name).exists()
+        };
+        let mut report = BackupReport {
             bytes: self.progress.done,
-            revisions,
-            damaged_attachments,
-            damaged_spool_files,
+            has_access_file: dirs
+                .iter()
+                .any(|(dir, _)| dir.dir().join(ACCESS_BACKUP).exists()),
             left_out: names_in(data.dir()).filter(is_left_out).collect(),
-        })
+            ..BackupReport::default()
+        };
+        for (dir, store) in stores_of(&dirs) {
+            report.add_store(dir, store, reported_name(target, dir, store))?;
+        }
+        Ok(report)
+    }
+}
+
+impl BackupReport {
+    fn add_store(
+        &mut self,
+        copy: &DataDir<OsVfs>,
+        store: &str,
+        reported: String,
+    ) -> Result<(), FileError> {
+        let is_in_use = reported == store;
+        self.stores.push(reported);
+        self.damaged_attachments
+            .extend(copy.inspect_blobs(store, |_| {})?.damaged);
+        self.damaged_spool_files
+            .extend(copy.spool(store)?.inspect(|_| {})?.damaged);
+        let (true, Ok(name)) = (is_in_use, store.parse()) else {
+            return Ok(());
+        };
+        let files = StoreFiles::open(copy, &name, &dhlrs_path::Path::ROOT)?;
+        if !files.is_strong && matches!(files.may_lack_blobs(), Ok(false)) {
+            return Ok(());
+        }
+        let state = match files.state(None) {
+            // A program may keep the key of a replica outside of the directory.
+            Err(error) if !files.is_strong => {
+                self.unsearched.push(error);
+                return Ok(());
+            }
+            state => state?,
+        };
+        if files.is_strong {
+            self.revisions.insert(store.to_owned(), state.revision());
+        }
+        let present = files.history.blobs()?;
+        let shown = attachments(state.tree().root()).map(|(path, blob)| (path, blob.hash));
+        let named = shown.chain(state.concurrent_files());
+        let missing = named.filter(|(_, hash)| !present.contains_key(hash));
+        let mut missing = Vec::from_iter(missing.map(|(path, _)| path));
+        missing.sort_unstable();
+        missing.dedup();
+        if !missing.is_empty() {
+            self.missing_attachments.insert(store.to_owned(), missing);
+        }
+        Ok(())
     }
 }
 

@@ -20,37 +20,39 @@ pub struct FileError {
     source: Option<Box<dyn Error + Send + Sync>>,
 }
 
-/// The kind of a [`FileError`], by the remedy that the caller has.
+/// The kind of a [`FileError`], which determines what the caller can do about the error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FileErrorKind {
-    /// A request to the store has failed. [`FileError::request`] has the cause.
+    /// A request to the store has failed. [`FileError::request`] returns the cause.
     Request(ErrorKind),
-    /// A write of an import has failed. A repeated import duplicates nothing. [`FileError::request`] has the cause.
+    /// A write of an import has failed. Retrying the import creates no duplicates. [`FileError::request`] returns the
+    /// cause.
     ImportWrite(ErrorKind),
-    /// A write of a restore has failed. [`FileError::request`] has the cause.
+    /// A write of a restore has failed. [`FileError::request`] returns the cause.
     #[non_exhaustive]
     RestoreWrite {
-        /// The earlier state. To finish, repeat the restore at this revision.
+        /// The revision of the earlier state. To finish, retry the restore at this revision.
         from: Revision,
     },
     /// A file cannot be opened, or the output cannot be written. The source is the `io::Error`.
     Io,
-    /// The file to import has a fault. The source is the [`FormatError`], with its line.
+    /// The file to import is malformed. The source is the [`FormatError`], which includes the line number.
     Format(FormatErrorKind),
     /// A data directory cannot be used. The source is the [`NodeError`].
     Storage(NodeErrorKind),
-    /// A backup has broken off, and its target is incomplete. The source is the [`NodeError`].
+    /// A backup was interrupted, and its target is incomplete. The source is the [`NodeError`].
     Copy(StorageErrorKind),
     /// The file or the stored branch is too large to be compared in memory.
     TooLargeToCompare,
-    /// The content does not fit the address: the root of a store is a bag, and paths have limits.
+    /// The content cannot be stored at this address: the root of a store must be a bag, and paths must stay within
+    /// their limits.
     Unfit,
-    /// A dry run has found a bag of the file where the store has a value.
+    /// A dry run found that the file has a bag at a path where the store has a value.
     BagOverValue,
-    /// The import is written, but a merge policy keeps another value.
+    /// The import was written, but a merge policy kept a different value from the imported value.
     ImportOverruled,
-    /// Others have changed the bag during each attempt to compare and write it.
+    /// Other writers have changed the bag during each attempt to compare and write it.
     Contended,
     /// Nothing was replaced, because parts of the file cannot be imported.
     NothingReplaced,
@@ -58,49 +60,55 @@ pub enum FileErrorKind {
     TableTooLarge,
     /// The store has no bag node at this path.
     Missing,
-    /// The bag node is one value, and a table needs a bag of records.
+    /// The bag node is a single value, but a table needs a bag of records.
     NotATable,
     /// The node has sent an invalid label.
     InvalidAnswer,
     /// The directory is a backup that was not finished.
     IncompleteBackup,
-    /// The path names no data directory.
+    /// The path is not a data directory.
     NoDataDirectory,
-    /// The path has the directories of several members, which [`FileError::choices`] lists.
+    /// The path contains the directories of several members, which [`FileError::choices`] lists.
     SeveralMembers,
-    /// The directory lacks the store. [`FileError::choices`] lists its stores.
+    /// The directory lacks the store. [`FileError::choices`] lists the stores that the directory contains.
     NoStore,
     /// The log lacks this revision.
     NoRevision,
-    /// The log lacks the times of its changes around this time.
+    /// The log has no timestamps for the changes around the requested time.
     NoTimes,
-    /// The log does not reach back to the wanted state.
+    /// The log no longer contains the requested state.
     HistoryGone,
+    /// The log contains the store's whole history, but not the requested state.
+    NoSuchState,
     /// The log cannot be read, and the directory lacks the key that a replicated store needs.
     NoIdentity,
     /// This version cannot read the log.
     UnreadableLog,
-    /// The target of a backup lies in the data directory.
+    /// The target of a backup is inside the data directory.
     TargetInside,
-    /// The target of a backup is a file, or a directory with content.
+    /// The target of a backup is a file, or a non-empty directory.
     TargetNotEmpty,
     /// The directory to verify lacks the file that marks a data directory.
     NoFormatFile,
-    /// The store is a mirror or a rule store, so the branch is restored at its source.
+    /// The store is a mirror or a rule store, so the branch must be restored in the source store.
     FollowsOthers,
-    /// The path has a position, which may have named another bag node in the earlier state.
+    /// The path contains a positional step such as `#3`, which may have referred to a different bag node at the time
+    /// being restored.
     PathByPosition,
     /// The earlier state lacks the branch.
     MissingThen,
-    /// The branch is a session, a lock or a kept entry of a running process.
+    /// The branch is a session, a lock or a keep-alive entry of a running process.
     HeldByProcesses,
     /// The branch cannot be restored as a whole. Restore its children one by one.
     Unrestorable,
-    /// The branch is written, but a merge policy keeps another value.
+    /// The branch was written, but a merge policy kept a different value from the restored value.
     RestoreOverruled,
-    /// The directory is that of a member, and this build lacks the feature `cluster`.
+    /// Rules would react to the restore. Their reactions cannot be suppressed, because the rules run at another replica
+    /// or at a node of an earlier version.
+    RulesWouldReact,
+    /// The directory belongs to a cluster member, but this build lacks the feature `cluster`.
     NeedsFeature,
-    /// This library has a defect.
+    /// This library has a bug.
     Bug,
 }
 
@@ -111,13 +119,14 @@ impl FileError {
         self.kind
     }
 
-    /// The failed request, which knows its refusal and whether its outcome is unknown. `None`: the error has another cause.
+    /// Returns the error of the failed request, which includes the refusal and whether the outcome is unknown. `None`:
+    /// this error was not caused by a request.
     #[must_use]
     pub fn request(&self) -> Option<&dhlrs_node::Error> {
         self.source.as_ref()?.downcast_ref()
     }
 
-    /// The directories or stores that the caller can name instead. Empty for most kinds.
+    /// Returns the directories or stores that the caller can specify instead. Empty for most kinds.
     #[must_use]
     pub fn choices(&self) -> &[String] {
         &self.choices
@@ -132,7 +141,7 @@ impl FileError {
         }
     }
 
-    /// An error with the message of its cause.
+    /// Creates an error with the message of its cause.
     pub(crate) fn of(kind: FileErrorKind, cause: impl Error + Send + Sync + 'static) -> Self {
         Self::new(kind, cause.to_string()).caused_by(cause)
     }

@@ -1,4 +1,4 @@
-//! Writes a branch at one revision, page by page.
+//! Exports a branch at one revision, page by page.
 
 pub(crate) mod attachments;
 pub(crate) mod record;
@@ -25,7 +25,8 @@ use crate::error::{FileError, FileErrorKind};
 use crate::progress::Progress;
 use crate::stored::branch_row;
 
-/// What is kept in memory of a list until its end is known; the rest waits in a temporary file.
+/// The maximum bytes of a list that are buffered in memory until the list's end is known. The rest goes to a temporary
+/// file.
 const SPOOL_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Writes a branch of a store as a document, all at one revision. Resolvers are not run.
@@ -47,7 +48,7 @@ struct ExportOptions {
     decimal_comma: bool,
     attachments: Option<PathBuf>,
     at: Option<Stamp>,
-    /// `None`: the default.
+    /// `None`: the default timeout.
     timeout: Option<Duration>,
 }
 
@@ -58,7 +59,7 @@ pub enum OutputFormat {
     /// JSON for other programs.
     #[default]
     Json,
-    /// JSON with types, attributes and resolvers, of which an import makes an equal tree.
+    /// JSON with types, attributes and resolvers. Importing it reproduces the tree.
     TypedJson,
     /// XML for other programs, below a root element.
     Xml,
@@ -74,27 +75,27 @@ pub enum OutputFormat {
 pub struct ExportReport {
     /// The exported revision.
     pub revision: Revision,
-    /// The parts that JSON or XML leaves out, or spells in another way.
+    /// The parts that JSON or XML omits or represents differently.
     pub losses: Losses,
-    /// The parts that a table leaves out, or spells in another way.
+    /// The parts that a table omits or represents differently.
     pub table: TableChanges,
     /// The number of bag nodes with an attachment. Only [`Export::attachments`] writes the attached files.
     pub attachments: u64,
-    /// The bag nodes whose files [`Export::attachments`] could not write: no reachable node has them, or they were replaced
-    /// after the exported revision.
+    /// The bag nodes whose files [`Export::attachments`] could not write: no reachable node has the files, or the files
+    /// were replaced after the exported revision.
     pub attachments_missing: Vec<Path<'static>>,
-    /// For a whole replicated store, the number of its field records, which lie outside its tree. `Err`: the store has not
-    /// answered this question.
+    /// The number of field records omitted from the export of a whole replicated store. Field records are stored
+    /// outside the tree. `Err`: the request for this number failed.
     pub records_left_out: Result<u64, dhlrs_node::Error>,
 }
 
-/// An export whose branch has been found. Write it soon: the store keeps the revision for a limited time.
+/// An export whose branch has been found. Write the export soon: the store keeps the revision for a limited time.
 #[derive(Debug)]
 #[must_use = "nothing is exported without `write`"]
 pub struct OpenExport {
     store: StoreHandle,
     is_whole_store: bool,
-    /// `None`: the default.
+    /// `None`: the default timeout.
     timeout: Option<Duration>,
     top: ReadRow,
     rows: ExportedRows,
@@ -102,7 +103,7 @@ pub struct OpenExport {
 }
 
 impl Export {
-    /// Describes an export of the bag node at `path`, with all below it.
+    /// Describes an export of the bag node at `path`, with all its descendants.
     pub fn new(store: &StoreHandle, path: impl IntoPath) -> Self {
         Self {
             store: store.clone(),
@@ -118,13 +119,15 @@ impl Export {
         self
     }
 
-    /// In plain JSON, writes records as a list if this field has their labels. In a table, names the column of the labels.
+    /// In plain JSON, writes records as a list if this field contains their labels. In a table, sets the name of the
+    /// label column.
     pub fn key(mut self, field: impl Into<String>) -> Self {
         self.options.key = Some(field.into());
         self
     }
 
-    /// Sets the column separator of a table. The default is a comma, or a semicolon beside decimal commas.
+    /// Sets the column separator of a table. The default is a comma, or a semicolon if decimal
+    /// commas are used.
     pub fn delimiter(mut self, separator: u8) -> Self {
         self.options.delimiter = Some(separator);
         self
@@ -136,8 +139,9 @@ impl Export {
         self
     }
 
-    /// Writes the files that are attached below the branch into this directory, which is made if it is missing. A table has
-    /// their names in its cells. Check [`ExportReport::attachments_missing`]: a missing file is no error.
+    /// Writes the files that are attached below the branch into this directory, which is created if it is missing. In a
+    /// table, the cells contain the file names. Check
+    /// [`ExportReport::attachments_missing`]: a missing file is not an error.
     pub fn attachments(mut self, dir: impl Into<PathBuf>) -> Self {
         self.options.attachments = Some(dir.into());
         self
@@ -155,22 +159,23 @@ impl Export {
         self
     }
 
-    /// Sets a callback that gets the number of bag nodes so far. Their total is unknown.
+    /// Sets a callback that receives the number of bag nodes exported so far. The total is unknown.
     pub fn progress(mut self, callback: impl FnMut(u64, Option<u64>) + Send + 'static) -> Self {
         self.progress = Progress::new(callback);
         self
     }
 
-    /// Writes the document, and flushes `out`. The writes are small and block, so give a file a `BufWriter`.
+    /// Writes the document, and flushes `out`. The writes are small and blocking, so wrap a file in a `BufWriter`.
     ///
     /// # Errors
     ///
-    /// Those of [`open`](Self::open) and of [`OpenExport::write`].
+    /// The errors of [`open`](Self::open) and of [`OpenExport::write`].
     pub async fn write(self, out: impl Write + Send) -> Result<ExportReport, FileError> {
         self.open().await?.write(out).await
     }
 
-    /// Finds the branch, for a caller that creates its file only if there is something to export.
+    /// Finds the branch without writing it, so that the caller can create the output file only if there is something to
+    /// export.
     ///
     /// # Errors
     ///
@@ -206,7 +211,7 @@ impl Export {
                 key: options.key.clone(),
             },
             OutputFormat::Csv if top.value.is_some() => {
-                let message = format!("{address} is one value, and a table needs a bag of records");
+                let message = format!("{address} is one value, but a table needs a bag of records");
                 return Err(FileError::new(FileErrorKind::NotATable, message));
             }
             OutputFormat::Csv => Form::Table(Style::of(&options)),
@@ -248,7 +253,7 @@ impl OpenExport {
             Lost::OfTable(changes) => (Losses::default(), changes),
         };
         let records_left_out = match self.is_whole_store {
-            true => field_records(&self.store, self.timeout).await,
+            true => count_field_records(&self.store, self.timeout).await,
             false => Ok(0),
         };
         let attachments_missing = match self.rows.files {
@@ -275,22 +280,28 @@ impl OpenExport {
     }
 }
 
-async fn field_records(
+/// Returns the number of reports that `dhlrs record` has written to a store.
+///
+/// # Errors
+///
+/// The errors of a read.
+#[doc(hidden)]
+pub async fn count_field_records(
     store: &StoreHandle,
     timeout: Option<Duration>,
 ) -> Result<u64, dhlrs_node::Error> {
     let records = store.get(Path::ROOT).reduced_by(FieldRecords::VIEW);
     match timeout.into_iter().fold(records, GetBuilder::timeout).await {
-        // Only a replicated store has records.
+        // Only a replicated store has field records.
         Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => Ok(0),
         top => Ok(top?.map_or(0, |top| top.row.children)),
     }
 }
 
-/// The attribute in which an import keeps the name of the root element, where it is not [`root_name`].
+/// The attribute in which an import keeps the name of the root element, if that name differs from [`root_name`].
 pub(crate) const ROOT_NAME: &str = "_tag";
 
-/// What the root element is called for want of another name: as the node that it is exported from.
+/// The default name of the root element: the label of the exported node.
 pub(crate) fn root_name(address: &Address) -> String {
     match address.path().steps().next_back() {
         Some(Step::Label(label)) => label.into_owned(),
@@ -298,7 +309,7 @@ pub(crate) fn root_name(address: &Address) -> String {
     }
 }
 
-/// What is written.
+/// The output format.
 #[derive(Debug)]
 enum Form {
     PlainJson { key: Option<String> },
@@ -318,7 +329,7 @@ enum Lost {
 struct ExportedRows {
     progress: Progress,
     rows: RowStream,
-    /// The rows so far that name an attachment.
+    /// The number of rows so far that refer to an attachment.
     attachments: u64,
     /// `None`: the attached files are not exported.
     files: Option<Attachments>,
@@ -339,7 +350,8 @@ async fn document<W: Write + Send>(
             Form::PlainJson { .. } if top.value.is_some() => {
                 &[marks::SHAPE, marks::POSITION, marks::NUMBERS]
             }
-            // The gaps would return as a text, and their numbers would pass to other items.
+            // This attribute lists the numbers of removed items. Plain XML would reimport that list as a string, and
+            // other items would then get those numbers.
             Form::Xml {
                 form: XmlForm::Plain,
                 ..
@@ -400,13 +412,16 @@ async fn document<W: Write + Send>(
     Ok(losses)
 }
 
-/// A temporary file whose errors say that it is one.
+/// A temporary file whose error messages state that they concern a temporary file.
 struct Spool(SpooledTempFile);
 
 impl Spool {
     fn named(cause: io::Error) -> io::Error {
         let place = std::env::temp_dir();
-        let text = format!("a temporary file in {}: {cause}", place.display());
+        let text = format!(
+            "cannot use a temporary file in {}: {cause}",
+            place.display()
+        );
         io::Error::new(cause.kind(), text)
     }
 }

@@ -42,11 +42,12 @@ use crate::import::report::ImportReport;
 use crate::note::{FileNote, Notes};
 use crate::progress::Progress;
 
-/// Reads a file into a bag of a store, here or in another process.
+/// Reads a file into a bag of a local or remote store.
 ///
-/// By default, the file is merged with the bag, batch by batch, so an interrupted import can be repeated. [`replace`](Self::replace),
-/// [`if_missing`](Self::if_missing) and [`dry_run`](Self::dry_run) first read the file and the bag into memory, up to 256 MiB each.
-/// The items of a list are merged by place, and keep their labels.
+/// By default, the file is merged with the bag, batch by batch, so an interrupted import can be
+/// repeated. [`replace`](Self::replace), [`if_missing`](Self::if_missing) and
+/// [`dry_run`](Self::dry_run) first read the file and the bag into memory, up to 256 MiB each. The
+/// items of a list are merged by position, and keep their labels.
 #[derive(Debug)]
 #[must_use = "nothing is imported without `read` or `read_file`"]
 pub struct Import {
@@ -81,7 +82,7 @@ struct ImportOptions {
 }
 
 impl Import {
-    /// Describes an import into the bag at `path`, which is made if it is missing.
+    /// Describes an import into the bag at `path`, which is created if it is missing.
     pub fn new(store: &StoreHandle, path: impl IntoPath) -> Self {
         Self {
             store: store.clone(),
@@ -95,19 +96,20 @@ impl Import {
         }
     }
 
-    /// Sets the format. By default, the end of the file's name decides, else its first bytes.
+    /// Sets the format. By default, the format is detected from the file extension, or else from the first bytes.
     pub fn format(mut self, format: InputFormat) -> Self {
         self.options.format = Some(format);
         self
     }
 
-    /// Names the input of [`read`](Self::read), for its format and for messages.
+    /// Sets the file name for the input of [`read`](Self::read). The name is used to detect the format, and in
+    /// messages.
     pub fn file_name(mut self, name: impl Into<PathBuf>) -> Self {
         self.options.file = Some(name.into());
         self
     }
 
-    /// Sets the encoding. The default is the one that the file names, else UTF-8.
+    /// Sets the encoding. The default is the encoding that the file declares, or else UTF-8.
     pub fn encoding(mut self, encoding: TextEncoding) -> Self {
         self.options.encoding = Some(encoding);
         self
@@ -119,13 +121,14 @@ impl Import {
         self
     }
 
-    /// Reads JSON as [`TypedJson`](crate::OutputFormat::TypedJson) has written it.
+    /// Reads JSON in the [`TypedJson`](crate::OutputFormat::TypedJson) export format.
     pub fn typed(mut self) -> Self {
         self.options.typed = true;
         self
     }
 
-    /// Keeps the YAML tags of other programs, such as `!secret`, in texts and labels. By default, they are refused.
+    /// Keeps the YAML tags of other programs, such as `!secret`, in strings and labels. By default, such tags are
+    /// refused.
     #[cfg(feature = "yaml")]
     pub fn keep_tags(mut self) -> Self {
         self.options.keep_tags = true;
@@ -138,7 +141,8 @@ impl Import {
         self
     }
 
-    /// Makes each column without a given type an int, a float, a bool or a timestamp, if all its cells are.
+    /// Detects the type of each column that has no explicit type. A column becomes an int, a float, a bool or a
+    /// timestamp if all its cells have that type.
     pub fn detect_types(mut self) -> Self {
         self.options.detects_types = true;
         self
@@ -150,27 +154,27 @@ impl Import {
         self
     }
 
-    /// Sets the column separator of a table. By default, it is found in the header.
+    /// Sets the column separator of a table. By default, the separator is detected from the header.
     pub fn delimiter(mut self, separator: u8) -> Self {
         self.options.delimiter = Some(separator);
         self
     }
 
-    /// Sets the line of a table that names its columns, counted from 1. The lines above it are left out.
+    /// Sets the line number of a table's header, counted from 1. The lines above the header are skipped.
     pub fn header_line(mut self, line: u64) -> Self {
         self.options.header_line = Some(line);
         self
     }
 
-    /// Makes the bag equal to the file. Only the difference is written, in one revision if it fits a transaction.
-    /// It overrides an earlier [`if_missing`](Self::if_missing).
+    /// Makes the bag equal to the file. Only the difference is written, in one revision if it fits a transaction. This
+    /// option overrides an earlier [`if_missing`](Self::if_missing).
     pub fn replace(mut self) -> Self {
         self.options.replace = true;
         self.options.if_missing = false;
         self
     }
 
-    /// Writes only the bag nodes that are missing. It overrides an earlier [`replace`](Self::replace).
+    /// Writes only the bag nodes that are missing. This option overrides an earlier [`replace`](Self::replace).
     pub fn if_missing(mut self) -> Self {
         self.options.if_missing = true;
         self.options.replace = false;
@@ -183,7 +187,7 @@ impl Import {
         self
     }
 
-    /// Adds a reason to the changes, which watches show.
+    /// Attaches a reason to the changes. Watches report the reason.
     pub fn reason(mut self, reason: impl Into<String>) -> Self {
         self.options.reason = Some(reason.into());
         self
@@ -201,13 +205,13 @@ impl Import {
         self
     }
 
-    /// Sets a callback that gets the bytes that have been read, and the size of the file if it is known.
+    /// Sets a callback that receives the number of bytes read so far, and the size of the file if it is known.
     pub fn progress(mut self, callback: impl FnMut(u64, Option<u64>) + Send + 'static) -> Self {
         self.progress = Progress::new(callback);
         self
     }
 
-    /// Sets a callback that gets each note of the report early, and also if the call fails afterwards.
+    /// Sets a callback that receives each note as it arises, even if the call later fails.
     pub fn on_note(mut self, callback: impl FnMut(&FileNote) + Send + 'static) -> Self {
         self.notes = Notes::new(callback);
         self
@@ -230,12 +234,13 @@ impl Import {
         self.file_name(path).read(file.into_std().await).await
     }
 
-    /// Imports all of `input`, which is read on a blocking thread. Check [`ImportReport::skipped`]: a skipped bag node is no error.
+    /// Imports all of `input`, which is read on a blocking thread. Check [`ImportReport::skipped`]:
+    /// a skipped bag node is not an error.
     ///
     /// # Errors
     ///
-    /// `Format` for a fault in the file, `ImportWrite` or `Request` if the store fails or refuses, and the kinds of a comparison.
-    /// The batches before an error stay written.
+    /// `Format` for a malformed file, `ImportWrite` or `Request` if the store fails or refuses, and the errors of
+    /// comparing the file with the store. The batches before an error stay written.
     pub async fn read(self, input: impl Read + Send + 'static) -> Result<ImportReport, FileError> {
         writing::import(self, Box::new(input)).await
     }
@@ -246,7 +251,7 @@ impl ImportOptions {
         self.detects_types || !self.column_types.is_empty()
     }
 
-    /// Whether an option is given that only a table has.
+    /// Whether any table-only option is set.
     fn describes_table(&self) -> bool {
         self.delimiter.is_some() || self.header_line.is_some() || self.has_types()
     }

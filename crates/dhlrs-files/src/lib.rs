@@ -1,12 +1,12 @@
 //! Moves data between stores and files: import, export, backup, verification and restore.
 //!
-//! | call | job |
+//! | type | purpose |
 //! |---|---|
 //! | [`Import`] | reads JSON, JSON Lines, CSV, TSV, XML, YAML or TOML into a bag |
 //! | [`Export`] | writes a branch as JSON, XML or CSV |
-//! | [`Backup`] | copies a data directory, also while its node runs |
-//! | [`Verify`] | reads every byte of a data directory, and reports damage |
-//! | [`Restore`] | puts an earlier state of one branch back into a running store |
+//! | [`Backup`] | copies a data directory, even while its node is running |
+//! | [`Verify`] | reads every byte of a data directory, and reports corruption |
+//! | [`Restore`] | restores one branch of a running store to an earlier state (point-in-time recovery) |
 //!
 //! ```
 //! use dhlrs_files::{Export, Import};
@@ -28,15 +28,19 @@
 //! # }
 //! ```
 //!
-//! The calls print nothing: each returns a report, or a [`FileError`]. Some messages about the content of a file name the
-//! option of `dhlrs import` that helps, such as `--header-line` for [`Import::header_line`].
+//! These operations print nothing: each returns a report or a [`FileError`]. Some messages about the content of a file
+//! suggest an option of `dhlrs import`, such as `--header-line`. In Rust, use the corresponding method, here
+//! [`Import::header_line`].
 //!
-//! The features `yaml` and `toml` add these formats, and `cluster` the data directories of cluster members.
+//! The features `yaml` and `toml` enable those formats. The feature `cluster` adds support for the data directories of
+//! cluster members.
 
+mod attached;
 mod backup;
 mod error;
 mod export;
 mod import;
+mod manifest;
 mod note;
 mod past;
 mod progress;
@@ -50,15 +54,17 @@ pub use dhlrs_storage::{
 
 pub use backup::{Backup, BackupReport};
 pub use dhlrs_json::difference::{PlannedChange, PlannedChangeKind, PlannedState};
+pub use dhlrs_store::BranchChange;
 pub use error::{FileError, FileErrorKind};
 pub use export::table::TableChanges;
-pub use export::{Export, ExportReport, OpenExport, OutputFormat};
+pub use export::{Export, ExportReport, OpenExport, OutputFormat, count_field_records};
 pub use import::Import;
 #[doc(hidden)]
 pub use import::batch::{BATCH_BYTES_MAX, Batch, Batcher};
 pub use import::column_type::ColumnType;
 pub use import::form::InputFormat;
 pub use import::report::{ImportReport, SKIPPED_REASONS_MAX, SkippedNodes};
+pub use manifest::IncompleteFile;
 pub use note::FileNote;
 pub use note::doubts::{Doubt, DoubtKind};
 pub use past::PastPoint;

@@ -11,14 +11,14 @@ use dhlrs_wire::Revision;
 
 use crate::note::doubts::Doubt;
 
-/// Paths that the message of a note names as examples.
+/// The maximum number of example paths in the message of a note.
 const PATHS_SHOWN_MAX: usize = 3;
 
-/// A result of an import or a restore that the caller may not expect. It is no error.
+/// A result of an import or a restore that the caller may not expect. It is not an error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FileNote {
-    /// The file may have been meant in another way.
+    /// Part of the file is ambiguous.
     Doubt(Doubt),
     /// Values of the file have replaced bags.
     #[non_exhaustive]
@@ -30,25 +30,25 @@ pub enum FileNote {
         /// Whether `others` is only a lower bound.
         has_more: bool,
     },
-    /// Labels of the form `label~ID` were changed, because a replicated store keeps this form for its conflicts.
+    /// Labels of the form `label~ID` were changed, because a replicated store reserves this form for its conflicts.
     #[non_exhaustive]
     ImportRelabelled {
         /// The path of the first such bag node, with its old label.
         path: Path<'static>,
-        /// Its new label.
+        /// The bag node's new label.
         label: Label,
         /// The number of further labels.
         others: u64,
     },
-    /// So many numbered records were merged into existing ones with the same number.
+    /// This many numbered records were merged into existing records with the same number.
     RecordsMerged(u64),
     /// Records were numbered in a replicated store, where another replica may give the same numbers to other records.
     NumberedInReplica,
     /// The file is valid UTF-8 and was read as such, although it declares this encoding.
     Misdeclared(TextEncoding),
-    /// So many attachments were removed, because the file lacks them.
+    /// This many attachments were removed, because the file lacks them.
     AttachmentsRemoved(u64),
-    /// The difference does not fit one transaction, so readers can see states in between.
+    /// The difference does not fit one transaction, so readers can see intermediate states.
     SeveralRevisions,
     /// The earlier state is from another node, or from before a restored backup.
     #[non_exhaustive]
@@ -56,18 +56,24 @@ pub enum FileNote {
         /// The revision of the store before the restore.
         present: Revision,
     },
-    /// These sessions, locks, kept entries and memos of rules belong to running processes, and are not restored.
+    /// These sessions, locks, keep-alive entries and reaction states of rules belong to running processes, and are not
+    /// restored.
     LeftAlone(Vec<Path<'static>>),
-    /// The present deadlines are too many to be compared. Those that the earlier state lacks stay.
+    /// The store has too many deadlines to compare. Deadlines that the earlier state lacks are
+    /// kept.
     DeadlinesKept,
-    /// These bag nodes are restored without their deadlines, which have passed.
+    /// These bag nodes had expired, and their TTL restarts.
+    DeadlinesRenewed(Vec<Path<'static>>),
+    /// The rules that depend on the branch cannot be determined, for this reason.
+    RulesUnknown(String),
+    /// These keys of maps had expired, and are restored without a deadline: the log no longer has their TTL.
     DeadlinesDropped(Vec<Path<'static>>),
-    /// A bag node of a past conflict is restored under another label than `label~ID`.
+    /// A bag node had the label `label~ID` because of a conflict, and is restored under a new label.
     #[non_exhaustive]
     RestoreRelabelled {
-        /// Its path, with the old label.
+        /// The bag node's path, with the old label.
         path: Path<'static>,
-        /// Its new label.
+        /// The bag node's new label.
         label: Label,
     },
     /// Neither the directory nor the node has the files that are attached to these bag nodes.
@@ -117,7 +123,7 @@ impl fmt::Display for FileNote {
             Self::NumberedInReplica => write!(
                 f,
                 "the records got the labels 0, 1, 2 and so on: if another replica gives the same number to another \
-                 record, the two become one"
+                 record, the two records are merged"
             ),
             Self::Misdeclared(declared) => write!(
                 f,
@@ -138,14 +144,23 @@ impl fmt::Display for FileNote {
             }
             Self::LeftAlone(paths) => write!(
                 f,
-                "left alone: {}, such as {}",
+                "left unchanged: {}, such as {}",
                 counted(paths.len() as u64, "path"),
                 first_paths(paths, PATHS_SHOWN_MAX)
             ),
-            Self::DeadlinesKept => f.write_str("the present deadlines are too many to be compared"),
+            Self::DeadlinesKept => f.write_str("there are too many current deadlines to compare"),
+            Self::DeadlinesRenewed(paths) => write!(
+                f,
+                "renewed: {}, the first at {}",
+                counted(paths.len() as u64, "past deadline"),
+                first_paths(paths, 1)
+            ),
+            Self::RulesUnknown(why) => {
+                write!(f, "the rules that depend on the branch are unknown: {why}")
+            }
             Self::DeadlinesDropped(paths) => write!(
                 f,
-                "dropped: {}, first that of {}",
+                "dropped: {}, the first at {}",
                 counted(paths.len() as u64, "past deadline"),
                 first_paths(paths, 1)
             ),

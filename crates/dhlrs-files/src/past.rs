@@ -1,4 +1,4 @@
-//! Finds an earlier state of a store in the files of a data directory, also while its node runs.
+//! Finds an earlier snapshot of a store in the files of a data directory. The node may be running.
 
 use std::fs;
 use std::path::{Path as FilePath, PathBuf};
@@ -9,7 +9,7 @@ use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, PublicKey, SecretKey};
 use dhlrs_path::{NodeName, Path, StoreName};
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER, STORES};
 use dhlrs_storage::{DataDir, LogHistory, LogPosition, OsVfs, Recovered};
-use dhlrs_store::{Config, Keys, PastReader, PastStore, Replication};
+use dhlrs_store::{BlobScan, Config, Keys, PastReader, PastStore, Replication, Trail};
 use dhlrs_wire::RevisionFrom;
 
 use crate::error::{FileError, FileErrorKind};
@@ -20,13 +20,13 @@ const END: LogPosition = LogPosition::new(u64::MAX);
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum PastPoint {
-    /// In ms since 1970, by the clock of the node that has written the log.
+    /// A time in ms since 1970, by the clock of the node that has written the log.
     Time(u64),
-    /// A revision of that node.
+    /// A revision of the node that wrote the log.
     Revision(RevisionFrom),
 }
 
-/// The data directory that a path means: itself, or the only member's below it.
+/// Resolves a path to a data directory: the path itself, or the only member directory below it.
 pub(crate) fn data_dir(path: &FilePath) -> Result<DataDir<OsVfs>, FileError> {
     let below = |dir: &FilePath| {
         fs::read_dir(dir)
@@ -58,7 +58,7 @@ pub(crate) fn data_dir(path: &FilePath) -> Result<DataDir<OsVfs>, FileError> {
         [only] => Ok(DataDir::beside(OsVfs::read_only(), only)?),
         _ => Err(not_usable(
             FileErrorKind::SeveralMembers,
-            "has the directories of several members",
+            "contains the directories of several members",
         )
         .with_choices(
             members
@@ -69,7 +69,7 @@ pub(crate) fn data_dir(path: &FilePath) -> Result<DataDir<OsVfs>, FileError> {
     }
 }
 
-/// Whether a data directory is that of a cluster member.
+/// Whether a data directory belongs to a cluster member.
 #[doc(hidden)]
 #[must_use]
 pub fn is_of_member(dir: &FilePath) -> bool {
@@ -93,7 +93,7 @@ pub(crate) struct StoreFiles {
     store: StoreName,
     /// The branch that is looked for.
     path: Path<'static>,
-    /// The key under which a replica has written its own events. `None`: the directory has none.
+    /// The key under which a replica has written its own events. `None`: the directory has no key.
     key: Option<SecretKey>,
     beginnings: Vec<LogPosition>,
 }
@@ -134,13 +134,38 @@ impl StoreFiles {
         })
     }
 
-    /// Without a point, it is the last state that has the branch.
+    /// Returns the state at a point. Without a point, returns the last state that contains the branch.
     pub(crate) fn state(&self, point: Option<PastPoint>) -> Result<PastStore, FileError> {
         match point {
             Some(PastPoint::Time(wall_ms)) => self.at_time(wall_ms),
             Some(PastPoint::Revision(revision)) => self.at_revision(revision),
             None => self.last_with_branch(),
         }
+    }
+
+    /// Returns the writes to the branch between consecutive checkpoints, the newest first. Each item reads its part of
+    /// the log.
+    pub(crate) fn trails(&self) -> impl Iterator<Item = Result<Trail, FileError>> {
+        self.spans()
+            .map(|(from, until)| Ok(self.replay(from, until, u64::MAX)?.0.into_trail()))
+    }
+
+    /// Whether the last state may refer to a blob that the directory lacks. The check builds no tree. The store must
+    /// not be strong.
+    pub(crate) fn may_lack_blobs(&self) -> Result<bool, FileError> {
+        let scan = BlobScan::new(self.history.blobs()?.into_keys().collect());
+        let from = self.beginnings.last().copied().unwrap_or_default();
+        let mut is_clear = true;
+        self.history.read(from, END, |piece| {
+            is_clear = match piece {
+                Recovered::Chunk(chunk) => scan.clears_chunk(chunk),
+                Recovered::Batch { mut records, .. } => {
+                    records.all(|record| scan.clears_record(record))
+                }
+            };
+            Ok::<_, FileError>(is_clear)
+        })?;
+        Ok(!is_clear)
     }
 
     fn last_with_branch(&self) -> Result<PastStore, FileError> {
@@ -187,7 +212,8 @@ impl StoreFiles {
     }
 
     fn at_time(&self, wall_ms: u64) -> Result<PastStore, FileError> {
-        // The latest time, and not the last batch: a clock may have begun at 1970 after a restart.
+        // Choose by latest time rather than by last batch: the clock may have reset to 1970 after a
+        // restart.
         let mut latest = None;
         self.history
             .times(|batch, ms| latest = latest.max(Some((ms, batch)).filter(|_| ms <= wall_ms)))?;
@@ -217,24 +243,28 @@ impl StoreFiles {
         Err(self.gone(&format!("the state at {}", time_of(wall_ms)))?)
     }
 
-    /// The failure that names the oldest state.
+    /// Builds the error for missing history. The message reports the oldest available state.
     fn gone(&self, wanted: &str) -> Result<FileError, FileError> {
         let first = self.beginnings.first().copied().unwrap_or_default();
         let revision = self.replay(first, first, 0)?.0.revision().number;
         let mut since_ms = None;
         self.history
             .times(|batch, ms| since_ms = since_ms.or(Some(ms).filter(|_| batch >= first)))?;
-        let since = since_ms.map_or("it has no times".to_owned(), |ms| {
-            format!("its times begin at {}", time_of(ms))
+        let since = since_ms.map_or("it has no timestamps".to_owned(), |ms| {
+            format!("its timestamps begin at {}", time_of(ms))
         });
         let message = format!(
             "{} does not have {wanted}: its oldest state is revision {revision}, and {since}",
             self.dir.display()
         );
-        Ok(FileError::new(FileErrorKind::HistoryGone, message))
+        let kind = match revision {
+            0 => FileErrorKind::NoSuchState,
+            _ => FileErrorKind::HistoryGone,
+        };
+        Ok(FileError::new(kind, message))
     }
 
-    /// Each beginning with the next one, the newest first.
+    /// Pairs of consecutive starting points, the newest first.
     fn spans(&self) -> impl Iterator<Item = (LogPosition, LogPosition)> {
         let newest_first = self.beginnings.iter().rev().copied();
         newest_first
@@ -279,7 +309,13 @@ impl StoreFiles {
                 .ticket(ticket)
                 .map_err(|cause| self.unreadable(&cause))?;
         }
-        let state = state.finish().map_err(|cause| self.unreadable(&cause))?;
+        let mut state = state.finish().map_err(|cause| self.unreadable(&cause))?;
+        if state.wall_ms.is_none() && state.revision().number > 0 {
+            // A checkpoint uses the time of its last batch. The state is valid even if that time cannot be read.
+            let _ = self
+                .history
+                .times(|batch, ms| state.wall_ms = state.wall_ms.or((batch == from).then_some(ms)));
+        }
         Ok((state, reached))
     }
 

@@ -6,7 +6,7 @@ use std::fmt;
 pub(crate) struct Progress {
     callback: Box<dyn FnMut(u64, Option<u64>) + Send>,
     pub(crate) done: u64,
-    /// `None`: the whole amount is unknown.
+    /// The total amount of work. `None`: the total is unknown.
     pub(crate) total: Option<u64>,
 }
 

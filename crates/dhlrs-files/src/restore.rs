@@ -1,17 +1,21 @@
 //! Writes the difference between a branch and an earlier state of it.
 
+mod earlier;
+mod rules;
 mod wanted;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use dhlrs_bag::{Edit, GuardedEdit, Label, Position, Precondition};
+use dhlrs_bag::{Edit, GuardedEdit, Label, Position, Precondition, Timestamp};
 use dhlrs_node::{BlobHash, BlobId, DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_store::PastStore;
+use dhlrs_store::{BranchChange, RESTORED_WITH_REACTIONS, RESTORED_WITHOUT_REACTIONS};
 use dhlrs_wire::{EXTRAS_MAX, RefusalKind, Revision, View};
 
+use self::earlier::Earlier;
+use self::rules::DependentRules;
 use self::wanted::{NEIGHBOURS_MAX, Wanted};
 use crate::error::{FileError, FileErrorKind};
 use crate::note::{FileNote, Notes};
@@ -21,12 +25,13 @@ use crate::stored::stored;
 use dhlrs_json::difference::PlannedChange;
 use dhlrs_json::difference::{in_one, in_parts};
 
-const REASON: &str = "restored";
-
-/// Puts an earlier state of one branch back into a running store, with its attachments and deadlines.
+/// Restores an earlier state of one branch in a running store, with its attachments and deadlines.
 ///
 /// Only the difference is written, as ordinary changes, and in one revision if it fits a transaction. The earlier state of the
 /// whole store is read into memory.
+///
+/// By default, rules on the store's node or cluster do not react to restored data: they treat the resulting matches as
+/// already handled. See [`react`](Self::react).
 #[derive(Debug)]
 #[must_use = "nothing is restored without `run`"]
 pub struct Restore {
@@ -34,30 +39,43 @@ pub struct Restore {
     path: Result<Path<'static>, ParsePathError>,
     dir: PathBuf,
     at: Option<PastPoint>,
+    /// The target path. `None`: the branch is restored at `path`.
+    to: Option<Result<Path<'static>, ParsePathError>>,
+    reacts: bool,
     dry_run: bool,
     timeout: Duration,
     progress: Progress,
     notes: Notes,
 }
 
-/// The result of a restore. After a dry run, the numbers are those that a restore would have.
+/// The result of a restore. After a dry run, the numbers describe what a real restore would do.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct RestoreReport {
     /// The revision of the earlier state.
     pub from: Revision,
-    /// The revision of the last edit of the tree, or of the comparison if there was none.
+    /// The time of the earlier state, by the clock of its writer. `None`: the log does not record the time.
+    pub from_time: Option<Timestamp>,
+    /// Whether the restore replaced existing content at the target path.
+    pub has_replaced: bool,
+    /// The revision of the last edit of the tree, or of the comparison if there was no edit.
     pub revision: Revision,
     /// The number of edits of the tree.
     pub edits: u64,
-    /// The number of deadlines that were set or ended.
+    /// The number of deadlines that were set or cleared.
     pub deadlines: u64,
     /// The number of inserted bag nodes.
     pub inserted: u64,
     /// The number of removed bag nodes.
     pub removed: u64,
-    /// The changes of a dry run. `None`: this is no dry run.
+    /// The changes of a dry run. `None`: this is not a dry run.
     pub planned: Option<Vec<PlannedChange>>,
+    /// The reacting rules of the store's node that depend on the written branch, each as `STORE/RULE`. Empty if there
+    /// are no edits.
+    pub rules: Vec<String>,
+    /// The last revisions in the directory that changed the branch: at most five, newest first. Filled only if the
+    /// restore found no difference.
+    pub last_changes: Vec<BranchChange>,
     /// Results that the caller may not expect.
     pub notes: Vec<FileNote>,
 }
@@ -70,6 +88,8 @@ impl Restore {
             path: path.into_path(),
             dir: dir.into(),
             at: None,
+            to: None,
+            reacts: false,
             dry_run: false,
             timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
             progress: Progress::default(),
@@ -77,9 +97,22 @@ impl Restore {
         }
     }
 
-    /// Chooses the earlier state. The default is the last one that has the branch.
+    /// Chooses the earlier state. The default is the last state that contains the branch.
     pub fn at(mut self, point: PastPoint) -> Self {
         self.at = Some(point);
+        self
+    }
+
+    /// Writes the earlier state to another path of the store, and replaces the content at that path.
+    pub fn to(mut self, path: impl IntoPath) -> Self {
+        self.to = Some(path.into_path());
+        self
+    }
+
+    /// Lets rules react to restored matches, as after any other write. By default, reactions are suppressed. If the
+    /// node has rule stores, suppressing reactions requires write access to the whole store and all rule stores.
+    pub fn react(mut self) -> Self {
+        self.reacts = true;
         self
     }
 
@@ -95,13 +128,13 @@ impl Restore {
         self
     }
 
-    /// Sets a callback that gets the number of finished writes to the tree, and their total.
+    /// Sets a callback that receives the number of finished writes to the tree, and the total number of writes.
     pub fn progress(mut self, callback: impl FnMut(u64, Option<u64>) + Send + 'static) -> Self {
         self.progress = Progress::new(callback);
         self
     }
 
-    /// Sets a callback that gets each note of the report early, and also if the call fails afterwards.
+    /// Sets a callback that receives each note as it arises, even if the call later fails.
     pub fn on_note(mut self, callback: impl FnMut(&FileNote) + Send + 'static) -> Self {
         self.notes = Notes::new(callback);
         self
@@ -111,62 +144,109 @@ impl Restore {
     ///
     /// # Errors
     ///
-    /// If the directory lacks the state, or the branch cannot be restored, the kind says why. After `RestoreWrite`, the branch
-    /// may be restored in part.
+    /// If the directory has no data for the requested revision or time, or the branch cannot be restored, the error
+    /// kind gives the reason. After `RestoreWrite`, the branch may be partially restored.
     pub async fn run(self) -> Result<RestoreReport, FileError> {
         let path = self.path?;
+        let to = self.to.transpose()?.unwrap_or_else(|| path.clone());
         let name = self.store.address().store().clone();
         let mut restoring = Restoring {
             store: self.store,
-            path: &path.clone(),
+            path: &to.clone(),
+            is_in_place: to == path,
+            reason: if self.reacts {
+                RESTORED_WITH_REACTIONS
+            } else {
+                RESTORED_WITHOUT_REACTIONS
+            },
             timeout: self.timeout,
             progress: self.progress,
             notes: self.notes,
         };
-        let read = tokio::task::spawn_blocking(move || {
+        let (past, files) = reading(move || {
             let files = StoreFiles::open(&data_dir(&self.dir)?, &name, &path)?;
-            Ok::<_, FileError>((
-                files.state(self.at)?,
-                files.history.blobs()?,
-                files.is_strong,
-            ))
-        });
-        let (past, blobs, is_strong) = read
-            .await
-            .map_err(|cause| FileError::broke_off("reading the log", &cause))??;
+            Ok((Earlier::read(&files, self.at, &path, &to)?, files))
+        })
+        .await?;
 
-        let (wanted, compared) = restoring.compare(&past, is_strong).await?;
-        if !past.is_replica() && past.revision().incarnation != compared.incarnation {
+        let (wanted, compared) = restoring.compare(&past).await?;
+        if !past.is_replica && past.revision.incarnation != compared.incarnation {
             restoring
                 .notes
                 .add(FileNote::OtherIncarnation { present: compared });
         }
         let difference = wanted.difference(self.dry_run)?;
         let edits = difference.edits.len() as u64;
+        let rules = match edits {
+            0 => DependentRules::default(),
+            _ => {
+                DependentRules::ask(
+                    &restoring.store,
+                    restoring.path,
+                    self.timeout,
+                    &mut restoring.notes,
+                )
+                .await
+            }
+        };
+        if let Some(obstacle) = rules.obstacle.filter(|_| !self.reacts) {
+            return Err(FileError::new(FileErrorKind::RulesWouldReact, obstacle));
+        }
+        let last_changes = match edits == 0 && wanted.deadlines.is_empty() {
+            true => reading(move || last_changes(&files)).await?,
+            false => Vec::new(),
+        };
         let revision = match self.dry_run {
             true => compared,
             false => {
                 restoring
-                    .apply(&past, &wanted, difference.edits, &blobs, compared)
+                    .apply(&past, &wanted, difference.edits, compared)
                     .await?
             }
         };
         Ok(RestoreReport {
-            from: past.revision(),
+            from: past.revision,
+            from_time: past.time,
+            has_replaced: edits > 0 && wanted.is_occupied(),
             revision,
             edits,
             deadlines: wanted.deadlines.len() as u64,
             inserted: difference.inserted,
             removed: difference.removed,
             planned: difference.changes,
+            rules: rules.names,
+            last_changes,
             notes: restoring.notes.all,
         })
     }
 }
 
+/// Reads the log on another thread.
+async fn reading<T: Send + 'static>(
+    read: impl FnOnce() -> Result<T, FileError> + Send + 'static,
+) -> Result<T, FileError> {
+    let outcome = tokio::task::spawn_blocking(read).await;
+    outcome.map_err(|cause| FileError::broke_off("reading the log", &cause))?
+}
+
+/// Returns the latest changes of the branch. Reads the log back only to the checkpoint before the last change.
+fn last_changes(files: &StoreFiles) -> Result<Vec<BranchChange>, FileError> {
+    for trail in files.trails() {
+        let changes = trail?.last_changes;
+        if !changes.is_empty() {
+            return Ok(changes.into());
+        }
+    }
+    Ok(Vec::new())
+}
+
 struct Restoring<'a> {
     store: StoreHandle,
+    /// The path that is written.
     path: &'a Path<'static>,
+    /// Whether the branch had this path in the earlier state.
+    is_in_place: bool,
+    reason: &'static str,
     timeout: Duration,
     progress: Progress,
     notes: Notes,
@@ -176,13 +256,13 @@ impl Restoring<'_> {
     /// Writes the attachments, the edits and the deadlines. Returns the revision of the last edit.
     async fn apply(
         &mut self,
-        past: &PastStore,
+        past: &Earlier,
         wanted: &Wanted,
         mut edits: Vec<(GuardedEdit, usize)>,
-        blobs: &BTreeMap<BlobHash, PathBuf>,
         compared: Revision,
     ) -> Result<Revision, FileError> {
-        if let Some(neighbours) = wanted.former_neighbours()
+        if self.is_in_place
+            && let Some(neighbours) = wanted.former_neighbours()
             && let Some((
                 GuardedEdit {
                     edit: Edit::Set { position, .. } | Edit::SetResolver { position, .. },
@@ -193,10 +273,10 @@ impl Restoring<'_> {
         {
             *position = self.place(&neighbours).await;
         }
-        self.upload(wanted, blobs).await?;
+        self.upload(wanted, &past.blobs).await?;
         let revision = self.write(edits, compared).await.map_err(|error| {
             error.with_kind(FileErrorKind::RestoreWrite {
-                from: past.revision(),
+                from: past.revision,
             })
         })?;
         for deadlines in wanted.deadlines.chunks(EXTRAS_MAX.min(256)) {
@@ -206,20 +286,15 @@ impl Restoring<'_> {
                     write.expire(path, *left)
                 });
             write.timeout(self.timeout).await.map_err(|cause| {
-                FileError::from(cause).at("the branch is restored, but lacks deadlines")
+                FileError::from(cause).at("the branch is restored, but without its deadlines")
             })?;
         }
         self.check_policies(past).await?;
         Ok(revision)
     }
 
-    /// Returns both states, and the revision of the present one.
-    async fn compare(
-        &mut self,
-        past: &PastStore,
-        is_strong: bool,
-    ) -> Result<(Wanted, Revision), FileError> {
-        Wanted::check(past, self.path)?;
+    /// Returns the earlier and the current state, and the revision of the current state.
+    async fn compare(&mut self, past: &Earlier) -> Result<(Wanted, Revision), FileError> {
         // A lock may be taken or released while the branch is read.
         let mut held = self.expiring_paths(true).await?;
         let (present, revision) = stored(&self.store, self.path, self.timeout, self.path)
@@ -232,10 +307,10 @@ impl Restoring<'_> {
             })?;
         held.extend(self.expiring_paths(true).await?);
         let mut wanted = Wanted::new(past, present, self.path);
-        wanted.leave_alone(past, held, is_strong, &mut self.notes)?;
+        wanted.leave_alone(past, held, &mut self.notes)?;
         let expiring = self.expiring_paths(false).await?.into_iter().collect();
-        wanted.take_deadlines(past, &expiring, is_strong, &mut self.notes)?;
-        if past.is_replica() {
+        wanted.take_deadlines(past, &expiring, &mut self.notes)?;
+        if past.is_replica {
             wanted.relabel_displaced(&mut self.notes)?;
         }
         Ok((wanted, revision))
@@ -256,7 +331,8 @@ impl Restoring<'_> {
         }
     }
 
-    /// The place behind the nearest of these that still exists. `None`: the last one, also for a key without rights beside the branch.
+    /// Returns the position after the nearest of these siblings that still exists. `None` means the last position. The
+    /// result is also `None` if the caller has no rights outside the branch.
     async fn place(&mut self, neighbours: &[Path<'static>]) -> Option<Position> {
         let get = |path: &Path<'_>| {
             self.store
@@ -275,7 +351,7 @@ impl Restoring<'_> {
         (neighbours.len() < NEIGHBOURS_MAX).then_some(Position::First)
     }
 
-    /// Gives the node the attachments that it lacks.
+    /// Uploads the attachments that the node lacks.
     async fn upload(
         &mut self,
         wanted: &Wanted,
@@ -295,7 +371,7 @@ impl Restoring<'_> {
         Ok(())
     }
 
-    /// Returns whether the file has the blob.
+    /// Uploads a blob from a file. Returns whether the file contained the blob.
     async fn send(&mut self, blob: BlobId, file: Option<&PathBuf>) -> Result<bool, FileError> {
         let Some(file) = file else { return Ok(false) };
         let content = tokio::fs::File::open(file)
@@ -320,7 +396,7 @@ impl Restoring<'_> {
             .iter_mut()
             .filter(|(guarded, _)| matches!(guarded.edit, Edit::Remove { .. }))
         {
-            // A new lock may stand there by now.
+            // A new lock may exist at this path by now.
             guarded.precondition = Some(Precondition::Revision(revision.number));
         }
         if edits.is_empty() {
@@ -330,7 +406,7 @@ impl Restoring<'_> {
             match self
                 .store
                 .transaction(whole)
-                .reason(REASON)
+                .reason(self.reason)
                 .timeout(self.timeout)
                 .await
             {
@@ -353,7 +429,7 @@ impl Restoring<'_> {
             let written = self
                 .store
                 .batch(part)
-                .reason(REASON)
+                .reason(self.reason)
                 .timeout(self.timeout)
                 .await
                 .map_err(partly)?;
@@ -367,12 +443,12 @@ impl Restoring<'_> {
     }
 
     /// Fails if a merge policy has kept a newer value.
-    async fn check_policies(&mut self, past: &PastStore) -> Result<(), FileError> {
+    async fn check_policies(&mut self, past: &Earlier) -> Result<(), FileError> {
         let policies = self.store.policies().timeout(self.timeout).await;
         if !policies.is_ok_and(|policies| !policies.is_empty()) {
             return Ok(());
         }
-        let (wanted, _) = self.compare(past, false).await?;
+        let (wanted, _) = self.compare(past).await?;
         let Some((first, _)) = wanted.difference(false)?.edits.into_iter().next() else {
             return Ok(());
         };

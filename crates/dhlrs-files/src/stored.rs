@@ -9,10 +9,10 @@ use dhlrs_wire::{ReadRow, Revision, View};
 
 use crate::error::{FileError, FileErrorKind};
 
-/// The most bytes of the rows of the file, and of those of the stored branch.
+/// The maximum size of the file's rows, and separately of the stored branch's rows.
 const COMPARED_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// A copy of the stored bag node, at `top`.
+/// Reads the stored bag node into an in-memory tree, at the path `top`.
 pub(crate) async fn stored(
     store: &StoreHandle,
     path: &Path<'static>,
@@ -26,7 +26,8 @@ pub(crate) async fn stored(
         .timeout(timeout)
         .await?;
     let mut bag = Bag::new();
-    // If a list lacks the item with a number, the read may answer with the item at that place.
+    // A numeric step can select a list item by position if no item has that label. So the read may return an item with
+    // a different label.
     let is_other = |own: &ReadRow| {
         Path::parse(&own.name).is_ok_and(|found| {
             path.step_texts()
@@ -84,7 +85,7 @@ impl Size {
 pub(crate) fn unfit(cause: impl std::error::Error + Send + Sync + 'static) -> FileError {
     FileError::new(
         FileErrorKind::Unfit,
-        format!("the file does not fit this address: {cause}"),
+        format!("the file cannot be stored at this address: {cause}"),
     )
     .caused_by(cause)
 }

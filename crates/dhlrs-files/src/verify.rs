@@ -1,13 +1,15 @@
-//! Reads every byte of a data directory.
+//! Verifies a data directory by reading every byte.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use dhlrs_storage::file_names::FORMAT;
+use dhlrs_storage::file_names::{FORMAT, OLD};
 use dhlrs_storage::{
     BlobInspection, DataDir, Inspection, OsVfs, SpoolInspection, StorageErrorKind,
 };
 
 use crate::error::{FileError, FileErrorKind};
+use crate::manifest::{IncompleteFile, incomplete_files};
+use crate::past::data_dir;
 use crate::progress::Progress;
 
 /// Checks a backup, or the data directory of a stopped node. Only [`cut_tails`](Self::cut_tails) changes files.
@@ -23,24 +25,28 @@ pub struct Verify {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct VerifyReport {
-    /// Its stores, in the order of their names.
+    /// The stores, sorted by name. A member's strong stores come before its other stores.
     pub stores: Vec<VerifiedStore>,
+    /// The missing or truncated files of a backup. If there are any, no log tail is cut.
+    pub incomplete: Vec<IncompleteFile>,
 }
 
 /// The state of the files of one store.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct VerifiedStore {
-    /// The name of the store.
+    /// The name of the store. A replica that a new invitation has replaced is named `old/N/NAME`.
     pub name: String,
-    /// Its log and checkpoints, as they were found.
+    /// The store's log and checkpoints, as they were found.
     pub found: Inspection,
-    /// Its attached files.
+    /// The store's attached files.
     pub attachments: BlobInspection,
-    /// The files with the backlogs of its forwards and publications.
+    /// The files with the backlogs of the store's forwards and publications.
     pub spool: SpoolInspection,
-    /// The removal of the unreadable end of its log. `None`: nothing was cut.
+    /// The removal of the unreadable end of the store's log. `None`: nothing was cut.
     pub cut: Option<CutTail>,
+    /// Whether one of the store's files is in [`VerifyReport::incomplete`].
+    pub is_incomplete: bool,
 }
 
 /// The removal of the unreadable end of a log.
@@ -49,7 +55,7 @@ pub struct VerifiedStore {
 pub struct CutTail {
     /// The file that keeps the removed bytes.
     pub kept: PathBuf,
-    /// The log and the checkpoints afterwards.
+    /// The log and the checkpoints after the removal.
     pub log: Inspection,
 }
 
@@ -63,20 +69,21 @@ impl Verify {
         }
     }
 
-    /// Removes the unreadable end that a power cut has left in a log, and keeps its bytes in a file. Without a power cut, such
-    /// an end is damage, and may hold the last acknowledged write.
+    /// Removes the unreadable end that a power cut has left in a log, and saves the removed bytes in a file. If there
+    /// was no power cut, an unreadable end indicates damage, and may hold the last acknowledged write.
     pub fn cut_tails(mut self) -> Self {
         self.cuts_tails = true;
         self
     }
 
-    /// Sets a callback that gets the bytes that have been read, and their total.
+    /// Sets a callback that receives the number of bytes read so far, and the total size.
     pub fn progress(mut self, callback: impl FnMut(u64, Option<u64>) + Send + 'static) -> Self {
         self.progress = Progress::new(callback);
         self
     }
 
-    /// Reads all stores. Damage is part of the report, and no error. It blocks: in async code, use `spawn_blocking`.
+    /// Reads all stores. Damage is part of the report, not an error. This method blocks: in async code, use
+    /// `spawn_blocking`.
     ///
     /// # Errors
     ///
@@ -85,38 +92,47 @@ impl Verify {
         self.run_with(|_| Ok(()))
     }
 
-    /// As [`run`](Self::run). `inspect` gets each store when it has been read, and again after its tail was cut.
+    /// As [`run`](Self::run). `inspect` is called for each store once it has been read, and again after its tail was
+    /// cut.
     ///
     /// # Errors
     ///
-    /// Those of `run`, and the first one of `inspect`.
+    /// The errors of `run`, and the first error from `inspect`.
     pub fn run_with<E: From<FileError>>(
         mut self,
         mut inspect: impl FnMut(&VerifiedStore) -> Result<(), E>,
     ) -> Result<VerifyReport, E> {
-        let dir = self.open()?;
+        let top = match data_dir(&self.dir) {
+            Ok(found) => found.dir().to_owned(),
+            Err(error) if error.kind() == FileErrorKind::SeveralMembers => return Err(error.into()),
+            Err(_) => self.dir.clone(),
+        };
+        let incomplete = incomplete_files(&top)?;
+        self.cuts_tails &= incomplete.is_empty();
+        let dirs = self.open(top)?.walk().map_err(FileError::from)?;
+        self.progress.total = Some(bytes_of(&dirs)?);
         let mut stores = Vec::new();
-        for name in self.list(&dir)? {
-            let mut store = self.read(&dir, name)?;
+        for (dir, name) in stores_of(&dirs) {
+            let mut store = self.read(dir, name, &incomplete)?;
             inspect(&store)?;
             if self.cuts_tails
                 && store.found.loose_tail.is_some()
-                && let Some(cut) = cut_tail(&dir, &store.name)?
+                && let Some(cut) = cut_tail(dir, name)?
             {
                 store.cut = Some(cut);
                 inspect(&store)?;
             }
             stores.push(store);
         }
-        Ok(VerifyReport { stores })
+        Ok(VerifyReport { stores, incomplete })
     }
 
-    fn open(&self) -> Result<DataDir<OsVfs>, FileError> {
+    fn open(&self, dir: PathBuf) -> Result<DataDir<OsVfs>, FileError> {
         let vfs = match self.cuts_tails {
             true => OsVfs::new(),
             false => OsVfs::read_only(),
         };
-        DataDir::open_existing(vfs, &self.dir).map_err(|error| match error.kind() {
+        DataDir::open_existing(vfs, dir).map_err(|error| match error.kind() {
             StorageErrorKind::Missing => FileError::new(
                 FileErrorKind::NoFormatFile,
                 format!(
@@ -128,41 +144,36 @@ impl Verify {
         })
     }
 
-    /// Returns the names of the stores, and sets the total of the progress.
-    fn list(&mut self, dir: &DataDir<OsVfs>) -> Result<Vec<String>, FileError> {
-        let mut stores = dir.stores()?;
-        stores.extend(dir.stores_without_log()?);
-        stores.sort_unstable();
-        let mut bytes = 0;
-        for store in &stores {
-            bytes += dir.bytes(store)? + dir.blob_bytes(store)? + dir.spool(store)?.bytes()?;
-        }
-        self.progress.total = Some(bytes);
-        Ok(stores)
-    }
-
-    fn read(&mut self, dir: &DataDir<OsVfs>, name: String) -> Result<VerifiedStore, FileError> {
+    fn read(
+        &mut self,
+        dir: &DataDir<OsVfs>,
+        name: &str,
+        incomplete: &[IncompleteFile],
+    ) -> Result<VerifiedStore, FileError> {
+        let folder = dir.store_dir(name)?;
         Ok(VerifiedStore {
-            found: dir.inspect(&name, |bytes| self.progress.advance(bytes))?,
-            attachments: dir.inspect_blobs(&name, |bytes| self.progress.advance(bytes))?,
+            found: dir.inspect(name, |bytes| self.progress.advance(bytes))?,
+            attachments: dir.inspect_blobs(name, |bytes| self.progress.advance(bytes))?,
             spool: dir
-                .spool(&name)?
+                .spool(name)?
                 .inspect(|bytes| self.progress.advance(bytes))?,
             cut: None,
-            name,
+            is_incomplete: incomplete.iter().any(|file| file.path.starts_with(&folder)),
+            name: reported_name(&self.dir, dir, name),
         })
     }
 }
 
 impl VerifyReport {
-    /// Whether no log, checkpoint, spool file or attached file is damaged now.
+    /// Whether no log, checkpoint, spool file or attached file is damaged now, and a backup has all its files.
     #[must_use]
     pub fn is_intact(&self) -> bool {
-        self.stores.iter().all(|store| {
-            store.log().damaged.is_empty()
-                && store.attachments.damaged.is_empty()
-                && store.spool.damaged.is_empty()
-        })
+        self.incomplete.is_empty()
+            && self.stores.iter().all(|store| {
+                store.log().damaged.is_empty()
+                    && store.attachments.damaged.is_empty()
+                    && store.spool.damaged.is_empty()
+            })
     }
 }
 
@@ -172,6 +183,31 @@ impl VerifiedStore {
     pub fn log(&self) -> &Inspection {
         self.cut.as_ref().map_or(&self.found, |cut| &cut.log)
     }
+}
+
+/// Each store of a [walk](DataDir::walk), with its directory.
+pub(crate) fn stores_of(
+    dirs: &[(DataDir<OsVfs>, Vec<String>)],
+) -> impl Iterator<Item = (&DataDir<OsVfs>, &str)> {
+    dirs.iter()
+        .flat_map(|(dir, stores)| stores.iter().map(move |store| (dir, store.as_str())))
+}
+
+/// Returns the name under which a store is reported. An old, replaced replica gets its directory below `top` as a
+/// prefix, to distinguish it from the current replica.
+pub(crate) fn reported_name(top: &Path, dir: &DataDir<OsVfs>, store: &str) -> String {
+    match dir.dir().strip_prefix(top.join(OLD)) {
+        Ok(number) => format!("{OLD}/{}/{store}", number.display()),
+        Err(_) => store.to_owned(),
+    }
+}
+
+fn bytes_of(dirs: &[(DataDir<OsVfs>, Vec<String>)]) -> Result<u64, FileError> {
+    stores_of(dirs)
+        .map(|(dir, store)| {
+            Ok(dir.bytes(store)? + dir.blob_bytes(store)? + dir.spool(store)?.bytes()?)
+        })
+        .sum()
 }
 
 fn cut_tail(dir: &DataDir<OsVfs>, store: &str) -> Result<Option<CutTail>, FileError> {

@@ -1,7 +1,7 @@
 // The list of the latest changes.
 
 import { byId, flash, h, onAction, render } from "./dom.js";
-import { clockOf, numberOf, preview, shorten } from "./format.js";
+import { clockOf, labelled, numberOf, preview, previewOfFile, shorten } from "./format.js";
 import { paced } from "./pace.js";
 
 /** @import { Change } from "./client/index.js" */
@@ -59,14 +59,15 @@ function line({ change: { kind, path, value, attrs = {}, reason, revision }, tim
   if (kind === "gap") return h("li", {}, when, h("span", { class: "dim" }, "Some changes are not listed. The tree was read again."));
   const [first, ...others] = Object.entries(attrs);
   const names = Object.keys(attrs).join("&");
+  const isAttachment = typeof attrs.blob === "string" && (kind === "attrs" || value === null);
   return h(
     "li",
     { "data-action": "select", "data-for": path },
     when,
-    h("span", { class: "label", title: path }, kind === "attrs" ? `${path}?${shorten(names, NAMES_CHARACTERS_MAX)}` : path),
+    labelled(kind === "attrs" && !isAttachment ? `${path}?${shorten(names, NAMES_CHARACTERS_MAX)}` : path),
     kind === "remove" && h("span", { class: "chip bad" }, "removed"),
-    kind === "set" && preview(value),
-    kind === "attrs" && first && others.length === 0 && preview(first[1]),
+    isAttachment ? previewOfFile(attrs.file, attrs.size) : kind === "set" && preview(value),
+    kind === "attrs" && !isAttachment && first && others.length === 0 && preview(first[1]),
     reason && h("span", { class: "aside", title: reason }, reason),
   );
 }

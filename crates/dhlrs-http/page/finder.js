@@ -1,7 +1,7 @@
 // The field above the tree. A path selects its bag node, and a pattern shows its matches in place of the tree.
 
 import { byId, field, flash, h, onAction, render } from "./dom.js";
-import { counted, isKind, isTransient, messageOf, numberOf, preview, previewOfRow } from "./format.js";
+import { counted, isKind, isTransient, labelled, messageOf, numberOf, preview, previewOfRow } from "./format.js";
 import { PAGE_ROWS_MAX } from "./levels.js";
 import { paced } from "./pace.js";
 import { canonical } from "./places.js";
@@ -119,7 +119,7 @@ export class Finder {
     const lines = rows.map((row) => h(
       "button",
       { class: "line", "data-key": row.path, "data-action": "select", "data-for": row.path, "aria-current": String(row.path === this.#selected) },
-      h("span", { class: "label" }, row.path || this.#scope.name),
+      labelled(row.path || this.#scope.name),
       row.type === "attributes"
         ? Object.entries(row.attrs).flatMap(([name, value]) => [h("span", { class: "chip" }, name), preview(value)])
         : previewOfRow(row),

@@ -5,6 +5,7 @@ import { h } from "./dom.js";
 
 /** The characters of a value that a row shows. */
 const PREVIEW_CHARACTERS_MAX = 200;
+const UUID = /\b[0-9a-f]{8}-(?:[0-9a-f]{4}-){3}[0-9a-f]{4}([0-9a-f]{8})\b/g;
 const numbers = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const clock = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h23" });
 
@@ -33,11 +34,25 @@ export function preview(value) {
 
 /** @type {(row: import("./client/index.js").Row) => Element} */
 export function previewOfRow(row) {
+  if (isFile(row)) return previewOfFile(row.attrs.file, row.attrs.size);
   return row.type === "bag" ? h("span", { class: "value null" }, counted(row.children, "child", "children")) : preview(row.value);
 }
 
 /** @type {(text: string, charactersMax: number) => string} */
 export const shorten = (text, charactersMax) => (text.length > charactersMax ? `${text.slice(0, charactersMax - 1)}…` : text);
+
+/** @type {(path: string) => string} Keeps the end of each UUID, because the labels of `append` begin with the time. */
+export const withShortIds = (path) => path.replace(UUID, "…$1");
+
+/** @type {(path: string, href?: string) => Element} A label or a path. Its tooltip has the whole text. */
+export const labelled = (path, href) => h(href ? "a" : "span", { class: "label", title: path, href }, withShortIds(path));
+
+/** @type {(name: unknown, size: unknown) => Element} */
+export const previewOfFile = (name, size) =>
+  h("span", { class: "value attached" }, shorten(textOf(name || "a file"), PREVIEW_CHARACTERS_MAX), h("small", {}, ` ${sizeOf(Number(size) || 0)}`));
+
+/** @param {import("./client/index.js").Row} row */
+export const isFile = ({ value, attrs }) => value === null && typeof attrs.blob === "string";
 
 /** @type {(number: number | bigint | null | undefined) => string} */
 export const numberOf = (number) => (number === null || number === undefined ? "–" : numbers.format(number));
@@ -47,6 +62,12 @@ export const counted = (count, one, many = `${one}s`) => `${numberOf(count)} ${c
 
 /** @param {Date} time */
 export const clockOf = (time) => clock.format(time);
+
+/** The time of day, with the date unless that is today. @param {Date} time */
+export function momentOf(time) {
+  const isToday = time.toDateString() === new Date().toDateString();
+  return h("time", { title: time.toISOString() }, isToday ? clockOf(time) : `${time.toLocaleDateString("sv")} ${clockOf(time).slice(0, 5)}`);
+}
 
 /** @param {number} bytes */
 export function sizeOf(bytes) {

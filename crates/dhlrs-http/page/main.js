@@ -114,10 +114,10 @@ function renderLink(problem) {
     askForToken();
   }
   const [word, tone, text] = needsToken ? ["locked", "warn", ""]
-    : error ? ["away", "bad", `The node is away. The page shows its last state, and keeps trying. ${reasonOf(error)}`]
+    : error ? ["offline", "bad", `The node is unreachable. The page shows its last state, and keeps trying. ${reasonOf(error)}`]
     : trouble ? ["stale", "warn", `The store's changes do not arrive. The page keeps trying. ${reasonOf(trouble)}`]
     : problem ? ["stale", "warn", problem]
-    : own?.ready === false ? ["not ready", "warn", `The store takes no writes. Its state: ${own.state}`]
+    : own?.ready === false ? ["not ready", "warn", `The store accepts no writes. Its state: ${own.state}`]
     : list ? ["live", "good", ""]
     : ["connecting", "", ""];
   byId("link").className = `state ${tone}`;

@@ -2,6 +2,7 @@
 
 import { labelsOf, pathOf } from "./client/index.js";
 import { h } from "./dom.js";
+import { withShortIds } from "./format.js";
 
 /** @typedef {{ store: string, path: string, view: string }} Place */
 
@@ -60,7 +61,8 @@ export function crumbsOf({ name, root }, selected) {
   const labels = labelsOf(selected);
   const crumbs = [name, ...labels].map((label, depth) => {
     const path = pathOf(labels.slice(0, depth));
-    return depth < labels.length && isAtOrBelow(path, root) ? h("a", { href: linkTo({ path }) }, label) : h("span", {}, label);
+    const href = depth < labels.length && isAtOrBelow(path, root) && linkTo({ path });
+    return h(href ? "a" : "span", { href, title: label }, withShortIds(label));
   });
   return h("h2", { class: "crumbs" }, crumbs);
 }

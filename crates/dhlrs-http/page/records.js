@@ -2,7 +2,7 @@
 
 import { formatDocument, labelsOf, pathOf, typeOf } from "./client/index.js";
 import { byId, field, h, onAction, render } from "./dom.js";
-import { counted, isTransient, messageOf, numberOf, preview, shorten } from "./format.js";
+import { counted, isTransient, labelled, messageOf, numberOf, preview, previewOfFile, shorten } from "./format.js";
 import { paced } from "./pace.js";
 import { crumbsOf, linkTo } from "./places.js";
 import { cellOf, columnsOf, csvOf, save } from "./sheet.js";
@@ -67,7 +67,7 @@ export class Records {
 
   async #read() {
     const cursors = this.#cursors;
-    const query = { ...this.#query, after: cursors.at(-1), limit: PAGE_ROWS_MAX, count: true };
+    const query = { ...this.#query, after: cursors.at(-1), limit: PAGE_ROWS_MAX, count: true, files: true };
     const [found, error] = await this.#search(this.#path, query).then((found) => [found], (error) => [undefined, error]);
     if (cursors !== this.#cursors || this.#scope.signal.aborted) return;
     if (isTransient(error)) this.invalidate();
@@ -120,7 +120,7 @@ export class Records {
     const lines = rows.map(({ path, label, value }) => h(
       "tr",
       { "data-key": label },
-      h("td", {}, h("a", { class: "label", href: linkTo({ path, view: "details" }) }, label)),
+      h("td", {}, labelled(label, linkTo({ path, view: "details" }))),
       columns.map((column) => h("td", {}, shown(cellOf(value, column)))),
     ));
     return h("table", {}, h("thead", {}, h("tr", {}, heads)), h("tbody", {}, lines));
@@ -134,8 +134,9 @@ export class Records {
  */
 const headOf = (column) => (column ? [column, `field(${JSON.stringify(pathOf([column]))})`] : [column ?? "$value", "$value"]);
 
-/** @param {unknown} value */
+/** @param {any} value */
 function shown(value) {
   if (value === undefined) return "";
+  if (value?.$file) return previewOfFile(value.$file.name, value.$file.size);
   return typeOf(value) === "bag" ? h("span", { class: "value null" }, shorten(formatDocument(value), CELL_CHARACTERS_MAX)) : preview(value);
 }

@@ -1,6 +1,7 @@
 // One open store: its stream, and the views that follow it.
 
 import { Changes } from "./changes.js";
+import { followConflicts } from "./conflicts.js";
 import { Details } from "./details.js";
 import { DocumentView } from "./document.js";
 import { Finder } from "./finder.js";
@@ -56,6 +57,7 @@ export class Session {
     this.#changes = new Changes(scope);
     this.#records = new Records(scope);
     this.#document = new DocumentView(scope);
+    void followConflicts(scope);
     void this.#follow((error) => {
       if (this.trouble && !error) this.#invalidate();
       this.trouble = error;

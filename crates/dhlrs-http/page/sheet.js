@@ -9,7 +9,7 @@ import { textOf } from "./format.js";
 const DOWNLOAD_URL_MS = 60_000;
 
 /** @param {unknown} value */
-const isRecord = (value) => typeOf(value) === "bag" && !Array.isArray(value);
+const isRecord = (value) => typeOf(value) === "bag" && !Array.isArray(value) && !Object(value).$file;
 
 /**
  * The fields of all rows. `null` is the column of the rows that are one value.

@@ -1,7 +1,7 @@
 // The node view: the document of `/status` as graphs and tables.
 
 import { byId, h, render } from "./dom.js";
-import { counted, durationOf, numberOf, sizeOf, state } from "./format.js";
+import { counted, durationOf, momentOf, numberOf, sizeOf, state } from "./format.js";
 import { graph } from "./graph.js";
 import { network } from "./network.js";
 import { linkTo } from "./places.js";
@@ -16,7 +16,7 @@ const DRAWING_PX_MAX = 640;
 export function renderStatus({ status, samples, hasPlaces }) {
   const view = byId("node");
   if (!status) {
-    return render(view, h("p", { class: "note" }, hasPlaces ? "The status of the node needs a token without places." : "Waiting for the node…"));
+    return render(view, h("p", { class: "note" }, hasPlaces ? "The status of the node needs a token without scopes." : "Waiting for the node…"));
   }
   /** @type {Json[]} */
   const stores = status.stores;
@@ -129,11 +129,6 @@ function cluster({ name, ready, cluster: { leader, roster = [], running, size } 
 
 /** @param {Json} store */
 function replica({ name, feeds }) {
-  const standing = (/** @type {Json} */ peer) => {
-    if (peer.mismatch) return state("has another root key", "bad");
-    if (!peer.known) return h("span", { class: "dim" }, "no copy known");
-    return peer.ahead + peer.behind > 0 ? state("catching up", "warn") : state("in sync", "good");
-  };
   return card(
     `Replica ${name}`,
     list([
@@ -144,14 +139,38 @@ function replica({ name, feeds }) {
       ["Refused", feeds.refused > 0 && numberOf(feeds.refused)],
       ["Clock ahead", feeds.clock_ahead_ms > 0 && durationOf(feeds.clock_ahead_ms)],
     ]),
-    table(["Peer", "State", "#Events to receive", "#Events to send"], feeds.peers.map((/** @type {Json} */ peer) =>
-      [peer.node, standing(peer), numberOf(peer.ahead), numberOf(peer.behind)])),
+    roster(feeds),
   );
+}
+
+/** All known copies, also the absent ones, and the neighbours that have none. @param {Json} feeds */
+function roster({ copies = [], peers }) {
+  /** @type {(rows: Json[]) => Map<string, Json>} */
+  const byKey = (rows) => new Map(rows.map((row) => [row.key, row]));
+  const [known, linked] = [byKey(copies), byKey(peers)];
+  const rows = [...new Set([...known.keys(), ...linked.keys()])].map((key) => {
+    const [copy = {}, peer] = [known.get(key), linked.get(key)];
+    const contact = peer ? "connected" : copy.last_contact ? momentOf(new Date(copy.last_contact)) : "never";
+    const name = h("span", { title: key }, copy.node ?? peer?.node ?? key.slice(0, 8));
+    return [name, standing(copy, peer), contact, copy.version ?? "–", numberOf(peer?.ahead), numberOf(peer?.behind)];
+  });
+  return table(["Replica", "State", "Last contact", "Version", "#Events to receive", "#Events to send"], rows);
+}
+
+/** @type {(copy: Json, peer?: Json) => Element} `peer` is the present link to the copy. */
+function standing(copy, peer) {
+  if (peer?.mismatch) return state("has another root key", "bad");
+  if (copy.state === "revoked") return state("revoked", "bad");
+  if (copy.state === "cut_off") return state("cut off", "bad");
+  if (peer?.known) return peer.ahead + peer.behind > 0 ? state("catching up", "warn") : state("in sync", "good");
+  if (peer) return h("span", { class: "dim" }, "no replica known");
+  if (copy.state === "not_in_sync") return state("was not in sync", "warn");
+  return h("span", { class: "state" }, copy.state === "in_sync" ? "was in sync" : "unknown");
 }
 
 /** @param {Json[]} stores */
 function mirrors(stores) {
-  return table(["Store", "Original", "Health", "Link", "#Age", "#Lag", "#Outages", "Last error"], stores.map(({ name, mirror }) => [
+  return table(["Store", "Source", "Health", "Link", "#Age", "#Lag", "#Outages", "Last error"], stores.map(({ name, mirror }) => [
     name, [mirror.address, mirror.path].filter(Boolean).join("/"), judged(mirror.health, "healthy"), mirror.link,
     durationOf(mirror.age_ms), durationOf(mirror.lag_ms), numberOf(mirror.outages), mirror.last_error ?? "–",
   ]));

@@ -1,8 +1,9 @@
 // The tree view: the rows of the open levels, for the mouse and the keyboard.
 
+import { FILE_ATTRIBUTES } from "./attachment.js";
 import { labelsOf } from "./client/index.js";
 import { byId, flash, h, onAction, render } from "./dom.js";
-import { messageOf, numberOf, preview, shorten, textOf } from "./format.js";
+import { isFile, labelled, messageOf, numberOf, previewOfRow, shorten, textOf, withShortIds } from "./format.js";
 import { Levels, PAGE_ROWS_MAX } from "./levels.js";
 import { paced } from "./pace.js";
 import { isAtOrBelow, parentOf } from "./places.js";
@@ -159,13 +160,14 @@ export class Tree {
 
   /** @type {(row: Row, depth: number) => Element} */
   #row(row, depth) {
-    const { path, label, type, attrs } = row;
+    const { path, label = "", type, attrs } = row;
     const isBag = type === "bag";
     // The percent-encoding keeps spaces out of the id.
     const id = `row-${encodeURIComponent(path)}`;
     this.#drawn.set(path, { id, isBag });
-    const names = Object.keys(attrs).filter((name) => !("blob" in attrs && ["blob", "mime", "size"].includes(name)));
-    const chips = names.slice(0, ROW_ATTRIBUTES_MAX).map((name) => shorten(`${name}=${textOf(attrs[name])}`, ATTRIBUTE_CHARACTERS_MAX));
+    const implied = "blob" in attrs ? FILE_ATTRIBUTES.filter((name) => name !== "file" || isFile(row)) : [];
+    const names = Object.keys(attrs).filter((name) => !implied.includes(name));
+    const chips = names.slice(0, ROW_ATTRIBUTES_MAX).map((name) => shorten(`${name}=${withShortIds(textOf(attrs[name]))}`, ATTRIBUTE_CHARACTERS_MAX));
     if (names.length > chips.length) chips.push(`+${names.length - chips.length}`);
     if (row.resolver) chips.unshift(`resolver ${row.resolver}`);
     return h(
@@ -176,8 +178,8 @@ export class Tree {
       },
       guides(depth),
       h("span", isBag ? { class: "twisty", "data-action": "toggle", "data-for": path } : { class: "leaf" }),
-      h("span", { class: "label" }, label),
-      isBag ? h("span", { class: "count" }, numberOf(row.children)) : preview(row.value),
+      labelled(label),
+      isBag ? h("span", { class: "count" }, numberOf(row.children)) : previewOfRow(row),
       chips.length > 0 && h("span", { class: "chips" }, chips.map((text) => h("span", { class: "chip" }, text))),
     );
   }

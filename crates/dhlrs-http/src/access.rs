@@ -1,4 +1,4 @@
-//! Which requests are accepted: origins, host names, tokens and places.
+//! Access checks: origins, host names, tokens and scopes.
 
 pub(crate) mod jwt;
 pub(crate) mod options;
@@ -25,10 +25,10 @@ use crate::request::target::Target;
 use crate::response::failure::Failure;
 use crate::response::revocable::Revocable;
 
-/// The attribute that names the content of an attachment.
+/// The attribute that holds the hash of an attachment.
 pub(crate) const BLOB: &str = "blob";
 
-/// Refuses a request that a foreign page has caused. Returns its `Origin`, if that is a listed one.
+/// Refuses a request from a web page whose origin is not allowed. Returns the `Origin` header if the origin is allowed.
 pub(crate) fn check_site(
     options: &Options,
     request: &Parts,
@@ -45,11 +45,11 @@ pub(crate) fn check_site(
     match options.callers {
         Callers::None => {
             return Err(Failure::denied("this router accepts no caller")
-                .hint("give its options `tokens` or `trust_all_callers`"));
+                .hint("set `tokens` or `trust_all_callers` in the router's options"));
         }
         Callers::All if !is_known_host(options, host) => {
             return Err(
-                Failure::denied("without tokens, `Host` must be a name of loopback")
+                Failure::denied("without tokens, `Host` must be a loopback name")
                     .hint("use localhost or 127.0.0.1, or start the node with --http-tokens FILE"),
             );
         }
@@ -59,7 +59,7 @@ pub(crate) fn check_site(
         let is_foreign = matches!(text("sec-fetch-site"), Some("cross-site" | "same-site"));
         return match is_foreign && !(is_page && request.method == Method::GET) {
             true => Err(Failure::denied(
-                "a page of another site has caused this request",
+                "cross-site request refused: a page of another site has caused this request",
             )),
             false => Ok(None),
         };
@@ -96,7 +96,7 @@ fn is_known_host(options: &Options, host: &str) -> bool {
             .any(|own| own.eq_ignore_ascii_case(name))
 }
 
-/// The caller of the request. `None`: it has no valid token.
+/// Returns the caller of the request. `None`: the request has no valid token.
 pub(crate) fn principal(options: &Options, request: &Parts) -> Option<Arc<Principal>> {
     match &options.callers {
         Callers::None => None,
@@ -105,7 +105,7 @@ pub(crate) fn principal(options: &Options, request: &Parts) -> Option<Arc<Princi
     }
 }
 
-/// Each caller of a router that asks for no token.
+/// Returns the principal of all callers if the router requires no token.
 pub(crate) fn anonymous() -> Principal {
     Principal::new(PrincipalKind::Anonymous, "http", vec![Permit::UNLIMITED])
 }
@@ -119,7 +119,7 @@ pub(crate) fn no_token() -> Failure {
     .hint("send the header `Authorization: Bearer TOKEN`")
 }
 
-/// Breaks off the body of a request or an answer when the rights of its token change. The caller then has to ask again.
+/// Aborts a request or response body when the rights of its token change. The caller then has to retry.
 pub(crate) fn until_withdrawn(
     options: &Options,
     request: &Parts,
@@ -138,7 +138,8 @@ pub(crate) fn until_withdrawn(
     Body::new(Revocable { body, withdrawal })
 }
 
-/// The owner of the request's idempotency key and of its stream: an access token, or the issuer and subject of a JWT.
+/// Returns the owner of the request's idempotency key and of its stream: an access token, or the issuer and subject of
+/// a JWT.
 pub(crate) fn identity(request: &Parts) -> &[u8] {
     match User::of(request) {
         Some(user) => user.identity.as_bytes(),
@@ -154,7 +155,7 @@ pub(crate) fn bearer(request: &Parts) -> Option<&[u8]> {
         .then(|| token.trim_ascii())
 }
 
-/// Parses the path of a URL, and refuses a node that the token does not reach.
+/// Parses the path of a URL, and refuses a node that the token has no access to.
 pub(crate) fn target(
     principal: &Principal,
     url_path: &str,
@@ -163,12 +164,12 @@ pub(crate) fn target(
     let target = Target::parse(url_path, here)?;
     match target.is_here || principal.reaches_nodes() {
         true => Ok(target),
-        false => Err(Failure::denied("the token holds for this node only")
-            .hint("its line needs the word `nodes`")),
+        false => Err(Failure::denied("the token is valid for this node only")
+            .hint("add the word `nodes` to the token's line")),
     }
 }
 
-/// For answers that can show other places. `why` begins the message.
+/// Requires read access to the whole store, for responses that can reveal other paths. `why` begins the error message.
 pub(crate) fn check_whole_store(
     principal: &Principal,
     target: &Target,
@@ -205,12 +206,12 @@ pub(crate) fn check_places(
 ) -> Result<(), Failure> {
     scope.check(target.store.store(), paths).map_err(|what| {
         Failure::denied(format!("the token may not {what}"))
-            .hint("a path must begin with one of the token's places, and have no `#` step")
+            .hint("a path must begin with one of the token's scopes, and have no `#` step")
     })
 }
 
-/// Refuses an edit outside of the token's places. A token with places writes a [`BLOB`] only where that branch has it already:
-/// with the hash of another place's attachment, it could download that one.
+/// Refuses an edit outside the token's scope. A scoped token may set a [`BLOB`] attribute only to a hash that the
+/// branch already contains. Otherwise the caller could download any attachment whose hash it knows.
 pub(crate) async fn check_edit(
     principal: &Principal,
     target: &Target,
@@ -240,13 +241,13 @@ pub(crate) async fn check_edit(
     match hashes.is_empty() {
         true => Ok(()),
         false => Err(
-            Failure::denied("a token with places cannot name a new `blob`")
+            Failure::denied("a token with scopes cannot refer to a new `blob`")
                 .hint("attach the file with PUT ?attachment"),
         ),
     }
 }
 
-/// The texts that the edit writes to attributes [`BLOB`].
+/// Returns the strings that the edit writes to [`BLOB`] attributes.
 fn written_hashes(edit: &Edit) -> BTreeSet<&str> {
     let (mut values, mut rows) = (Vec::new(), &[][..]);
     match edit {

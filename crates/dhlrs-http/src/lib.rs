@@ -21,8 +21,8 @@
 //! # }
 //! ```
 //!
-//! [`router`] can also be mounted beside the routes of a program. The limits on connections and on the heads of requests
-//! are then up to that program's server. There is no HTTP client here.
+//! [`router`] can also be mounted beside a program's own routes. That program's server is then responsible for limiting
+//! connections and request headers. This crate contains no HTTP client.
 
 mod access;
 mod assets;

@@ -1,4 +1,4 @@
-//! Locks a mutex, also after a panic of its holder.
+//! Locks a mutex, ignoring poisoning.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -35,19 +35,19 @@ use crate::response::tags::Tag;
 use crate::response::{JSON, answer, with_etag};
 use crate::state::Api;
 
-/// The most rows of `?children` and `?history` in one answer.
+/// The maximum number of rows in a response to `?children` or `?history`.
 const ROWS_MAX: usize = 1_000;
-/// The bytes of a list that wait in memory until its end is known.
+/// The maximum bytes of a list that are buffered in memory until its end is known.
 const LIST_BYTES_MAX: usize = 64 << 10;
 
 /// The JSON form of a branch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// As `get` prints it: each bag is an object.
+    /// Each bag is an object.
     Plain,
-    /// As `export` prints it: a bag with the labels 0, 1, 2 … is a list.
+    /// The form that `export` prints: a bag with the labels 0, 1, 2 … is a list.
     Lists,
-    /// As it was written below `/v2`: with lists, and with the names of the types that JSON lacks.
+    /// The form used under `/v2`: lists are preserved, and values of types that JSON lacks are tagged with their type.
     Document,
     Typed,
 }
@@ -59,7 +59,7 @@ impl Form {
             (false, false) => Ok(Self::Plain),
             (false, true) => Ok(Self::Lists),
             (true, false) => Ok(Self::Typed),
-            (true, true) => Err(Failure::usage("`typed` and `lists` exclude each other")),
+            (true, true) => Err(Failure::usage("`typed` and `lists` cannot be combined")),
         }
     }
 }
@@ -67,22 +67,22 @@ impl Form {
 /// The JSON of a path or a pattern, at one revision.
 #[derive(Debug)]
 pub(crate) struct Document {
-    /// `null` if nothing is there.
+    /// The JSON text, which is `null` if the path does not exist.
     pub(crate) json: Spool,
     pub(crate) revision: Revision,
     pub(crate) is_there: bool,
-    /// The hash by which a stream tells its states apart. `None`: that of `json`.
+    /// The hash that a stream uses to detect a changed state. `None`: use the hash of `json`.
     pub(crate) state_hash: Option<String>,
 }
 
-/// The way in which a target is read.
+/// The options of a read.
 #[derive(Clone, Debug)]
 pub(crate) struct Reader {
     pub(crate) form: Form,
     pub(crate) view: View,
     pub(crate) at: Option<Stamp>,
     pub(crate) search: Option<SearchBuilder>,
-    /// Whether the request names another limit than the default, which the clients send unasked.
+    /// Whether the request specifies a non-default limit. The clients send the default limit automatically.
     pub(crate) has_own_limit: bool,
     /// Whether a document describes its attachments. Otherwise they are null.
     pub(crate) shows_files: bool,
@@ -91,7 +91,7 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// Reads the present.
+    /// Creates a reader for the current state.
     pub(crate) fn new(
         target: &Target,
         parameters: &Parameters,
@@ -109,7 +109,7 @@ impl Reader {
         if shows_items {
             target
                 .bag_node()
-                .map_err(|failure| failure.hint("`items` takes the path of one list"))?;
+                .map_err(|failure| failure.hint("`items` requires the path of one list"))?;
         }
         Ok(Self {
             form,
@@ -161,7 +161,7 @@ pub(crate) async fn get(
     }
     let wrong = || {
         Failure::usage(
-            "the option `at` is a time such as 2026-01-31T12:00:00Z, or a stamp of the history",
+            "the option `at` must be a time such as 2026-01-31T12:00:00Z, or a timestamp from the history",
         )
     };
     let at = parameters
@@ -173,9 +173,22 @@ pub(crate) async fn get(
         check_whole_store(
             principal,
             target,
-            "a bag node may have come from another place, so its past",
+            "a bag node may have been moved from another path, so its past",
         )?;
     }
+    let note = match (&target.selection, &search) {
+        (Selection::Pattern(pattern), None) => {
+            api.node.handle(&target.store).shard_note(pattern).await
+        }
+        _ => None,
+    };
+    let noted_answer = |json: Spool| {
+        let mut answer = answer(StatusCode::OK, JSON, json.into_body());
+        if let Some(note) = note.and_then(|note| note.try_into().ok()) {
+            answer.headers_mut().insert("dhlrs-note", note);
+        }
+        answer
+    };
     let mut found = document(
         api,
         target,
@@ -189,10 +202,7 @@ pub(crate) async fn get(
         return Err(missing(target));
     }
     if !target.is_v2 {
-        return Ok(with_etag(
-            answer(StatusCode::OK, JSON, found.json.into_body()),
-            found.revision,
-        ));
+        return Ok(with_etag(noted_answer(found.json), found.revision));
     }
     let tag = Tag {
         revision: found.revision,
@@ -200,7 +210,7 @@ pub(crate) async fn get(
     };
     match tag.not_modified(request) {
         Some(answer) => Ok(answer),
-        None => Ok(tag.put_on(answer(StatusCode::OK, JSON, found.json.into_body()))),
+        None => Ok(tag.put_on(noted_answer(found.json))),
     }
 }
 
@@ -282,7 +292,8 @@ async fn tree(
     Ok((revision, true))
 }
 
-/// Writes one attribute as a value, or several as an object. `false`: the one attribute is missing.
+/// Writes one attribute as a value, or several as an object. Returns `false` if a single attribute was requested and is
+/// missing.
 fn attributes(
     row: &ReadRow,
     query: Query<'_>,
@@ -386,7 +397,7 @@ pub(crate) fn limit(parameters: &Parameters) -> Result<usize, Failure> {
     match parameters.parsed("limit")?.unwrap_or(ROWS_MAX) {
         limit @ ..=ROWS_MAX => Ok(limit),
         _ => Err(Failure::usage(format!(
-            "the option `limit` is at most {ROWS_MAX}"
+            "the option `limit` must be at most {ROWS_MAX}"
         ))),
     }
 }

@@ -1,4 +1,4 @@
-//! The forms of answers.
+//! Builds responses.
 
 pub(crate) mod event;
 pub(crate) mod failure;
@@ -29,7 +29,7 @@ pub(crate) fn json_answer(status: StatusCode, mut json: String) -> Response {
     answer(status, JSON, json.into())
 }
 
-/// Sets a header, unless no header can have this text.
+/// Sets a header, unless the string is not a valid header value.
 pub(crate) fn with_header(mut answer: Response, name: HeaderName, text: String) -> Response {
     if let Ok(value) = HeaderValue::try_from(text) {
         answer.headers_mut().insert(name, value);
@@ -41,7 +41,7 @@ pub(crate) fn with_etag(answer: Response, revision: Revision) -> Response {
     with_header(answer, header::ETAG, format!("\"{revision}\""))
 }
 
-/// The answer to a write. `more` is empty, or further fields with a comma before each.
+/// Builds the response to a write. `more` contains any additional JSON fields, each preceded by a comma.
 pub(crate) fn written(status: StatusCode, revision: Revision, more: &str) -> Response {
     let Revision {
         incarnation,

@@ -26,10 +26,12 @@ use crate::state::places::Places;
 use crate::state::rereads::Rereads;
 use crate::state::users::Users;
 
-/// The most requests with a body that are handled at a time. Further ones wait.
+/// The maximum number of requests with a body that are handled concurrently. Further requests wait.
 const BODIES_MAX: usize = 512;
-/// The most uploads that are passed on to stores at once. Further ones wait, after their bodies have arrived.
+/// The maximum number of uploads that are passed to stores concurrently. Further uploads wait once their bodies have arrived.
 const UPLOADS_MAX: usize = 4;
+/// The maximum number of requests that wait for locks, so that connections remain for the lock holders.
+pub(crate) const LOCK_WAITS_MAX: usize = 200;
 
 #[derive(Debug)]
 pub(crate) struct Api {
@@ -47,6 +49,7 @@ pub(crate) struct Api {
     pub(crate) broadcasts: Broadcasts,
     pub(crate) uploads: Semaphore,
     pub(crate) bodies: Semaphore,
+    pub(crate) lock_waits: Semaphore,
 }
 
 impl Api {
@@ -75,6 +78,7 @@ impl Api {
             broadcasts: Broadcasts::default(),
             uploads: Semaphore::new(UPLOADS_MAX),
             bodies: Semaphore::new(BODIES_MAX),
+            lock_waits: Semaphore::new(LOCK_WAITS_MAX),
         }
     }
 }

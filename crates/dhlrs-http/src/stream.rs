@@ -1,4 +1,4 @@
-//! Server-sent events as the body of an answer.
+//! Server-sent events as the body of a response.
 
 pub(crate) mod bundle;
 mod fan_out;
@@ -33,7 +33,7 @@ use crate::stream::fan_out::follow;
 use crate::stream::heartbeat::HEARTBEAT_PAUSE;
 use crate::stream::subscription::Subscription;
 
-/// The pauses in ms after which browsers reconnect.
+/// The range of reconnection delays for browsers, in ms.
 const RETRY_MS: Range<u64> = 1_000..5_000;
 const COMMENT: &str = ":\n\n";
 const MEDIA_TYPE: &str = "text/event-stream";
@@ -71,7 +71,7 @@ pub(crate) async fn open(
             place,
             events.map(|event| event.unwrap_or_else(|failure| Event::end(&failure))),
         )),
-        // A browser's `EventSource` tries again after the end of a stream, but gives up at status 503.
+        // A browser's `EventSource` reconnects after the end of a stream, but gives up at status 503.
         (Err(failure), Some(id)) if ends_if_away && failure.may_pass() => Ok(of_body(
             format!("id: {id}\nevent: end\ndata: {}\n\n", failure.to_json()).into(),
         )),
@@ -91,7 +91,7 @@ pub(crate) fn of_events(
         Ok(pieces) => stream::iter(pieces).left_stream(),
         Err(error) => stream::iter([Err(error)]).right_stream(),
     });
-    // The pieces of one event are ready together, so no comment comes between them.
+    // All chunks of an event are ready at once, so a keep-alive comment never splits an event.
     let (mut pieces, mut silence) = (Box::pin(pieces), Box::pin(sleep(HEARTBEAT_PAUSE)));
     let pieces = stream::poll_fn(move |context| {
         let _kept = &place;
@@ -111,7 +111,7 @@ pub(crate) fn of_events(
     ))
 }
 
-/// Each stream gets another pause, so that the browsers of a restarted node do not return together.
+/// Each stream gets a random delay, so that browsers do not all reconnect at once after a restart.
 fn opening() -> String {
     let spread_ms = RandomState::new().hash_one(()) % (RETRY_MS.end - RETRY_MS.start);
     format!(":\nretry: {}\n\n", RETRY_MS.start + spread_ms)
@@ -119,7 +119,7 @@ fn opening() -> String {
 
 fn of_body(body: Body) -> Response {
     let answer = answer(StatusCode::OK, "text/event-stream; charset=utf-8", body);
-    // nginx would hold events back.
+    // Otherwise nginx would buffer events.
     with_header(
         answer,
         HeaderName::from_static("x-accel-buffering"),

@@ -4,6 +4,7 @@ pub(crate) mod attachments;
 pub(crate) mod documents;
 pub(crate) mod expiry;
 mod keys;
+pub(crate) mod lock;
 mod patch;
 mod stored_types;
 
@@ -34,7 +35,7 @@ use crate::write::expiry::ttl_of;
 use crate::write::patch::Patch;
 use crate::write::stored_types::keep_types;
 
-/// How often a patch is planned again because a value stood where it needs a bag.
+/// The maximum number of attempts for a patch that finds a value where it needs a bag.
 const PATCH_ATTEMPTS_MAX: usize = 8;
 
 /// A request whose token may write to the store.
@@ -45,7 +46,7 @@ pub(crate) struct Writer<'a> {
     pub(crate) target: &'a Target,
     pub(crate) request: &'a Parts,
     pub(crate) parameters: &'a Parameters,
-    /// Empty for an upload.
+    /// The request body. Empty for an upload.
     pub(crate) body: String,
 }
 
@@ -90,7 +91,7 @@ impl Writer<'_> {
 
     pub(crate) async fn patch(&self) -> Result<Response, Failure> {
         let media_type = self.request.headers.get(header::CONTENT_TYPE);
-        // As a merge patch, its list of operations would replace the bag node.
+        // Refuse JSON Patch: treated as a merge patch, its list of operations would replace the bag node.
         if media_type.is_some_and(|own| own.as_bytes().starts_with(b"application/json-patch")) {
             return Err(Failure::new(
                 StatusCode::UNSUPPORTED_MEDIA_TYPE,
@@ -128,7 +129,7 @@ impl Writer<'_> {
             .only(&["typed", "reason", "add", "ttl", "lock"])?;
         let bag = self.target.bag_node()?;
         let (path, answer) = self.append_content(bag).await?;
-        // A repetition has planned another label than the first request.
+        // A retry plans a different label than the first attempt.
         let path = answer
             .receipt()
             .map_or(Ok(path), |label| bag.child(label))?;
@@ -169,7 +170,7 @@ impl Writer<'_> {
         ))
     }
 
-    /// Below `/v2`, it is relative, so that it holds behind a proxy with a sub-path.
+    /// Below `/v2`, the location is relative, so that it works behind a proxy with a path prefix.
     fn location(&self, label: &str) -> String {
         let url = self
             .request
@@ -202,7 +203,7 @@ impl Writer<'_> {
     pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
         let steps: Vec<&RawValue> = serde_json::from_str(&self.body).map_err(|error| {
             Failure::bad_input(error)
-                .hint(r#"the body is a list: [{"op":"set","path":"a.b","value":1}]"#)
+                .hint(r#"the body must be a list: [{"op":"set","path":"a.b","value":1}]"#)
         })?;
         if steps.len() > EDITS_MAX {
             let message = format!(
@@ -211,7 +212,7 @@ impl Writer<'_> {
             );
             return Err(Failure::refused(RefusalKind::TooLarge, message));
         }
-        self.refuse_conditions("a step of a transaction has its condition in `if`")?;
+        self.refuse_conditions("a step of a transaction must specify its condition in `if`")?;
         if let Some(documents) = DocumentWriter::of(self)? {
             return documents.transaction(&steps).await;
         }
@@ -223,7 +224,7 @@ impl Writer<'_> {
         }
         if transaction.edits.is_empty() && transaction.adds.is_empty() {
             return Err(Failure::bad_input(
-                "the transaction has no step that writes",
+                "the transaction must have a step that writes",
             ));
         }
         let answer = self
@@ -238,15 +239,15 @@ impl Writer<'_> {
         Ok(written(StatusCode::OK, answer.revision, ""))
     }
 
-    /// For requests that cannot honour a condition.
+    /// Fails if the request has a precondition. Used for requests that cannot honour preconditions.
     pub(crate) fn refuse_conditions(&self, hint: &str) -> Result<(), Failure> {
         let headers = &self.request.headers;
         match headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH)
         {
-            true => Err(
-                Failure::usage("this request takes no `If-Match` and no `If-None-Match`")
-                    .hint(hint),
-            ),
+            true => Err(Failure::usage(
+                "this request does not accept `If-Match` or `If-None-Match`",
+            )
+            .hint(hint)),
             false => Ok(()),
         }
     }
@@ -267,8 +268,8 @@ impl Writer<'_> {
             .revision)
     }
 
-    /// Sends a write under the conditions of the request's headers, which concern the bag node of the URL.
-    /// Without a kind of receipt, it has no key.
+    /// Sends a write with the preconditions in the request's headers, which apply to the URL's bag node. If `receipt` is
+    /// `None`, no idempotency key is sent.
     pub(crate) async fn write_with(
         &self,
         mut transaction: Transaction,
@@ -286,7 +287,7 @@ impl Writer<'_> {
         self.send(&mut transaction, receipt)
             .await
             .map_err(|mut failure| {
-                // The caller has not seen the edits that the store counts.
+                // The store's edit numbers mean nothing to the caller.
                 if let Some((_, why)) = dhlrs_wire::refused_edit(&failure.message) {
                     failure.message = why.to_owned();
                 }
@@ -294,17 +295,17 @@ impl Writer<'_> {
             })
     }
 
-    /// The precondition in the headers, and the revision since which the bag node must be unchanged.
+    /// Returns the precondition in the headers, and the revision since which the bag node must be unchanged.
     fn conditions(&self) -> Result<(Option<Precondition>, Option<RevisionFrom>), Failure> {
         let missing = match self.condition(header::IF_NONE_MATCH)? {
             None => None,
             Some("*") => Some(Precondition::Missing),
-            Some(_) => return Err(Failure::usage("`If-None-Match` of a write is `*`")),
+            Some(_) => return Err(Failure::usage("`If-None-Match` of a write must be `*`")),
         };
         match self.condition(header::IF_MATCH)? {
             Some("*") if missing.is_some() => Err(Failure::refused(
                 RefusalKind::PreconditionFailed,
-                "no bag node is both missing and present",
+                "a precondition cannot require a bag node to be both missing and present",
             )),
             Some("*") => Ok((Some(Precondition::Present), None)),
             tag => Ok((missing, tag.map(revision_of).transpose()?)),
@@ -317,7 +318,7 @@ impl Writer<'_> {
             (None, _) => Ok(None),
             (Some(Ok(text)), None) => Ok(Some(text.trim())),
             _ => Err(Failure::usage(format!(
-                "the header `{name}` takes one value"
+                "the header `{name}` must have exactly one value"
             ))),
         }
     }
@@ -353,7 +354,7 @@ impl Writer<'_> {
         self.send_with_options(write, subject, receipt).await
     }
 
-    /// `subject` gets the time to live.
+    /// Sends a write with the request's options. The TTL applies to the bag node at `subject`.
     async fn send_with_options(
         &self,
         mut write: WriteBuilder,
@@ -399,7 +400,8 @@ pub(crate) fn of_edits(edits: Vec<GuardedEdit>) -> Transaction {
     transaction
 }
 
-/// A proxy that compresses an answer marks its tag as weak.
+/// Parses the revision in an `ETag`. Accepts weak tags, because a proxy that compresses a response marks the tag as
+/// weak.
 fn revision_of(tag: &str) -> Result<RevisionFrom, Failure> {
     let revision = tag
         .trim_start_matches("W/")
@@ -408,5 +410,6 @@ fn revision_of(tag: &str) -> Result<RevisionFrom, Failure> {
         .next()
         .unwrap_or_default()
         .parse();
-    revision.map_err(|_| Failure::usage("`If-Match` is `*`, or the `ETag` of one earlier answer"))
+    revision
+        .map_err(|_| Failure::usage("`If-Match` must be `*`, or the `ETag` of one earlier answer"))
 }

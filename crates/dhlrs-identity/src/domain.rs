@@ -1,27 +1,27 @@
-//! What a signature is for.
+//! Domain separation for signatures.
 
-/// What a signature is for. One made in one domain is worth nothing in another.
+/// The purpose of a signature. A signature made in one domain is invalid in every other domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Domain {
     name: &'static str,
 }
 
 impl Domain {
-    /// A domain of this name; it should tell the protocol, the purpose and the version.
+    /// Creates a domain. The name should identify the protocol, the purpose and the version.
     #[must_use]
     pub const fn new(name: &'static str) -> Self {
         Self { name }
     }
 
-    /// The name.
+    /// Returns the name of the domain.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         self.name
     }
 
-    /// The length of the domain's name in 8 bytes, the lowest first; the name; the message.
+    /// Concatenates the length of the domain's name (8 bytes, little-endian), the name and the message.
     ///
-    /// The length keeps apart domains of which one's name begins with the other's.
+    /// The length prefix prevents ambiguity when one domain's name is a prefix of another domain's name.
     pub(crate) fn separate(&self, message: &[u8]) -> Vec<u8> {
         let name = self.name.as_bytes();
         let mut bytes = Vec::with_capacity(8 + name.len() + message.len());

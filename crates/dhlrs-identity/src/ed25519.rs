@@ -1,4 +1,4 @@
-//! Real signatures.
+//! Ed25519 signing and verification.
 
 use core::fmt;
 
@@ -14,7 +14,7 @@ pub struct Ed25519Signer {
 }
 
 impl Ed25519Signer {
-    /// A signer for this secret key.
+    /// Returns a signer for this secret key.
     #[must_use]
     pub fn new(secret: SecretKey) -> Self {
         Self {

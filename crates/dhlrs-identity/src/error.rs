@@ -1,20 +1,20 @@
-//! Why a signature does not count, and what is no key.
+//! Errors for invalid signatures and keys.
 
 use core::fmt;
 
 use crate::PublicKey;
 
-/// Why a signature does not count.
+/// The reason why a signature is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum VerifyErrorKind {
-    /// The key is none that anybody can hold the secret of, or a weak one.
+    /// The public key is invalid or weak.
     BadKey,
-    /// The signature is not this key's, or not for this message and purpose.
+    /// The signature was not made with this key, or not for this message and purpose.
     BadSignature,
 }
 
-/// A signature does not verify.
+/// The error for a signature that fails verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerifyError {
     kind: VerifyErrorKind,
@@ -26,7 +26,7 @@ impl VerifyError {
         Self { kind, key }
     }
 
-    /// The kind of the error.
+    /// Returns the kind of the error.
     #[must_use]
     pub const fn kind(&self) -> VerifyErrorKind {
         self.kind
@@ -46,7 +46,7 @@ impl fmt::Display for VerifyError {
 
 impl core::error::Error for VerifyError {}
 
-/// The text is no key.
+/// The string is not a valid key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ParseKeyError {
     at: Option<usize>,
@@ -65,7 +65,7 @@ impl ParseKeyError {
         }
     }
 
-    /// The offset of the first byte that is no lowercase hex digit; `None` if the length is wrong.
+    /// Returns the offset of the first byte that is not a lowercase hex digit; `None` if the length is wrong.
     #[must_use]
     pub const fn at(&self) -> Option<usize> {
         self.at
@@ -77,10 +77,10 @@ impl fmt::Display for ParseKeyError {
         match self.at {
             None => write!(
                 f,
-                "not a key: expected 64 lowercase hex digits, got {} bytes",
+                "invalid key: expected 64 lowercase hex digits, got {} bytes",
                 self.length
             ),
-            Some(at) => write!(f, "not a key: byte {at} is not a lowercase hex digit"),
+            Some(at) => write!(f, "invalid key: byte {at} is not a lowercase hex digit"),
         }
     }
 }

@@ -4,9 +4,9 @@ use core::fmt;
 
 use crate::{Domain, PublicKey, Signature, Signer, Verifier, VerifyError, VerifyErrorKind};
 
-/// Stands in for a signer where the processor's time should go elsewhere: simulations.
+/// A cheap substitute for a real signer, to save CPU time in simulations.
 ///
-/// All signers and verifiers of a realm share its secret, so this proves nothing to anybody who holds it.
+/// All signers and verifiers of a realm share one secret, so any holder of the secret can forge signatures.
 #[derive(Clone)]
 pub struct KeyedHashSigner {
     realm: [u8; 32],
@@ -14,7 +14,7 @@ pub struct KeyedHashSigner {
 }
 
 impl KeyedHashSigner {
-    /// The signer of `key` in the realm.
+    /// Returns the signer of `key` in the realm.
     #[must_use]
     pub const fn new(realm: [u8; 32], key: PublicKey) -> Self {
         Self { realm, key }
@@ -37,14 +37,14 @@ impl fmt::Debug for KeyedHashSigner {
     }
 }
 
-/// Checks what the [`KeyedHashSigner`]s of its realm signed.
+/// Verifies the signatures of the [`KeyedHashSigner`]s in its realm.
 #[derive(Clone)]
 pub struct KeyedHashVerifier {
     realm: [u8; 32],
 }
 
 impl KeyedHashVerifier {
-    /// The verifier of a realm.
+    /// Returns the verifier of a realm.
     #[must_use]
     pub const fn new(realm: [u8; 32]) -> Self {
         Self { realm }

@@ -1,4 +1,4 @@
-//! Who somebody is: a public key, and signatures under it.
+//! Identities of nodes and users: Ed25519 keys and signatures.
 //!
 //! ```
 //! use dhlrs_identity::{Domain, Ed25519Signer, Ed25519Verifier, SecretKey, Signer, Verifier};
@@ -13,8 +13,8 @@
 //! # Ok::<(), dhlrs_identity::VerifyError>(())
 //! ```
 //!
-//! No randomness and no files: the bytes of a secret key come from outside. Signatures are verified strictly and one
-//! by one; Ed25519's batch verification can disagree with that.
+//! The crate uses no randomness and no files: the caller supplies the bytes of a secret key. Signatures are verified
+//! strictly and one at a time, because Ed25519 batch verification can give a different result.
 
 mod domain;
 mod ed25519;

@@ -1,4 +1,4 @@
-//! The key that names an identity.
+//! The public key that identifies a node or a user.
 
 use core::fmt;
 use core::str::FromStr;
@@ -7,20 +7,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::ParseKeyError;
 
-/// The key that names an identity. Prints as 64 lowercase hex digits.
+/// The public key that identifies a node or a user. Prints as 64 lowercase hex digits.
 ///
-/// Holding one does not mean that it is a valid Ed25519 key: verifying a signature finds out.
+/// The bytes are not necessarily a valid Ed25519 key. Validity is checked when a signature is verified.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PublicKey([u8; 32]);
 
 impl PublicKey {
-    /// The key of these bytes.
+    /// Creates a key from its bytes.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// The bytes.
+    /// Returns the bytes of the key.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
@@ -60,7 +60,7 @@ impl FromStr for PublicKey {
     }
 }
 
-// Uppercase would give a key a second spelling.
+// Parses a lowercase hex digit. Uppercase is rejected, so that each key has only one spelling.
 fn digit(character: u8) -> Option<u8> {
     match character {
         b'0'..=b'9' => Some(character - b'0'),

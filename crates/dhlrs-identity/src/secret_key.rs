@@ -1,4 +1,4 @@
-//! The key that nobody else may have.
+//! The secret half of a key pair.
 
 use core::fmt;
 
@@ -11,7 +11,7 @@ pub struct SecretKey {
 }
 
 impl SecretKey {
-    /// The key of these bytes. Any 32 bytes are one; they must come from a good random source.
+    /// Creates a key from its bytes. Any 32 bytes form a valid key, but they must come from a secure random source.
     #[must_use]
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
         Self {
@@ -19,7 +19,7 @@ impl SecretKey {
         }
     }
 
-    /// The bytes, to be stored. Wiping the copy is up to the caller.
+    /// Returns a copy of the key's bytes, for storage. Wiping the copy is up to the caller.
     #[must_use]
     pub fn to_bytes(&self) -> [u8; 32] {
         self.key.to_bytes()

@@ -4,18 +4,18 @@ use core::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// 64 bytes that claim that somebody signed something.
+/// A 64-byte signature, not necessarily valid.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Signature([u8; 64]);
 
 impl Signature {
-    /// The signature of these bytes.
+    /// Creates a signature from its bytes.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 64]) -> Self {
         Self(bytes)
     }
 
-    /// The bytes.
+    /// Returns the bytes of the signature.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 64] {
         &self.0
@@ -30,7 +30,7 @@ impl fmt::Debug for Signature {
     }
 }
 
-// serde knows arrays up to 32 elements only; two halves are as many bytes without a length.
+// serde supports arrays of at most 32 elements. Two 32-byte halves encode all 64 bytes without a length prefix.
 impl Serialize for Signature {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let (mut first, mut second) = ([0; 32], [0; 32]);

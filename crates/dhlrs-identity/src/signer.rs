@@ -1,25 +1,25 @@
-//! What signs and what checks, whichever scheme stands behind it.
+//! Traits for signing and verifying, independent of the signature scheme.
 
 use std::sync::Arc;
 
 use crate::{Domain, PublicKey, Signature, VerifyError};
 
-/// Something that signs under one public key.
+/// Signs messages with one key pair.
 pub trait Signer: Send + Sync {
-    /// The key under which the signatures verify.
+    /// Returns the key under which the signatures verify.
     fn public_key(&self) -> PublicKey;
 
     /// Signs a message for one purpose. The same message gives the same signature.
     fn sign(&self, domain: &Domain, message: &[u8]) -> Signature;
 }
 
-/// Something that checks signatures.
+/// Verifies signatures.
 pub trait Verifier: Send + Sync {
     /// Checks that the holder of `key` signed exactly this message for exactly this purpose.
     ///
     /// # Errors
     ///
-    /// [`VerifyError`] tells an impossible key from a wrong signature.
+    /// [`VerifyError`] distinguishes an invalid key from a wrong signature.
     fn verify(
         &self,
         key: &PublicKey,

@@ -1,12 +1,12 @@
 //! The conflicts of a replicated store.
 
 use dhlrs_bag::formats::{text_to_json, value_to_json};
-use dhlrs_bag::{Attributes, Name, marks};
+use dhlrs_bag::{Attributes, Name, Value, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use dhlrs_policy::Sibling;
-use dhlrs_reducer::ConflictKind;
+use dhlrs_reducer::{ConflictKind, FILE_ATTRIBUTES};
 use dhlrs_wire::{ReadRow, views};
 
 use crate::{Names, time_text};
@@ -17,17 +17,20 @@ use crate::{Names, time_text};
 pub struct FoundConflict {
     /// The bag node.
     pub path: Path<'static>,
-    /// The attribute that has the values. `None`: they are those of the bag node itself.
+    /// The conflicting attribute. `None`: the conflict concerns the bag node itself.
     pub attribute: Option<Name>,
-    /// The kind.
+    /// The kind of conflict.
     pub kind: ConflictKind,
-    /// The values, the oldest first. For a label, these are the claims of this child and of the one that keeps it. For a
-    /// removed bag, they are a null for the removal, and the latest value in the bag.
+    /// The conflicting values, oldest first. For a label conflict, there is one entry for this child and one for the
+    /// child that keeps the label. For a removed bag, there is a null for the removal, and the latest value in the bag.
     pub values: Vec<Sibling>,
+    /// The attachment attributes (`blob`, `size`, `mime` and `file`) of each conflicting value. Empty unless the
+    /// conflicting attribute is `blob`.
+    pub files: Vec<Attributes>,
 }
 
 impl FoundConflict {
-    /// The arguments of a read of the view `conflicts`, which ask for all kinds.
+    /// Returns the arguments that make the view `conflicts` list all kinds of conflict.
     #[doc(hidden)]
     #[must_use]
     pub fn arguments() -> Attributes {
@@ -44,6 +47,7 @@ impl FoundConflict {
         };
         let conflicts = rows.chunk_by(of_one).map(|rows| {
             let first = rows.first()?;
+            let is_file = text(first, views::ATTRIBUTE) == Some(FILE_ATTRIBUTES[0]);
             Some(Self {
                 path: text(first, views::PATH)?.parse().ok()?,
                 attribute: text(first, views::ATTRIBUTE)
@@ -52,24 +56,27 @@ impl FoundConflict {
                     .ok()?,
                 kind: ConflictKind::named(text(first, views::KIND)?)?,
                 values: rows.iter().map(sibling).collect::<Option<_>>()?,
+                files: rows.iter().filter(|_| is_file).map(file).collect(),
             })
         });
         conflicts.collect::<Option<_>>()
     }
 
-    /// One conflict as a JSON object. `attr` and `node` are null where there is none, or the name is not known.
+    /// Formats the conflict as a JSON object. `attr` is null unless an attribute conflicts, and `node` is null if the
+    /// node's name is unknown.
     #[must_use]
     #[doc(hidden)]
     pub fn to_json(&self, names: &Names) -> String {
         let or_null = |text: Option<&str>| text.map_or_else(|| "null".to_owned(), text_to_json);
-        let values = self.values.iter().map(|sibling| {
+        let values = self.values.iter().enumerate().map(|(at, sibling)| {
             format!(
-                r#"{{"value":{},"stamp":"{}","time":"{}","author":"{}","node":{}}}"#,
+                r#"{{"value":{},"stamp":"{}","time":"{}","author":"{}","node":{}{}}}"#,
                 value_to_json(&sibling.value),
                 sibling.stamp,
                 time_text(sibling.stamp.wall_ms()),
                 sibling.author,
                 or_null(names.of(&sibling.author).map(|name| name.as_str())),
+                self.files.get(at).and_then(file_field).unwrap_or_default(),
             )
         });
         format!(
@@ -80,6 +87,20 @@ impl FoundConflict {
             values.collect::<Vec<_>>().join(","),
         )
     }
+}
+
+fn file(row: &ReadRow) -> Attributes {
+    let attributes = row.attributes.clone().into_iter();
+    attributes
+        .filter(|(name, _)| FILE_ATTRIBUTES.contains(&name.as_str()))
+        .collect()
+}
+
+/// Returns the field `file`, preceded by a comma. `None`: the attributes describe no attachment.
+fn file_field(attributes: &Attributes) -> Option<String> {
+    let fields = marks::file_fields(Some(&Value::Null), attributes)?;
+    let fields = fields.map(|(name, value)| format!(r#""{name}":{}"#, value_to_json(&value)));
+    Some(format!(r#","file":{{{}}}"#, fields.join(",")))
 }
 
 fn sibling(row: &ReadRow) -> Option<Sibling> {

@@ -1,4 +1,4 @@
-//! The edits that turn a stored branch into that of a document, a file or a backup, and their description for a dry run.
+//! Computes the edits that make a stored branch equal to a document, file or backup, and describes them for a dry run.
 
 mod planned;
 
@@ -13,18 +13,18 @@ use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
 
 pub use planned::{PlannedChange, PlannedChangeKind, PlannedState};
 
-/// The most bytes of the edits of one write. The rest of a message is for its addresses, guard and reason.
+/// The maximum size of the edits of one write. The rest of a message is for its addresses, precondition and reason.
 const WRITE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 16 * 1024;
 
-/// Bytes of an edit beside its path and its rows: tags, lengths, and the label in its position.
+/// The encoded size of an edit, excluding its path and its rows: tags, lengths, and the label in its position.
 const EDIT_OVERHEAD_BYTES: usize = 16;
 
 /// The edits, in the order in which they apply.
 #[derive(Debug, Default)]
 pub struct Difference {
-    /// Each with an upper bound of its encoded size.
+    /// Each edit with an upper bound of its encoded size.
     pub edits: Vec<(GuardedEdit, usize)>,
-    /// The changes, if they were asked for.
+    /// The descriptions of the changes. `None`: the caller did not request them.
     pub changes: Option<Vec<PlannedChange>>,
     /// The number of bag nodes that are new.
     pub inserted: u64,
@@ -32,11 +32,12 @@ pub struct Difference {
     pub removed: u64,
     /// The number of attachments that the file lacks.
     pub detached: u64,
-    /// Whether the stored bag nodes stay as they are.
+    /// Whether existing bag nodes are left unchanged, so that only missing bag nodes are written.
     keeps: bool,
 }
 
-/// A stored bag node and that of the file, at one path. `None`: none is stored, or it is replaced by an empty bag.
+/// A stored bag node and its counterpart in the file, at one path. `None`: no bag node is stored, or the stored bag
+/// node is replaced by an empty bag.
 type Pair<'a> = (Path<'static>, Option<BagNode<'a>>, BagNode<'a>);
 
 impl Difference {
@@ -111,7 +112,7 @@ impl Difference {
         Ok(below)
     }
 
-    /// Writes one bag node. Returns it if its children are still to be compared.
+    /// Writes one bag node. Returns the bag node if its children are still to be compared.
     fn node<'a>(
         &mut self,
         (path, old, new): Pair<'a>,
@@ -159,7 +160,8 @@ impl Difference {
         Ok((!is_whole).then_some((path, None, new)))
     }
 
-    /// Writes a bag node with all below it, and returns `true`. If that exceeds a write, it writes an empty bag.
+    /// Writes a bag node with its descendants, and returns `true`. If they are too large for one write, writes an empty
+    /// bag and returns `false`.
     fn put(
         &mut self,
         path: &Path<'static>,
@@ -228,7 +230,7 @@ impl Difference {
         }
     }
 
-    /// Describes each value and each empty bag at and below a bag node. Returns the number of bag nodes there.
+    /// Describes each value and each empty bag at and below a bag node. Returns the number of bag nodes in that branch.
     fn describe_all(
         &mut self,
         kind: PlannedChangeKind,
@@ -264,7 +266,7 @@ fn position_bytes(position: Option<&Position>) -> usize {
     }
 }
 
-/// The attributes to write; null removes one.
+/// Returns the attributes to write. A null value removes the attribute.
 fn changed_attributes(old: &Attributes, new: &Attributes) -> Attributes {
     let gone = old.iter().filter(|(name, _)| new.get(name).is_none());
     let differing = new
@@ -275,12 +277,12 @@ fn changed_attributes(old: &Attributes, new: &Attributes) -> Attributes {
         .collect()
 }
 
-/// The encoded size of an edit at this path without its content, at most.
+/// Returns an upper bound on the encoded size of an edit at this path, excluding its content.
 pub(crate) fn edit_bytes(path: &Path<'_>) -> usize {
     path.as_str().len() + EDIT_OVERHEAD_BYTES
 }
 
-/// The edits for one transaction. `None`: they exceed a message.
+/// Returns the edits for one transaction. `None`: they do not fit in one message.
 #[must_use]
 pub fn in_one(edits: &[(GuardedEdit, usize)]) -> Option<Vec<GuardedEdit>> {
     let bytes: usize = edits.iter().map(|(_, bytes)| bytes).sum();
@@ -288,13 +290,14 @@ pub fn in_one(edits: &[(GuardedEdit, usize)]) -> Option<Vec<GuardedEdit>> {
         .then(|| edits.iter().map(|(edit, _)| edit.clone()).collect())
 }
 
-/// The edits for several batches.
+/// Splits the edits into several batches.
 #[must_use]
 pub fn in_parts(edits: Vec<(GuardedEdit, usize)>) -> Vec<Vec<GuardedEdit>> {
     parts(edits.into_iter().flat_map(divisible))
 }
 
-/// Turns the set of a whole bag into that of an empty bag and a merge. A replica cuts only a merge into transactions.
+/// Splits a `Set` of a whole bag into two edits: a `Set` of an empty bag, and a `Merge` of the content. A replica can
+/// divide a `Merge` into several transactions, but not a `Set`.
 fn divisible((mut first, bytes): (GuardedEdit, usize)) -> Vec<(GuardedEdit, usize)> {
     let Edit::Set {
         path,
@@ -312,7 +315,7 @@ fn divisible((mut first, bytes): (GuardedEdit, usize)) -> Vec<(GuardedEdit, usiz
     ]
 }
 
-/// Cuts edits into writes that fit a message.
+/// Groups edits into writes that each fit in one message.
 fn parts(edits: impl Iterator<Item = (GuardedEdit, usize)>) -> Vec<Vec<GuardedEdit>> {
     let (mut parts, mut part_bytes) = (Vec::<Vec<GuardedEdit>>::new(), 0);
     for (edit, bytes) in edits {

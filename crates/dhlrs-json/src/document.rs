@@ -1,4 +1,4 @@
-//! JSON documents that come back as they were written. `JsonDocumentWriter` reads them from a tree.
+//! JSON documents that round-trip through a store. `JsonDocumentWriter` reads them from a tree.
 
 mod driver;
 mod files;
@@ -37,11 +37,12 @@ pub enum Document {
 }
 
 impl Document {
-    /// An object like `{"$dec":"1.50"}` is a scalar of that type.
+    /// Parses a JSON document. An object with a type tag, such as `{"$dec":"1.50"}`, becomes a scalar of the tagged
+    /// type.
     ///
     /// # Errors
     ///
-    /// The text is no JSON, nests too deep, has a key twice, or has a number beyond 64 bits.
+    /// The input is not JSON, nests too deeply, has a duplicate key, or has a number beyond 64 bits.
     pub fn parse(json: &str) -> Result<Self, FormatError> {
         let mut tokens = JsonTokens::new(json.as_bytes());
         let document = Self::next(&mut tokens, 0)?;
@@ -49,7 +50,7 @@ impl Document {
         document.ok_or_else(|| FormatError::new(FormatErrorKind::Syntax, "a value is missing"))
     }
 
-    /// The document that a bag node shows. With `files`, it describes attachments.
+    /// Returns the document stored in a bag node. If `files` is true, the document describes attachments.
     #[must_use]
     pub fn of(node: BagNode<'_>, files: bool) -> Self {
         let of = |child| Self::of(child, files);
@@ -78,7 +79,7 @@ impl Document {
         }
     }
 
-    /// Whether the document or one of its parts passes a test.
+    /// Returns whether the document or one of its parts passes a test.
     fn has(&self, test: fn(&Self) -> bool) -> bool {
         test(self)
             || match self {
@@ -88,7 +89,7 @@ impl Document {
             }
     }
 
-    /// The document as one value. `None`: it is neither a scalar nor a flat list.
+    /// Converts the document to a single value. `None`: the document is neither a scalar nor a flat list.
     #[must_use]
     pub fn into_value(self) -> Option<Value> {
         match self {
@@ -105,7 +106,7 @@ impl Document {
         }
     }
 
-    /// `None`: the list has ended.
+    /// Parses the next value. Returns `None` at the end of the enclosing list.
     fn next(tokens: &mut JsonTokens<&[u8]>, depth: usize) -> Result<Option<Self>, FormatError> {
         if depth > DEPTH_MAX + 1 {
             return Err(wrong(
@@ -138,7 +139,7 @@ impl Document {
                 return Err(wrong(
                     tokens,
                     FormatErrorKind::DuplicateLabel,
-                    "stands there twice",
+                    "appears twice",
                 ));
             }
             members.extend(Self::next(tokens, depth + 1)?.map(|member| (key, member)));
@@ -154,7 +155,7 @@ impl Document {
     }
 }
 
-/// The label of a key: the key itself, unless it is empty, too long, or has control characters.
+/// Returns the label of a key: the key itself, unless it is empty, too long, or has control characters.
 #[must_use]
 pub fn label_of(key: &str) -> String {
     match Label::new(key) {

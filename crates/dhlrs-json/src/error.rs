@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-/// `{"error":{"kind","message","hint"}}`. Without a hint, that field is null.
+/// Formats `{"error":{"kind","message","hint"}}`. Without a hint, `hint` is null.
 #[must_use]
 pub fn error_json(kind: &str, message: &str, hint: Option<&str>) -> String {
     json!({ "error": { "kind": kind, "message": message, "hint": hint } }).to_string()

@@ -1,11 +1,11 @@
-//! The JSON of rows, history, status, errors and transactions, which the command line and HTTP share.
+//! The JSON formats that the command line and HTTP share: rows, history, status, errors and transactions.
 //!
 //! ```
 //! let error = dhlrs_json::error_json("missing", "there is nothing", None);
 //! assert_eq!(error, r#"{"error":{"kind":"missing","message":"there is nothing","hint":null}}"#);
 //! ```
 //!
-//! No IO. Trees as JSON documents are in `dhlrs-bag`.
+//! This crate does no IO. `dhlrs-bag` converts trees to and from JSON.
 
 mod conflicts;
 #[doc(hidden)]
@@ -14,10 +14,12 @@ pub mod difference;
 pub mod document;
 mod duration;
 mod error;
+mod listing;
 mod names;
 #[doc(hidden)]
 pub mod query;
 mod replicas;
+mod roster;
 mod rows;
 mod status;
 mod test_documents;
@@ -25,6 +27,7 @@ mod transaction;
 
 pub use conflicts::FoundConflict;
 pub use error::error_json;
+pub use listing::Listing;
 pub use names::Names;
 pub use replicas::{
     OtherRoots, draft_json, event_json, feeds_value, hex, standing_value, time_text,
@@ -39,5 +42,7 @@ pub use transaction::{Transaction, TransactionError, amount_from_json, check_edi
 pub use duration::duration;
 #[doc(hidden)]
 pub use replicas::{attributed_event_json, moment};
+#[doc(hidden)]
+pub use roster::roster_value;
 #[doc(hidden)]
 pub use status::{backlog_value, report_value};

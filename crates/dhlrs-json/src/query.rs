@@ -1,14 +1,15 @@
-//! The parts of a query's answer that follow its rows.
+//! The parts of a query's response that follow its rows.
 
 use dhlrs_wire::{Search, Searched};
 use serde_json::json;
 
-/// The most records of a query that names no limit.
+/// The default limit of a query.
 pub const DEFAULT_RECORDS_MAX: u32 = 1_000;
 
-/// Makes the answer to a search tell whether further records match. The returned function reads that from the answer.
+/// Prepares a search so that its result reveals whether more records match. The returned function extracts this flag.
 ///
-/// An answer with a limit of 0 has no cursor, so such a search counts. The function removes a count that was not asked for.
+/// A response with a limit of 0 has no cursor, so such a search counts the matches instead. The returned function
+/// removes the count unless the caller requested it.
 pub fn ask_for_more(search: &mut Search) -> impl FnOnce(&mut Searched) -> bool + use<> {
     let wants_count = search.counts;
     let has_no_rows = search.limit == 0;
@@ -20,7 +21,7 @@ pub fn ask_for_more(search: &mut Search) -> impl FnOnce(&mut Searched) -> bool +
     }
 }
 
-/// The members `"count","after","notes","more"`, without braces.
+/// Returns the members `"count","after","notes","more"`, without braces.
 #[must_use]
 pub fn summary_members(
     count: Option<u64>,

@@ -14,10 +14,11 @@ use crate::Names;
 
 const NS_PER_MS: i64 = 1_000_000;
 
-/// The peers whose store of the same name has another root key, each with that key. `None`: it has none.
+/// The peers that have a store of the same name with a different root key. Maps each peer to that root key, or to
+/// `None` if the peer's store has no root key.
 pub type OtherRoots = BTreeMap<NodeName, Option<PublicKey>>;
 
-/// The state of a replica. Where a node's name is not known it is null.
+/// Returns the state of a replica as JSON. Unknown node names are null.
 #[must_use]
 pub fn feeds_value(status: &FeedsStatus, names: &Names, roots: &OtherRoots) -> Json {
     let name = |key| names.of(key).map(NodeName::as_str);
@@ -59,7 +60,7 @@ pub fn feeds_value(status: &FeedsStatus, names: &Names, roots: &OtherRoots) -> J
     })
 }
 
-/// An event of the history, with the whole key and the epoch; `node` is null where the name is not known.
+/// Formats a history event as JSON, with the whole key and the epoch; `node` is null where the name is not known.
 #[must_use]
 pub fn event_json(row: &EventRow, names: &Names) -> String {
     attributed_event_json(row, names, &Attribution::default())
@@ -81,7 +82,7 @@ pub fn attributed_event_json(row: &EventRow, names: &Names, attribution: &Attrib
     format!(r#"{{{},"node":{name}{known}}}"#, event_fields(row))
 }
 
-/// A draft: its event, and the cause.
+/// Formats a draft as JSON, with its event and the reason why it is a draft.
 #[must_use]
 pub fn draft_json(draft: &Draft) -> String {
     let fields = event_fields(&draft.event);
@@ -115,13 +116,13 @@ fn event_fields(row: &EventRow) -> String {
     )
 }
 
-/// A hash in lowercase hex digits.
+/// Returns a hash in lowercase hex digits.
 #[must_use]
 pub fn hex(bytes: &[u8; 32]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The standing of a node in a control log.
+/// Returns a node's position in a control log, and whether the node may write.
 #[must_use]
 pub fn standing_value(standing: &ControlStanding) -> Json {
     json!({
@@ -130,7 +131,7 @@ pub fn standing_value(standing: &ControlStanding) -> Json {
     })
 }
 
-/// The time of day of a stamp, in RFC 3339.
+/// Returns the wall-clock time of a hybrid logical timestamp, in RFC 3339.
 #[must_use]
 pub fn time_text(wall_ms: u64) -> String {
     let ns = i64::try_from(wall_ms)
@@ -139,7 +140,7 @@ pub fn time_text(wall_ms: u64) -> String {
     Timestamp::from_ns(ns).to_string()
 }
 
-/// A stamp, or the last stamp of a time in RFC 3339.
+/// Parses a hybrid logical timestamp. An RFC 3339 time yields the last timestamp of its millisecond.
 #[doc(hidden)]
 #[must_use]
 pub fn moment(text: &str) -> Option<Stamp> {

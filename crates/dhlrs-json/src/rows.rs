@@ -5,16 +5,16 @@ use dhlrs_bag::{Attributes, Value};
 use dhlrs_path::{Path, Query};
 use dhlrs_wire::{ReadRow, Revision};
 
-/// A row as one JSON object; `field` is what its name is called: `label` or `path`. `changed` is the revision of the
-/// bag node's last change, `revision` with `incarnation` that of the whole answer.
+/// Returns a row as a JSON object. `field` is the key for its name: `label` or `path`. `changed` is the revision of the
+/// bag node's last change. `revision` and `incarnation` identify the revision of the read.
 #[must_use]
 pub fn row_json(field: &str, row: &ReadRow, read: Revision) -> String {
     let kind = row.value.as_ref().map_or("bag", Value::type_name);
     row_object(field, row, (kind, &shown(row)), &row.attributes, read)
 }
 
-/// A match of a pattern as a row, under its path. Where the pattern has a query, its value and its attributes are those
-/// that the query names.
+/// Returns a pattern's match as a row with its path. If the pattern selects attributes, the row's value and attributes
+/// contain only the selection.
 #[must_use]
 pub fn match_json(row: &ReadRow, query: Option<Query<'_>>, read: Revision) -> String {
     let depth = Path::parse(&row.name).map_or(0, |path| path.steps().count());
@@ -53,7 +53,7 @@ fn row_object(
     )
 }
 
-/// The type and the JSON of the attributes that a query names: one attribute stands alone, several are an object.
+/// Returns the type and JSON of the selected attributes: a bare value for one attribute, or an object for several.
 #[must_use]
 pub fn asked(attributes: &Attributes, query: &Query<'_>) -> (&'static str, String) {
     let mut names = query.names();
@@ -67,8 +67,8 @@ pub fn asked(attributes: &Attributes, query: &Query<'_>) -> (&'static str, Strin
     }
 }
 
-/// What `query` prints of a match: its value, or the attributes that the pattern's query names, in compact typed
-/// JSON. `None` is a match that has none of them.
+/// Returns the output of `query` for a match, in compact typed JSON: its value, or the selected attributes. `None`: the
+/// match has none of these attributes.
 #[must_use]
 pub fn query_value(row: &ReadRow, query: Option<Query<'_>>) -> Option<String> {
     let Some(query) = query else {
@@ -84,7 +84,7 @@ pub fn query_value(row: &ReadRow, query: Option<Query<'_>>) -> Option<String> {
     }
 }
 
-/// The value of a row in typed JSON. A bag is `{"$branch":CHILDREN}`.
+/// Returns the value of a row in typed JSON. A bag is `{"$branch":CHILDREN}`.
 #[must_use]
 pub fn shown(row: &ReadRow) -> String {
     match &row.value {
@@ -93,7 +93,7 @@ pub fn shown(row: &ReadRow) -> String {
     }
 }
 
-/// The attributes that a query names; without one all of them.
+/// Returns the attributes that a query selects, or all attributes if there is no query.
 #[must_use]
 pub fn chosen(attributes: &Attributes, query: Option<Query<'_>>) -> Attributes {
     let Some(query) = query else {

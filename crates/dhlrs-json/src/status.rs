@@ -68,7 +68,7 @@ pub fn report_value(report: &NodeReport) -> Json {
     document
 }
 
-/// The backlog of a forward or a publication.
+/// Returns the backlog of a forward or a publication.
 #[doc(hidden)]
 #[must_use]
 pub fn backlog_value(backlog: &BacklogReport) -> Json {
@@ -79,7 +79,7 @@ pub fn backlog_value(backlog: &BacklogReport) -> Json {
     })
 }
 
-/// The status of a node.
+/// Returns the status of a node.
 #[must_use]
 pub fn status_value(status: &Status, topics: &[TopicStatus]) -> Json {
     let stores: Vec<Json> = status.stores.iter().map(store).collect();
@@ -100,7 +100,7 @@ pub fn status_value(status: &Status, topics: &[TopicStatus]) -> Json {
     })
 }
 
-/// The status of a store, with its complete address.
+/// Returns the status of a store, with its complete address.
 #[must_use]
 pub fn store_value(node: &NodeName, status: &StoreStatus) -> Json {
     let mut row = store(status);
@@ -137,7 +137,8 @@ fn add_phases(list: &mut Json, phases: &[PartPhase]) {
     }
 }
 
-/// The node and its connected peers, if their process names begin with the cluster's name and a number.
+/// Returns the cluster members among this node and its connected peers: the nodes whose process names begin with the
+/// cluster's name and a number.
 fn members<'a>(report: &'a NodeReport, cluster: &str) -> impl Iterator<Item = &'a str> {
     let prefix = format!("{cluster}-");
     let is_member = move |node: &&NodeName| {

@@ -1,4 +1,4 @@
-//! Documents in a [`TestReplica`], written by the driver that serves stores.
+//! Reads and writes documents in a [`TestReplica`], using the same driver as real stores.
 
 use std::error::Error;
 use std::future::ready;
@@ -23,7 +23,8 @@ use crate::document::{
 
 type Outcome<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
-/// The calls of a store for serde types and lists, on a [`TestReplica`]. They write the same edits as in a replicated store.
+/// The store methods for serde types and lists, on a [`TestReplica`]. They write the same edits as in a replicated
+/// store.
 ///
 /// ```
 /// use dhlrs_json::TestDocuments;
@@ -44,13 +45,13 @@ type Outcome<T> = Result<T, Box<dyn Error + Send + Sync>>;
     reason = "each call fails for a bad path, or as in a store"
 )]
 pub trait TestDocuments: sealed::Sealed {
-    /// Reads a bag node and everything below it; with `path?a`, an attribute. `None`: it is missing or Null.
+    /// Reads a bag node and everything below it; with `path?a`, an attribute. `None`: the target is missing or Null.
     fn get_into<T: DeserializeOwned>(&self, path: &str) -> Outcome<Option<T>>;
 
-    /// Writes a value in the place of everything that the bag node holds.
+    /// Replaces the whole content of a bag node.
     fn set_from<T: Serialize + ?Sized>(&mut self, path: &str, value: &T) -> Outcome<()>;
 
-    /// Writes the fields that `change` has changed. If it returns `None`, nothing is written.
+    /// Writes the fields that `change` has changed. If `change` returns `None`, nothing is written.
     fn update<T: Serialize + DeserializeOwned, R: Into<Option<T>>>(
         &mut self,
         path: &str,
@@ -64,7 +65,7 @@ pub trait TestDocuments: sealed::Sealed {
         value: &T,
     ) -> Outcome<Path<'static>>;
 
-    /// Adds an item to a list, and returns its path. `at` is its index afterwards; -1 is the last.
+    /// Adds an item to a list, and returns its path. `at` is the item's resulting index; -1 means the end.
     fn insert_from<T: Serialize + ?Sized>(
         &mut self,
         list: &str,
@@ -72,10 +73,11 @@ pub trait TestDocuments: sealed::Sealed {
         value: &T,
     ) -> Outcome<Path<'static>>;
 
-    /// Moves an item within its list or to another one, and returns its path. `at` is its index afterwards; -1 is the last.
+    /// Moves an item within its list or to another list, and returns its path. `at` is the item's resulting index; -1
+    /// means the end.
     fn move_item(&mut self, item: &str, list: &str, at: i64) -> Outcome<Path<'static>>;
 
-    /// The conflicts of the whole tree.
+    /// Returns the conflicts of the whole tree.
     fn conflicts(&self) -> Vec<FoundConflict>;
 }
 
@@ -159,13 +161,14 @@ impl TestDocuments for TestReplica {
                 attribute: conflict.attribute,
                 kind: conflict.kind,
                 values: conflict.values,
+                files: conflict.files,
             })
         });
         found.collect()
     }
 }
 
-/// Returns the inserted or moved item, or else the root.
+/// Returns the path of the inserted or moved item, or the root path for other actions.
 fn write(replica: &mut TestReplica, path: &str, action: Action) -> Outcome<Path<'static>> {
     let store = ReplicaStore {
         replica: Mutex::new(replica),
@@ -193,10 +196,11 @@ fn node_at<'a>(bag: &'a Bag, path: &Path<'_>) -> Option<BagNode<'a>> {
         .or_else(|| bag.node(&marks::by_numbers(bag, path)?))
 }
 
-/// A replica during one write. No other writer can come between, so its reads have no revisions, and its plans no guards.
+/// A replica during one write. There are no concurrent writers, so reads return no revisions, and edits need no
+/// preconditions.
 struct ReplicaStore<'a> {
     replica: Mutex<&'a mut TestReplica>,
-    /// The number of labels that this write has taken.
+    /// The number of labels that this write has generated.
     labels: AtomicU32,
     is_update: bool,
 }

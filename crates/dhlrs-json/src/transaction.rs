@@ -12,11 +12,11 @@ use serde_json::value::RawValue;
 
 use crate::document::{Action, Document, WriteStep};
 
-/// The steps of a transaction, in the parts that a write takes.
+/// The steps of a transaction, grouped into preconditions, edits and additions.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Transaction {
-    /// Bag nodes at and below which nothing may have changed since a revision. They are judged first.
+    /// Preconditions, validated first: each branch must be unchanged since the given revision.
     pub guards: Vec<(Path<'static>, RevisionFrom)>,
     /// The edits, in order.
     pub edits: Vec<GuardedEdit>,
@@ -58,13 +58,13 @@ fn also_null<'a, D: Deserializer<'a>>(from: D) -> Result<Option<&'a RawValue>, D
 }
 
 impl Transaction {
-    /// Adds a step `{"op","path","value","if"}`, whose path starts at `base`.
+    /// Adds a step `{"op","path","value","if"}`, whose path is relative to `base`.
     ///
     /// `op` is `set`, `remove`, `add` or `check`. `if` is `missing`, `present` or a revision.
     ///
     /// # Errors
     ///
-    /// The text is no such step, or the step edits a bag node that an earlier step adds to.
+    /// The JSON is not a valid step, or the step edits the target of an earlier `add` step.
     pub fn push(&mut self, base: &Path<'_>, json: &str) -> Result<(), TransactionError> {
         let set = |path: &Path<'static>, json: &str| {
             Ok(Action::Edit(Edit::set(path.clone(), content(json)?)))
@@ -94,7 +94,7 @@ impl Transaction {
             Action::Check => check,
             _ => {
                 return Err(TransactionError::new(
-                    "`insert` and `move` are steps of transactions of documents, as below /v2",
+                    "`insert` and `move` are allowed only in document transactions, such as those under /v2",
                 ));
             }
         };
@@ -104,8 +104,8 @@ impl Transaction {
         Ok(())
     }
 
-    /// Splits the refusal of a store into the number of the refused step, from 1, and the reason. `None`: the message names
-    /// no step.
+    /// Splits a store's error message into the position of the refused step (counted from 1) and the reason. `None`:
+    /// the message mentions no step.
     #[must_use]
     pub fn refused_step<'m>(&self, message: &'m str) -> Option<(usize, &'m str)> {
         let (edit, why) = dhlrs_wire::refused_edit(message)?;
@@ -113,11 +113,11 @@ impl Transaction {
     }
 }
 
-/// The steps of a transaction of documents.
+/// Parses the steps of a document transaction.
 ///
 /// # Errors
 ///
-/// Those of [`parse_step`], with the number of the step; or no step writes.
+/// No step writes anything, or [`parse_step`] fails. A parse error includes the step's number.
 pub fn parse_steps(steps: &[&RawValue]) -> Result<Vec<WriteStep>, TransactionError> {
     let mut parsed = Vec::new();
     for (number, json) in (1..).zip(steps) {
@@ -129,7 +129,7 @@ pub fn parse_steps(steps: &[&RawValue]) -> Result<Vec<WriteStep>, TransactionErr
         .all(|step| matches!(step.action, Action::Check) && step.precondition.is_none())
     {
         true => Err(TransactionError::new(
-            "the transaction has no step that writes",
+            "the transaction must have a step that writes",
         )),
         false => Ok(parsed),
     }
@@ -139,7 +139,7 @@ pub fn parse_steps(steps: &[&RawValue]) -> Result<Vec<WriteStep>, TransactionErr
 ///
 /// # Errors
 ///
-/// Those of `push`.
+/// Fails like `push`.
 pub fn parse_step(
     base: &Path<'_>,
     json: &str,
@@ -153,11 +153,11 @@ pub fn parse_step(
     Ok(step)
 }
 
-/// The place of an inserted or moved item: its index, or the label of a neighbour.
+/// Returns the position of an inserted or moved item: its index, or the label of a neighbour.
 ///
 /// # Errors
 ///
-/// Several are given, or a label is invalid.
+/// More than one position is given, or a label is invalid.
 pub fn position_of(
     at: Option<i64>,
     before: Option<&str>,
@@ -176,7 +176,7 @@ pub fn position_of(
     })
 }
 
-/// The position after which `#index` names the item. So -1 is the end.
+/// Returns the position that gives the item this index. -1 is the end.
 #[must_use]
 pub const fn position_at(index: i64) -> Position {
     match index {
@@ -202,7 +202,7 @@ fn parse_with(
     let wrong = |why| Err(TransactionError::new(why));
     let action = match (step.op, step.value.map(RawValue::get)) {
         (Op::Move, None) => Action::Move(to, position.unwrap_or(Position::Last)),
-        (Op::Move, Some(_)) => return wrong("`move` takes no `value`"),
+        (Op::Move, Some(_)) => return wrong("`move` must not have a `value`"),
         _ if to.is_some() => return wrong("only `move` takes `to`"),
         (Op::Insert, Some(json)) => {
             Action::insert(document(json)?, position.or(Some(Position::Last)))
@@ -217,7 +217,9 @@ fn parse_with(
         (Op::Check, None) if step.condition.is_none() => return wrong("`check` needs an `if`"),
         (Op::Check, None) => Action::Check,
         (Op::Set | Op::Add, None) => return wrong("`set` and `add` need a `value`"),
-        (Op::Remove | Op::Check, Some(_)) => return wrong("`remove` and `check` take no `value`"),
+        (Op::Remove | Op::Check, Some(_)) => {
+            return wrong("`remove` and `check` must not have a `value`");
+        }
     };
     let mut parsed = WriteStep::new(path, action);
     // A null from a missing field must not make the step unconditional.
@@ -226,11 +228,11 @@ fn parse_with(
     match step.condition.map(text).as_deref() {
         None => {}
         Some("missing" | "present") if parsed.path.query().is_some() => {
-            return wrong("`missing` and `present` are conditions of bag nodes, not of attributes");
+            return wrong("`missing` and `present` apply only to bag nodes, not to attributes");
         }
         Some("missing") => parsed.precondition = Some(Precondition::Missing),
         Some("present") => parsed.precondition = Some(Precondition::Present),
-        // An `ETag` may have a hash behind its revision.
+        // An `ETag` may have a hash after its revision.
         Some(tag) => match tag.split(';').next().unwrap_or_default().parse() {
             Ok(revision) => parsed.unchanged_since = Some(revision),
             Err(_) => return wrong("`if` is `missing`, `present` or INCARNATION/REVISION"),
@@ -239,7 +241,8 @@ fn parse_with(
     Ok(parsed)
 }
 
-/// Refuses a step that changes the bag node of an earlier add, or the item that its `#N` names.
+/// Refuses a step that changes the target of an earlier `add` step. If the target's path contains an index `#N`, also
+/// refuses a step that changes which item has that index.
 fn check_adds<'a>(
     step: &WriteStep,
     mut added: impl Iterator<Item = &'a Path<'static>>,
@@ -278,7 +281,7 @@ fn document(json: &str) -> Result<Document, TransactionError> {
     Document::parse(json).map_err(TransactionError::new)
 }
 
-/// An edit that changes nothing, and is refused unless the condition holds for the bag node.
+/// Returns an edit that changes nothing, and is refused unless the condition holds for the bag node.
 #[must_use]
 pub fn check_edit(path: &Path<'_>, condition: Precondition) -> GuardedEdit {
     let path = path.without_query().into_owned();
@@ -296,25 +299,25 @@ pub fn check_edit(path: &Path<'_>, condition: Precondition) -> GuardedEdit {
     GuardedEdit { edit, precondition }
 }
 
-/// The amount of an add. A number with a fraction is a decimal, so that sums are exact.
+/// Parses the amount of an `add` step. A number with a fraction is a decimal, so that sums are exact.
 ///
 /// # Errors
 ///
-/// The text is no int and no decimal.
+/// The JSON is neither an integer nor a decimal.
 pub fn amount_from_json(json: &str) -> Result<Value, TransactionError> {
     let amount = match content(json)? {
         Content::Value(amount @ (Value::Int(_) | Value::Decimal(_))) => Some(amount),
         Content::Value(Value::Float(_)) => json.trim().parse().ok().map(Value::Decimal),
         _ => None,
     };
-    amount.ok_or_else(|| TransactionError::new("an amount is a number such as 1, -3 or 0.25"))
+    amount.ok_or_else(|| TransactionError::new("an amount must be a number such as 1, -3 or 0.25"))
 }
 
 fn content(json: &str) -> Result<Content, TransactionError> {
     content_from_json(json.as_bytes()).map_err(TransactionError::new)
 }
 
-/// Why a text is no step of a transaction.
+/// An invalid transaction step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionError(String);
 

@@ -14,24 +14,24 @@ use crate::Peer;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Admission {
     keys: BTreeMap<PublicKey, BTreeSet<NodeName>>,
-    // Invariant: it has the pairs of `keys`, by name.
+    // Invariant: contains the same pairs as `keys`, keyed by name.
     names: BTreeMap<NodeName, BTreeSet<PublicKey>>,
     admits_any: bool,
     /// The keys of the access file.
     listed: BTreeSet<PublicKey>,
-    /// The keys for which no listener is open.
+    /// Removed keys. Even an open listener does not admit them automatically.
     removed: BTreeSet<PublicKey>,
 }
 
 impl Admission {
-    /// An empty list, which admits no key.
+    /// Creates an empty list, which admits no key.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Lets a key connect. A `name` restricts the key to its listed names, and is reserved for the keys that are listed with
-    /// it.
+    /// Lets a key connect. If `name` is given, the key may use only the names that it was allowed with. The name is
+    /// then reserved for the keys that were allowed with that name.
     pub fn allow(&mut self, key: PublicKey, name: Option<NodeName>) {
         let names = self.keys.entry(key).or_default();
         if let Some(name) = name {
@@ -53,7 +53,7 @@ impl Admission {
         self.listed.insert(key);
     }
 
-    /// Treats the key at an open listener as at any other one.
+    /// Marks a key as removed, so that open listeners no longer admit the key automatically.
     #[doc(hidden)]
     pub fn note_removed(&mut self, key: PublicKey) {
         self.removed.insert(key);
@@ -88,7 +88,8 @@ impl Admission {
         self.admits_any || self.keys.contains_key(key)
     }
 
-    /// The reason why `peer` may not connect. `None`: it may. `open` says whether the listener admits unlisted keys.
+    /// Returns the reason why `peer` may not connect. `None`: the peer may connect. `open` says whether the listener
+    /// admits unlisted keys.
     #[must_use]
     pub fn denies(&self, peer: &Peer, open: bool) -> Option<&'static str> {
         if self.reserves_for_others(peer) {

@@ -13,14 +13,15 @@ pub const FRAME_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum size of a message in bytes: a frame without its header.
 pub const MESSAGE_BYTES_MAX: usize = FRAME_BYTES_MAX - crate::frame::DATA_HEAD_BYTES_MAX;
 
-/// Maximum size of a message in bytes if connections may be sealed: the seal takes room in the frame.
+/// Maximum size of a message in bytes if connections may be encrypted. Encryption adds overhead to each frame.
 pub const SEALED_MESSAGE_BYTES_MAX: usize = FRAME_BYTES_MAX - 512;
 
-/// Maximum number of frames of one connection that the driver holds and has not reported as sent. Its queue needs this
-/// length.
+/// Maximum number of frames of one connection that the driver holds and has not reported as sent. The driver's queue
+/// needs this capacity.
 pub const LINK_FRAMES_MAX: usize = 256;
 
-/// Maximum size in bytes of the frames that the driver holds for one connection. The last message may exceed it.
+/// Maximum size in bytes of the frames that the driver holds for one connection. The last message may exceed this
+/// limit.
 pub const LINK_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// Maximum number of messages that a peer may send before earlier ones are acknowledged.
@@ -35,12 +36,12 @@ pub const IN_FLIGHT_FRAMES_LOSSY_MAX: u64 = 32;
 /// Maximum number of messages that one link session keeps because they are unsent or unacknowledged.
 pub const SESSION_MESSAGES_MAX: usize = 4096;
 
-/// Maximum size in bytes of the messages that one link session keeps. The last message may exceed it.
+/// Maximum size in bytes of the messages that one link session keeps. The last message may exceed this limit.
 pub const SESSION_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// Maximum size in bytes of the messages that all link sessions of a process keep together. Above it, sessions without a
-/// connection are dropped, the longest disconnected first. If none is left, a session accepts messages only up to the next
-/// multiple of [`SESSION_SHARE_BYTES`].
+/// Maximum size in bytes of the messages that all link sessions of a process keep together. Above this limit, sessions
+/// without a connection are dropped, the longest disconnected first. If no disconnected session is left, a session
+/// accepts messages only up to the next multiple of [`SESSION_SHARE_BYTES`].
 pub const SESSIONS_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Size in bytes of the messages that each link session may keep, even if all sessions together are over their limit.
@@ -55,7 +56,8 @@ pub const ACK_DELAY_MS_MAX: u64 = 4;
 /// Number of received messages after which an acknowledgement is sent without delay.
 pub(crate) const ACK_DELAY_MESSAGES_MAX: u32 = 32;
 
-/// Delay in ms before the first retransmission, if the transport may lose frames. Each further one doubles the delay.
+/// Delay in ms before the first retransmission, if the transport may lose frames. Each further retransmission doubles
+/// the delay.
 pub const RETRANSMIT_MS_MIN: u64 = 200;
 
 /// Maximum delay in ms before a retransmission.
@@ -72,13 +74,14 @@ pub struct Config {
     pub requirements: Requirements,
     /// Maximum time in ms from the opening of a connection until both sides have proven their identity.
     pub handshake_ms_max: u64,
-    /// Time in ms without a frame after which the peer is asked for a sign of life.
+    /// Time in ms without a frame after which the peer is pinged.
     pub idle_ms_max: u64,
-    /// Time in ms without a frame after which the connection is ended.
+    /// Time in ms without a frame after which the connection is closed.
     pub silence_ms_max: u64,
     /// Time in ms for which a session is kept after its connection was lost.
     pub session_hold_ms_max: u64,
-    /// Maximum number of link sessions, with and without a connection. A new one replaces the longest disconnected one.
+    /// Maximum number of link sessions, with and without a connection. At the limit, a new session replaces the session
+    /// that has been disconnected longest.
     pub sessions_max: usize,
 }
 

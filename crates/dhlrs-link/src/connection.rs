@@ -8,31 +8,31 @@ use crate::handshake::{Handshake, Role};
 use crate::outbox::Outbox;
 use crate::{Additions, Config, LinkId, LinkOutput, Medium, Peer, RETRANSMIT_MS_MIN, Side};
 
-/// The least time in ms that a handshake may take on a slow link.
+/// The minimum handshake timeout on a slow link, in ms.
 const SLOW_HANDSHAKE_MS: u64 = 120_000;
 
 /// One open channel.
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) side: Side,
-    /// Whether a peer that this side has dialled must be admitted like one that dials.
+    /// Whether the peer of an outgoing connection must pass the admission check for incoming peers.
     pub(crate) needs_admission: bool,
-    /// Whether a peer without the seal is refused.
+    /// Whether a peer without link encryption is refused.
     pub(crate) needs_seal: bool,
-    /// Whether only the keys of [`Admission::list`](crate::Admission::list) are admitted.
+    /// Whether only the keys added with [`Admission::list`](crate::Admission::list) are admitted.
     pub(crate) needs_listing: bool,
-    /// `None`: this side does not offer the seal.
+    /// `None`: this side does not offer link encryption.
     pub(crate) medium: Option<Medium>,
     pub(crate) additions: Additions,
     pub(crate) outbox: Outbox,
     pub(crate) phase: Phase,
     /// Monotonic time in ms at which the last bytes arrived, or the channel was opened.
     pub(crate) heard_ms: u64,
-    /// Monotonic time in ms at which the peer was last asked for a sign of life.
+    /// Monotonic time in ms at which the peer was last pinged.
     pub(crate) asked_ms: u64,
-    /// Handshake frames to repeat until the peer answers. `None`: there are none.
+    /// Handshake frames to resend until the peer answers. `None`: no frames need resending.
     pub(crate) repeat: Option<Repeat>,
-    /// Monotonic time in ms for which the timer of this connection is set. `None`: it is not set.
+    /// Monotonic time in ms for which the timer of this connection is set. `None`: the timer is not set.
     pub(crate) armed_ms: Option<u64>,
 }
 
@@ -97,17 +97,17 @@ impl Connection {
         self.additions.retransmission
     }
 
-    /// A slow connection has no pings and no limit for silence, because one frame can take an hour.
+    /// A slow connection has no pings and no idle timeout, because one frame can take an hour.
     pub(crate) fn is_slow(&self) -> bool {
         self.medium == Some(Medium::Slow)
     }
 
-    /// Sends an answer of the accepting side.
+    /// Sends a handshake answer from the accepting side.
     pub(crate) fn answer(&mut self, frames: Vec<Bytes>, outputs: &mut Vec<LinkOutput>) {
         for frame in &frames {
             self.outbox.put(frame.clone(), outputs);
         }
-        // Repeat these frames only when the peer repeats its own, not by a timer: the peer may not even exist.
+        // Resend these frames only when the peer resends its own frames, not by a timer: the peer may not even exist.
         self.repeat = self.is_lossy().then_some(Repeat {
             frames,
             wait_ms: 0,
@@ -115,7 +115,7 @@ impl Connection {
         });
     }
 
-    /// Repeats the accepting side's last answer, which the peer has evidently not received.
+    /// Resends the accepting side's last answer, which the peer has evidently not received.
     pub(crate) fn answer_again(&mut self, outputs: &mut Vec<LinkOutput>) {
         let (Side::Accepted { .. }, Some(repeat)) = (&self.side, &self.repeat) else {
             return;

@@ -8,16 +8,16 @@ pub struct Counters {
     pub established: u64,
     /// Connections that ended before they were established.
     pub refused: u64,
-    /// Frames that could not be decoded, or that broke the seal.
+    /// Frames that could not be decoded or decrypted.
     pub malformed: u64,
-    /// Frames that violated the protocol: beyond the credit, with an acknowledgement of an unsent message, or at the wrong
-    /// time.
+    /// Frames that violated the protocol: they exceeded the credit, acknowledged an unsent message, or arrived at the
+    /// wrong time.
     pub violations: u64,
     /// Invalid signatures.
     pub bad_signatures: u64,
     /// Messages that arrived more than once.
     pub duplicates: u64,
-    /// Messages that arrived before an earlier one and were dropped.
+    /// Messages that arrived out of order and were dropped.
     pub out_of_turn: u64,
     /// Messages that were retransmitted.
     pub retransmitted: u64,

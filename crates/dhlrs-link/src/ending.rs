@@ -7,17 +7,17 @@ use crate::VERSION;
 /// The side that ended a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Party {
-    /// This side. It has told the peer, if that was possible.
+    /// This side. It has notified the peer, if that was possible.
     Us,
     /// The other side.
     Peer,
 }
 
-/// The reason why a connection ended. It tells code whether to connect again.
+/// The reason why a connection ended. Callers use the reason to decide whether to reconnect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum EndingKind {
-    /// One side has no more use for the connection. The session ended too.
+    /// One side no longer needs the connection. The session ended too.
     Done,
     /// The channel was lost. Connect again to resume the session.
     Lost,
@@ -26,7 +26,7 @@ pub enum EndingKind {
     /// The key is not admitted, or not with this name. Connecting again cannot help until a person changes the
     /// configuration.
     Denied,
-    /// The sides speak different versions.
+    /// The sides use different protocol versions.
     Version {
         /// The version of this side.
         ours: u32,
@@ -39,9 +39,9 @@ pub enum EndingKind {
     WrongKey,
     /// This process has connected to itself.
     Myself,
-    /// There already is a connection with this peer, and it is kept.
+    /// A connection with this peer already exists, and the existing connection is kept.
     Duplicate,
-    /// A newer connection with this peer has replaced this one.
+    /// A newer connection with this peer has replaced this connection.
     Replaced,
     /// A frame could not be decoded.
     Malformed,
@@ -51,7 +51,7 @@ pub enum EndingKind {
     Busy,
     /// The channel lacks a required property.
     Missing,
-    /// A reason with this code, which this version does not know.
+    /// A reason code that this version does not know.
     Other(u16),
 }
 
@@ -112,15 +112,25 @@ pub struct Ending {
     pub by: Party,
     /// The reason.
     pub kind: EndingKind,
-    /// The reason as text for a person. If the peer ended the connection, the text comes from the peer.
+    /// The human-readable reason. If the peer ended the connection, the text comes from the peer.
     pub message: Box<str>,
 }
 
 /// The message of an [`EndingKind::Myself`] whose greeting had another incarnation.
 pub(crate) const TWIN: &str = "another process has the name and the key of this one";
 
+/// The message of an [`EndingKind::Replaced`] whose new connection has another incarnation.
+pub(crate) const OUSTED: &str = "another process with this name and key took over";
+
 impl Ending {
-    /// Whether the peer is another process with the name and the key of this one.
+    /// Whether the peer closed the connection in favour of another process with our name and key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_ousted(&self) -> bool {
+        (self.by, self.kind) == (Party::Peer, EndingKind::Replaced) && &*self.message == OUSTED
+    }
+
+    /// Whether the peer is another process with the same name and key as this process.
     #[must_use]
     pub fn is_twin(&self) -> bool {
         self.kind == EndingKind::Myself && &*self.message == TWIN

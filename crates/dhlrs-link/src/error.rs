@@ -54,10 +54,10 @@ impl core::error::Error for MissingError {}
 pub enum SendErrorKind {
     /// There is no link session with this peer.
     NoSession,
-    /// The session is full. Wait for [`Writable`](crate::LinkOutput::Writable).
+    /// The session's send queue is full. Wait for [`Writable`](crate::LinkOutput::Writable).
     Full,
-    /// The message is longer than [`MESSAGE_BYTES_MAX`] or, after [`Links::open`](crate::Links::open), than
-    /// [`SEALED_MESSAGE_BYTES_MAX`](crate::SEALED_MESSAGE_BYTES_MAX). Retrying cannot help.
+    /// The message is longer than [`MESSAGE_BYTES_MAX`]. Once [`Links::open`](crate::Links::open) has been called, the
+    /// limit is [`SEALED_MESSAGE_BYTES_MAX`](crate::SEALED_MESSAGE_BYTES_MAX). Retrying cannot help.
     TooLarge,
 }
 
@@ -86,7 +86,7 @@ impl SendError {
         }
     }
 
-    /// The reason, which tells code how to react.
+    /// Returns the reason, from which the caller can decide how to react.
     #[must_use]
     pub const fn kind(&self) -> SendErrorKind {
         self.kind

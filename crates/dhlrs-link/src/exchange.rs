@@ -47,7 +47,9 @@ impl Links {
                 outputs.push(LinkOutput::Close { link });
                 self.over(now, link, None, ending, outputs);
             }
-            _ if !is_up => self.violated(now, link, "a frame before the greeting", outputs),
+            _ if !is_up => {
+                self.violated(now, link, "received a frame before the greeting", outputs)
+            }
             Frame::Hello(_) | Frame::Key { .. } | Frame::Auth(_) => {
                 self.greeted_again(now, link, outputs)
             }
@@ -128,7 +130,7 @@ impl Links {
         }
     }
 
-    /// Handles a handshake frame on an established connection: the peer repeats such frames if the transport may lose them.
+    /// Handles a handshake frame on an established connection: the peer resends such frames if the transport may lose them.
     fn greeted_again(&mut self, now: Time, link: LinkId, outputs: &mut Vec<LinkOutput>) {
         if !self.connections.get(&link).is_some_and(|c| c.is_lossy()) {
             return self.violated(now, link, "a second greeting", outputs);
@@ -198,12 +200,12 @@ impl Links {
         let handshake_ms_max = crate::connection::handshake_ms_max(&self.config, connection.medium);
         match &connection.phase {
             Phase::Handshake(handshake) if handshake.deadline_ms <= now_ms => {
-                let message = format!("no greeting within {handshake_ms_max} ms");
+                let message = format!("no greeting received within {handshake_ms_max} ms");
                 return self.end_as(now, link, None, EndingKind::Silent, &message, outputs);
             }
             Phase::Up(_) if connection.is_slow() => {}
             Phase::Up(_) if connection.heard_ms + silence_ms_max <= now_ms => {
-                let message = format!("nothing heard for {silence_ms_max} ms");
+                let message = format!("nothing received for {silence_ms_max} ms");
                 return self.end_as(now, link, None, EndingKind::Silent, &message, outputs);
             }
             Phase::Up(_) if connection.question_ms(&self.config) <= now_ms => {
@@ -230,7 +232,7 @@ impl Links {
         self.pump(now, link, outputs);
     }
 
-    /// Asks the peer for a sign of life. Any frame from it is an answer.
+    /// Pings the peer. Any frame from the peer counts as an answer.
     pub(crate) fn ask(&mut self, now: Time, link: LinkId, outputs: &mut Vec<LinkOutput>) {
         let Some(connection) = self.connections.get_mut(&link) else {
             return;

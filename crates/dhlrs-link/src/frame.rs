@@ -15,7 +15,7 @@ const BYE_BYTES_MAX: usize = 1024;
 const BYE_MESSAGE_BYTES_MAX: usize = 512;
 const NODE_NAME_BYTES_MAX: usize = 511;
 
-// Tells peers of this protocol from programs that connect by mistake.
+// Distinguishes peers of this protocol from programs that connect by mistake.
 const MAGIC: &[u8; 4] = b"dhlr";
 
 const HELLO: u8 = 1;
@@ -27,7 +27,7 @@ const BYE: u8 = 6;
 const KEY: u8 = 7;
 pub(crate) const SEALED: u8 = 8;
 
-/// KEY's second byte for Noise's pattern NN. 1 is reserved for NNpsk0.
+/// The second byte of a KEY frame for the Noise pattern NN. 1 is reserved for NNpsk0.
 pub(crate) const PATTERN_NN: u8 = 0;
 
 #[derive(Debug)]
@@ -53,7 +53,7 @@ pub(crate) struct Hello {
     pub(crate) credit: Credit,
 }
 
-/// A session to resume, and the last message that this frame's sender has received in it.
+/// A session to resume, and the last message that this frame's sender has received in that session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Resume {
     pub(crate) session: [u8; 16],
@@ -158,7 +158,7 @@ impl Frame {
 
 fn decode_hello(rest: &[u8]) -> Result<Hello, FrameError> {
     let rest = rest.strip_prefix(MAGIC).ok_or(FrameError::NoMagic)?;
-    // Decode the version alone, because another version may have another format after it.
+    // Decode only the version first, because other versions may use a different format for the rest of the frame.
     let (version, used) = decode_head::<u32>(rest, FRAME_BYTES_MAX)?;
     if version != VERSION {
         return Err(FrameError::Version { theirs: version });
@@ -181,7 +181,7 @@ pub(crate) fn key(message: &[u8]) -> Bytes {
     [&[KEY, PATTERN_NN], message].concat().into()
 }
 
-/// Whether a frame travels without the seal, because the peer needs it to get the seal.
+/// Whether a frame is sent unencrypted, because the peer needs it to set up link encryption.
 pub(crate) fn precedes_seal(frame: &[u8]) -> bool {
     matches!(frame.first(), Some(&(HELLO | KEY)))
 }
@@ -222,7 +222,7 @@ pub(crate) fn bye(kind: EndingKind, message: &str) -> Bytes {
         code: kind.to_code(),
         message: message.to_owned(),
     };
-    // Cannot fail: the message was cut to fit.
+    // Cannot fail: the message was truncated to fit.
     frame.extend(encode(&bye, BYE_BYTES_MAX).unwrap_or_default());
     frame.into()
 }

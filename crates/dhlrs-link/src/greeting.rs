@@ -1,8 +1,8 @@
 //! The handshake of a connection: both sides send HELLO and AUTH.
 //!
-//! The connecting side greets first, and may offer to resume a session. The accepting side answers with its own greeting,
-//! which accepts the offer or not, and with its proof of identity. The connecting side checks the proof and sends its own.
-//! If the greetings agree on the seal, the key exchange comes before the proofs.
+//! The connecting side greets first, and may offer to resume a session. The accepting side answers with its own
+//! greeting, which accepts or declines the offer, and with its proof of identity. The connecting side checks the proof
+//! and sends its own proof. If the greetings agree on link encryption, the key exchange comes before the proofs.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::{
 struct Refusal {
     kind: EndingKind,
     message: String,
-    /// The peer. `None`: it had not proven its identity yet.
+    /// The peer. `None`: the peer had not proven its identity yet.
     peer: Option<Arc<Peer>>,
 }
 
@@ -96,7 +96,7 @@ impl Links {
                 self.violated(
                     now,
                     link,
-                    "a second greeting that differs from the first",
+                    "received a second greeting that differs from the first",
                     outputs,
                 );
             } else {
@@ -133,7 +133,7 @@ impl Links {
         let name = hello.name.parse().map_err(|err| {
             Refusal::new(
                 EndingKind::Malformed,
-                format!("not a name of a process: {err}"),
+                format!("invalid process name: {err}"),
             )
         })?;
         let peer = Arc::new(Peer {
@@ -181,7 +181,7 @@ impl Links {
             return Err(Refusal::new(
                 EndingKind::Missing,
                 format!(
-                    "{} requires encryption, and {} is too old to seal the link: upgrade it, or use wss://",
+                    "{} requires encryption, and {} is too old to encrypt the link: upgrade it, or use wss://",
                     self.us.name, peer.name
                 ),
             ));
@@ -189,7 +189,8 @@ impl Links {
         Ok(Theirs { frame, hello, peer })
     }
 
-    /// Sends the greeting of the accepting side. Its proof follows at once, unless keys are exchanged first.
+    /// Sends the greeting of the accepting side. The proof of identity follows at once, unless keys are exchanged
+    /// first.
     fn answer(&mut self, now: Time, link: LinkId, theirs: Theirs, outputs: &mut Vec<LinkOutput>) {
         let offered = theirs.hello.resume;
         let session = self.sessions.get_mut(&theirs.peer).filter(|session| {
@@ -236,7 +237,12 @@ impl Links {
         };
         let role = connection.role();
         let (Some(claim), Some(theirs)) = (handshake.claim(role), &handshake.theirs) else {
-            return self.violated(now, link, "a proof before the greeting or the key", outputs);
+            return self.violated(
+                now,
+                link,
+                "received a proof before the greeting or the key",
+                outputs,
+            );
         };
         let peer = theirs.peer.clone();
         if let Err(err) = claim.verify(role.other(), &peer, signature, &*self.verifier) {
@@ -256,7 +262,7 @@ impl Links {
         }
     }
 
-    /// Joins a connection and its session. Both sides have proven their identity, or will do so with the next frame.
+    /// Attaches a connection to its session. Both sides have proven their identity, or will do so with the next frame.
     fn establish(
         &mut self,
         now: Time,
@@ -323,8 +329,8 @@ impl Links {
         Ok(())
     }
 
-    /// Ends an older connection or session with the same peer, so that the new connection can take over. Refuses the new
-    /// connection if the older one must stay.
+    /// Ends an older connection or session with the same peer, so that the new connection can take over. Refuses the
+    /// new connection if the older connection must stay.
     fn make_way(
         &mut self,
         now: Time,
@@ -360,14 +366,15 @@ impl Links {
         }
         let same_process = *session.peer_incarnation() == hello.incarnation;
         if let Some(old) = session.link() {
-            // A peer that offers to resume the session has lost the connection that still looks open here. Exception: if
-            // that connection is very young, the offer may have been sent before it was established.
+            // A peer that offers to resume the session has lost the connection that still looks open on this side.
+            // Exception: if that connection is very recent, the offer may have been sent before the connection was
+            // established.
             let medium = self.connections.get(&old).and_then(|old| old.medium);
             let young_ms_max = crate::connection::handshake_ms_max(&self.config, medium);
             let is_young = session
                 .attached_ms()
                 .is_some_and(|since_ms| now.monotonic_ms - since_ms < young_ms_max);
-            // Of a radio and a faster link, the faster one stays.
+            // Between a radio link and a faster link, keep the faster one.
             let is_slow = |link| {
                 self.connections
                     .get(&link)
@@ -394,7 +401,10 @@ impl Links {
                 old,
                 None,
                 EndingKind::Replaced,
-                "a newer connection took over",
+                match same_process {
+                    true => "a newer connection took over",
+                    false => crate::ending::OUSTED,
+                },
                 outputs,
             );
         }
@@ -476,7 +486,7 @@ impl Links {
     }
 }
 
-/// The peer's position in the session to resume. `None`: the session is new.
+/// Returns the peer's position in the session to resume. `None`: the session is new.
 fn agreed(handshake: &Handshake, role: Role) -> Result<Option<Resume>, Refusal> {
     let ours = handshake.ours.as_ref().and_then(|ours| ours.resume);
     let theirs = handshake
@@ -490,7 +500,7 @@ fn agreed(handshake: &Handshake, role: Role) -> Result<Option<Resume>, Refusal> 
         }
         _ => Err(Refusal::new(
             EndingKind::Violation,
-            "the peer goes on with a session that was not offered",
+            "the peer resumes a session that was not offered",
         )),
     }
 }

@@ -12,7 +12,7 @@ use crate::seal::Seal;
 
 /// The domain of handshake signatures. A signature for another purpose is invalid here.
 const DOMAIN: Domain = Domain::new("dhlrs link 1 auth");
-/// The domain of the signatures on a sealed connection.
+/// The domain of the signatures on an encrypted connection.
 const SEAL_DOMAIN: Domain = Domain::new("dhlrs link noise auth");
 const SESSION_CONTEXT: &str = "dhlrs link 1 session id";
 
@@ -30,13 +30,13 @@ pub(crate) struct Handshake {
 /// The state of the key exchange.
 #[derive(Debug)]
 pub(crate) enum Sealing {
-    /// The greetings have not agreed on a seal, or not yet.
+    /// The greetings are still incomplete, or did not agree on link encryption.
     Plain,
     /// The accepting side waits for Noise's first message.
     AwaitsFirst,
-    /// The connecting side waits for Noise's second message. `None`: Noise has failed for good.
+    /// The connecting side waits for Noise's second message. `None`: Noise has failed permanently.
     AwaitsSecond(Option<Initiator>),
-    /// The outbox has the seal.
+    /// The key exchange is complete, and the outbox holds the cipher state.
     Agreed {
         handshake_hash: [u8; 32],
         /// The peer's KEY frame.
@@ -47,7 +47,7 @@ pub(crate) enum Sealing {
 /// The data that both sides sign to prove their identity.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Claim {
-    /// Both greetings, on a connection without a seal.
+    /// Both greetings, on a connection without link encryption.
     Greetings(Transcript),
     /// The hash of Noise's handshake, which covers both greetings too.
     Seal([u8; 32]),
@@ -66,14 +66,15 @@ pub(crate) struct Theirs {
     pub(crate) peer: Arc<Peer>,
 }
 
-/// The hashes of both greetings as they were sent and received. The connecting side's comes first.
+/// The hashes of both greetings as they were sent and received. The connecting side's hash comes first.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Transcript {
     connecting: blake3::Hash,
     accepting: blake3::Hash,
 }
 
-/// The side that signs. It is part of the signed bytes, so that a peer cannot send our own signature back as its proof.
+/// The side that signs. The role is part of the signed bytes, so that a peer cannot send our own signature back as its
+/// proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Connecting = 0,
@@ -97,7 +98,7 @@ impl Sealing {
         }
     }
 
-    /// Whether this frame is the KEY that has led to the seal.
+    /// Whether this is the KEY frame that established link encryption.
     pub(crate) fn has_taken(&self, frame: &Bytes) -> bool {
         matches!(self, Self::Agreed { their_key, .. } if their_key == frame)
     }
@@ -140,7 +141,7 @@ impl Handshake {
 }
 
 impl Transcript {
-    /// Both hashes in one string.
+    /// Returns both hashes, concatenated.
     pub(crate) fn hashes(&self) -> Vec<u8> {
         [*self.connecting.as_bytes(), *self.accepting.as_bytes()].concat()
     }

@@ -10,15 +10,15 @@ use crate::{ChannelProperties, Ending, LinkId, Peer};
 /// The side that opened a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// This process opened it.
+    /// This process opened the connection.
     Connected {
         /// The key that the peer must have. `None`: any key.
         key: Option<PublicKey>,
-        /// The peer that answered at this address the last time, to resume its session. `None`: there is no session to
-        /// resume.
+        /// The peer that answered at this address last time, whose session may be resumed. `None`: there is no session
+        /// to resume.
         last: Option<Arc<Peer>>,
     },
-    /// The peer opened it.
+    /// The peer opened the connection.
     Accepted {
         /// Whether the listener admits every key, listed or not.
         open: bool,
@@ -43,7 +43,7 @@ pub enum LinkInput {
     Opened {
         /// A new number for the connection.
         link: LinkId,
-        /// The properties that the channel promises.
+        /// The properties that the channel guarantees.
         capability: ChannelProperties,
         /// The side that opened the channel.
         side: Side,
@@ -59,7 +59,7 @@ pub enum LinkInput {
     Sent {
         /// The connection to which the queue belongs.
         link: LinkId,
-        /// Number of frames, counted from the oldest.
+        /// Number of frames that were sent, starting with the oldest queued frame.
         frames: usize,
     },
     /// A channel is closed or lost.
@@ -67,7 +67,8 @@ pub enum LinkInput {
         /// The connection.
         link: LinkId,
     },
-    /// The time of [`Links::deadline`](crate::Links::deadline) has come. Early and extra ticks are harmless.
+    /// The time returned by [`Links::deadline`](crate::Links::deadline) has been reached. Early and extra ticks are
+    /// harmless.
     Tick,
 }
 
@@ -86,7 +87,7 @@ pub enum LinkOutput {
         /// The connection.
         link: LinkId,
     },
-    /// A connection is established. Comes once for a connection, before its messages.
+    /// A connection is established. Emitted once per connection, before the connection's messages.
     Up {
         /// The connection.
         link: LinkId,
@@ -94,23 +95,23 @@ pub enum LinkOutput {
         peer: Arc<Peer>,
         /// The peer's wall clock at its greeting, in ms.
         clock_ms: u64,
-        /// Whether the connection resumes the session of an earlier one. `false`: the session is new.
+        /// Whether the connection resumes the session of an earlier connection. `false`: the session is new.
         resumed: bool,
     },
-    /// A message has arrived. Each message comes once, and in order.
+    /// A message has arrived. Each message is delivered once, and in order.
     Message {
         /// The sender.
         peer: Arc<Peer>,
         /// The message.
         message: Bytes,
     },
-    /// A connection has ended. Comes once for each opened connection.
+    /// A connection has ended. Emitted once for each opened connection.
     Down {
         /// The connection.
         link: LinkId,
-        /// The peer at the other end. `None`: it had not proven its identity yet.
+        /// The peer at the other end. `None`: the peer had not proven its identity yet.
         peer: Option<Arc<Peer>>,
-        /// Whether [`Up`](Self::Up) came before.
+        /// Whether [`Up`](Self::Up) was emitted for this connection.
         was_up: bool,
         /// How and why the connection ended.
         ending: Ending,

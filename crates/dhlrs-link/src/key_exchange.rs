@@ -1,4 +1,4 @@
-//! The KEY frames, which stand between the greetings and the proofs of a sealed connection.
+//! The KEY frames, which are sent between the greetings and the proofs of an encrypted connection.
 
 use bytes::Bytes;
 use dhlrs_clock::Time;
@@ -14,7 +14,7 @@ use crate::{EndingKind, LinkId, LinkOutput, Links};
 const SECRET_CONTEXT: &str = "dhlrs link noise ephemeral secret";
 
 impl Links {
-    /// Sends the connecting side's KEY, after both greetings have agreed on the seal.
+    /// Sends the connecting side's KEY, after both greetings have agreed on link encryption.
     pub(crate) fn send_key(&mut self, now: Time, link: LinkId, outputs: &mut Vec<LinkOutput>) {
         let secret = self.ephemeral_secret();
         let Some(connection) = self.connections.get_mut(&link) else {
@@ -26,7 +26,7 @@ impl Links {
         self.arm(link);
     }
 
-    /// Takes the peer's KEY. `frame` is the whole frame.
+    /// Handles the peer's KEY frame. `frame` is the whole frame.
     pub(crate) fn on_key(
         &mut self,
         now: Time,
@@ -44,7 +44,7 @@ impl Links {
         };
         let outcome = match handshake.sealing {
             Sealing::Plain | Sealing::Agreed { .. } => {
-                return self.violated(now, link, "a key that was not agreed on", outputs);
+                return self.violated(now, link, "received a key that was not agreed on", outputs);
             }
             _ if pattern != PATTERN_NN => {
                 let why = format!("the pattern {pattern} of key exchange is not supported here");
@@ -60,7 +60,7 @@ impl Links {
         }
     }
 
-    /// Handles a frame that the connection's seal does not accept.
+    /// Handles a frame that fails decryption.
     pub(crate) fn on_broken(
         &mut self,
         now: Time,
@@ -97,12 +97,13 @@ impl Links {
     ) {
         self.counters.malformed += 1;
         if self.connections.get(&link).is_some_and(|c| !c.is_lossy()) {
-            let why = format!("a greeting or a key was altered on its way: {error}");
+            let why = format!("a greeting or a key was altered in transit: {error}");
             self.end_as(now, link, None, EndingKind::Malformed, &why, outputs);
         }
     }
 
-    /// A new secret. It has a context of its own, because the nonces of greetings come from the entropy too, and are public.
+    /// Derives a new secret. It uses a separate derivation context, because the public nonces of greetings are derived
+    /// from the same entropy.
     fn ephemeral_secret(&mut self) -> [u8; 32] {
         self.nonces += 1;
         let mut hasher = blake3::Hasher::new_derive_key(SECRET_CONTEXT);
@@ -121,7 +122,7 @@ fn begin(
     let Phase::Handshake(handshake) = &mut connection.phase else {
         return Ok(());
     };
-    // Even if Noise fails, no plain proof is valid from here on.
+    // Even if Noise fails, no unencrypted proof of identity is valid from here on.
     handshake.sealing = Sealing::AwaitsSecond(None);
     let Some(greetings) = handshake.transcript(Role::Connecting) else {
         return Ok(());
@@ -136,7 +137,7 @@ fn begin(
     Ok(())
 }
 
-/// Answers Noise's first message with the second one, and with the sealed proof.
+/// Answers Noise's first message with the second one, and with the encrypted proof.
 fn respond(
     connection: &mut Connection,
     secret: [u8; 32],
@@ -159,7 +160,7 @@ fn respond(
     Ok(())
 }
 
-/// Takes Noise's second message.
+/// Handles Noise's second message.
 fn finish(connection: &mut Connection, frame: Bytes, second: &[u8]) -> Result<(), snow::Error> {
     let Phase::Handshake(handshake) = &mut connection.phase else {
         return Ok(());
@@ -171,7 +172,7 @@ fn finish(connection: &mut Connection, frame: Bytes, second: &[u8]) -> Result<()
         return Ok(());
     };
     if let Err(error) = initiator.read(second) {
-        // On a channel that may lose frames, the true message can still come.
+        // On a channel that may lose frames, the genuine message may still arrive.
         *awaiting = Some(initiator);
         return Err(error);
     }

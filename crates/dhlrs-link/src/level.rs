@@ -1,11 +1,11 @@
 //! The protocol level of a process, stored in the incarnation that its greetings contain.
 //!
-//! Builds without levels refuse a greeting with additional fields, but only compare incarnations. Eight random bytes remain
-//! to tell two runs of a process apart.
+//! The level is stored there because builds without levels refuse a greeting with additional fields, but accept any
+//! incarnation. Eight random bytes remain to tell two runs of a process apart.
 
 const MARK: &[u8; 6] = b"dhlrs+";
 
-/// The level of a process that states none.
+/// The level assumed for a process that does not state a level.
 const UNMARKED: u16 = 1;
 
 pub(crate) fn mark(incarnation: &mut [u8; 16], level: u16) {

@@ -1,6 +1,8 @@
-//! One hop to a peer: proves the peer's identity, and delivers every message once and in order, across lost connections.
+//! A reliable link to one peer. It authenticates the peer and delivers messages in order and without duplicates, even across
+//! reconnections.
 //!
-//! [`Links`] holds all links of one process. It takes inputs and returns instructions; a driver handles sockets and timers.
+//! [`Links`] is a sans-IO state machine for all links of one process. It accepts inputs and returns instructions for a
+//! driver, which handles sockets and timers.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -17,7 +19,7 @@
 //!     acknowledged: false, replay: false, encrypted: false, point_to_point: true,
 //! };
 //!
-//! // A wire: what one side sends, the other hears, until both are silent.
+//! // A simulated wire: deliver frames in both directions until neither side has more to send.
 //! let mut todo = vec![
 //!     (0, LinkInput::Opened { link, capability: stream.clone(), side: dhlrs_link::Side::connected() }),
 //!     (1, LinkInput::Opened { link, capability: stream, side: dhlrs_link::Side::Accepted { open: true } }),
@@ -61,12 +63,12 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! A connection that [`Links::open`] opens is sealed unless it stays within one machine: Noise encrypts its frames, and both
-//! sides sign the key exchange.
+//! [`Links::open`] encrypts a connection if the peer supports it, unless the connection stays within one machine. Link
+//! encryption, called `seal` in the code, uses the Noise protocol, and both sides sign the key exchange.
 //!
-//! A link covers one hop. Requests that cross many hops from store to store have their own sessions in `dhlrs-store`, and
-//! `dhlrs-wire` defines the content of messages. A link does not yet cut messages into chunks or share a channel between
-//! peers. It refuses a channel that would need this, and lists everything that is [`Missing`].
+//! A link covers one hop. Multi-hop requests between stores have their own sessions in `dhlrs-store`, and `dhlrs-wire`
+//! defines the content of messages. A link does not fragment messages or share a channel between peers. The link
+//! rejects a channel that would require fragmenting or sharing, and reports each [`Missing`] property.
 
 mod admission;
 mod channel_properties;
@@ -111,7 +113,7 @@ pub use medium::Medium;
 pub use peer::{LinkId, Peer};
 pub use requirements::{Additions, Missing, Requirements};
 
-// For the other crates of this workspace.
+// Exported for the other crates of this workspace.
 #[doc(hidden)]
 pub use config::{
     ACK_DELAY_MS_MAX, IN_FLIGHT_FRAMES_LOSSY_MAX, RETRANSMIT_MS_MAX, RETRANSMIT_MS_MIN,

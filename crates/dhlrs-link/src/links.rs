@@ -20,10 +20,10 @@ use crate::{
 
 /// All links of one process: connections, and the sessions that survive them.
 ///
-/// A state machine without IO. [`handle`](Self::handle) takes an input and appends the resulting outputs, in order. Data
-/// from a peer can neither cause a panic nor exceed the limits. A connection holds up to
+/// A state machine without IO. [`handle`](Self::handle) takes an input and appends the resulting outputs, in order.
+/// Data from a peer can neither cause a panic nor exceed the limits. A connection holds up to
 /// [`LINK_FRAMES_MAX`](crate::LINK_FRAMES_MAX) unsent frames. A session holds up to
-/// [`SESSION_BYTES_MAX`](crate::SESSION_BYTES_MAX) of outgoing messages, and no received ones.
+/// [`SESSION_BYTES_MAX`](crate::SESSION_BYTES_MAX) of outgoing messages, and does not buffer received messages.
 pub struct Links {
     pub(crate) config: Config,
     pub(crate) signer: Arc<dyn Signer>,
@@ -33,7 +33,7 @@ pub struct Links {
     pub(crate) entropy: [u8; 32],
     /// Number of nonces and secrets that were derived from the entropy.
     pub(crate) nonces: u64,
-    /// The most connected sessions of one key.
+    /// The maximum number of connected sessions per key.
     pub(crate) key_sessions_max: usize,
     message_bytes_max: usize,
     pub(crate) connections: BTreeMap<LinkId, Connection>,
@@ -53,8 +53,8 @@ enum Timer {
 impl Links {
     /// Creates the state of a process without links.
     ///
-    /// `entropy` must come from a secure random source and must never be reused. Nonces, the secrets of sealed
-    /// connections and the incarnation of this process are derived from it.
+    /// `entropy` must come from a secure random source and must never be reused. Nonces, the secrets of encrypted
+    /// connections and the incarnation of this process are derived from `entropy`.
     #[must_use]
     pub fn new(
         config: Config,
@@ -97,18 +97,26 @@ impl Links {
         self
     }
 
-    /// The protocol level of a peer. `None`: there is no link session with it.
+    /// Returns the protocol level of a peer. `None`: there is no link session with the peer.
     #[must_use]
     pub fn level(&self, peer: &Peer) -> Option<u16> {
         let session = self.sessions.get(peer)?;
         Some(level::of(session.peer_incarnation()))
     }
 
-    /// Takes one input and appends the resulting outputs. Costs O(log n) in links and sessions, plus the cost of sent
+    /// Returns the bytes that distinguish one run of a peer's process from the next. `None`: there is no session with
+    /// the peer.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn incarnation_of(&self, peer: &Peer) -> Option<[u8; 16]> {
+        Some(*self.sessions.get(peer)?.peer_incarnation())
+    }
+
+    /// Handles one input and appends the resulting outputs. Costs O(log n) in links and sessions, plus the cost of sent
     /// frames.
     ///
-    /// Queue the frames of all [`LinkOutput::Send`] before you answer another output with [`send`](Self::send). Otherwise the
-    /// new frame overtakes them.
+    /// Queue the frames of all [`LinkOutput::Send`] before you answer another output with [`send`](Self::send).
+    /// Otherwise the new frame overtakes the earlier frames.
     ///
     /// Ignores inputs for connections that have ended, because the driver may learn of the end later.
     pub fn handle(&mut self, now: Time, input: LinkInput, outputs: &mut Vec<LinkOutput>) {
@@ -137,11 +145,11 @@ impl Links {
         }
     }
 
-    /// Like [`LinkInput::Opened`], and offers to seal the connection. It is sealed if the peer makes the offer too, unless both
-    /// sides report [`Medium::Local`].
+    /// Like [`LinkInput::Opened`], and offers to encrypt the connection. The connection is encrypted if the peer makes
+    /// the offer too, unless both sides report [`Medium::Local`].
     ///
-    /// From the first call on, a message has at most [`SEALED_MESSAGE_BYTES_MAX`], whichever connection carries it. The
-    /// channel's frames need 512 bytes more than the longest message.
+    /// After the first call, every message is limited to [`SEALED_MESSAGE_BYTES_MAX`], whichever connection carries it.
+    /// The channel's frames must hold 512 bytes more than the longest message.
     pub fn open(
         &mut self,
         now: Time,
@@ -155,7 +163,8 @@ impl Links {
         self.opened(now, link, capability, side, Some(medium), outputs);
     }
 
-    /// Demands that the peer of a dialled connection is admitted like one that dials. Call it before the first frame.
+    /// Applies the admission check for incoming peers to the peer of this outgoing connection. Call this before the
+    /// first frame.
     #[doc(hidden)]
     pub fn require_admission(&mut self, link: LinkId) {
         if let Some(connection) = self.connections.get_mut(&link) {
@@ -163,7 +172,7 @@ impl Links {
         }
     }
 
-    /// Refuses the peer of a connection unless it seals. Call it before the first frame.
+    /// Refuses the peer of a connection unless it encrypts the link. Call this before the first frame.
     #[doc(hidden)]
     pub fn require_seal(&mut self, link: LinkId) {
         if let Some(connection) = self.connections.get_mut(&link) {
@@ -171,7 +180,7 @@ impl Links {
         }
     }
 
-    /// Sets the most sessions. One key leaves a tenth of them to the others.
+    /// Sets the maximum number of sessions. A single key cannot use all sessions: a tenth is left for other keys.
     #[doc(hidden)]
     pub const fn limit_sessions(&mut self, sessions: usize) {
         (self.config.sessions_max, self.key_sessions_max) = (sessions, sessions - sessions / 10);
@@ -183,7 +192,7 @@ impl Links {
         self.config.sessions_max
     }
 
-    /// Refuses the peer of a connection unless the access file has its key. Call it before the first frame.
+    /// Refuses the peer of a connection unless the access file lists the peer's key. Call this before the first frame.
     #[doc(hidden)]
     pub fn require_listing(&mut self, link: LinkId) {
         if let Some(connection) = self.connections.get_mut(&link) {
@@ -191,7 +200,7 @@ impl Links {
         }
     }
 
-    /// Ends the connection and the session with a peer, so that it gets none of the waiting messages.
+    /// Ends the connection and the session with a peer, so that the peer receives none of the queued messages.
     #[doc(hidden)]
     pub fn dismiss(
         &mut self,
@@ -207,7 +216,7 @@ impl Links {
         self.lose_session(peer, outputs);
     }
 
-    /// Whether an established connection is sealed. `None`: it is not established, or has ended.
+    /// Whether an established connection is encrypted. `None`: the connection is not established, or has ended.
     #[must_use]
     pub fn is_sealed(&self, link: LinkId) -> Option<bool> {
         let connection = self.connections.get(&link)?;
@@ -221,12 +230,13 @@ impl Links {
         self.connections.get(&link)?.medium
     }
 
-    /// Queues a message. Messages are sent in order, and again after a lost connection, until the peer has acknowledged them
-    /// or the session is lost.
+    /// Queues a message. Messages are sent in order, and resent after a lost connection, until the peer has
+    /// acknowledged them or the session is lost.
     ///
     /// # Errors
     ///
-    /// [`SendError`] returns the message if there is no session, the session is full, or the message is too large.
+    /// Fails if there is no session, the session is full, or the message is too large. [`SendError`] hands the message
+    /// back.
     pub fn send(
         &mut self,
         now: Time,
@@ -288,7 +298,7 @@ impl Links {
         self.end_as(now, link, None, kind, message, outputs);
     }
 
-    /// Ends all connections and sessions, because this process stops.
+    /// Ends all connections and sessions, because this process is stopping.
     pub fn shut_down(&mut self, now: Time, outputs: &mut Vec<LinkOutput>) {
         let links: Vec<LinkId> = self.connections.keys().copied().collect();
         for link in links {
@@ -312,7 +322,7 @@ impl Links {
         self.sessions.get(peer).map_or(0, Session::unacknowledged)
     }
 
-    /// The established connection with this peer. `None`: there is none.
+    /// The established connection with this peer. `None`: the peer is not connected.
     #[must_use]
     pub fn link(&self, peer: &Peer) -> Option<LinkId> {
         self.sessions.get(peer).and_then(Session::link)
@@ -336,7 +346,8 @@ impl Links {
         &self.counters
     }
 
-    /// The list of admitted keys and names. It can be changed at any time. Established connections are kept.
+    /// Returns the list of admitted keys and names, which can be changed at any time. Changes do not affect established
+    /// connections.
     pub const fn admission_mut(&mut self) -> &mut crate::Admission {
         &mut self.config.admission
     }
@@ -399,7 +410,7 @@ impl Links {
     }
 
     fn tick(&mut self, now: Time, outputs: &mut Vec<LinkOutput>) {
-        // Collect the timers first: handling one may set it again for the same time.
+        // Collect the timers first: handling a timer may set that timer again for the same time.
         let due: Vec<(u64, Timer)> = self
             .timers
             .iter()
@@ -457,7 +468,7 @@ impl Links {
         self.arm(link);
     }
 
-    /// Moves the timer of a connection forward if it is set too late.
+    /// Reschedules the timer of a connection if the connection now has an earlier deadline.
     pub(crate) fn arm(&mut self, link: LinkId) {
         let Some(connection) = self.connections.get_mut(&link) else {
             return;
@@ -477,7 +488,7 @@ impl Links {
         self.timers.insert((at_ms, Timer::Connection(link)));
     }
 
-    /// Ends a connection from this side. `peer` is the peer if it is known although the connection was not established.
+    /// Ends a connection from this side. Pass `peer` if the peer is known but the connection was never established.
     pub(crate) fn end_as(
         &mut self,
         now: Time,
@@ -500,7 +511,7 @@ impl Links {
         self.over(now, link, peer, ending, outputs);
     }
 
-    /// Removes a connection that has ended. `peer` is the peer if it is known although the connection was not established.
+    /// Removes a connection that has ended. Pass `peer` if the peer is known but the connection was never established.
     pub(crate) fn over(
         &mut self,
         now: Time,
@@ -545,8 +556,8 @@ impl Links {
     }
 
     /// Makes room for another [`SESSION_SHARE_BYTES`](crate::SESSION_SHARE_BYTES) of messages to `peer`, by dropping
-    /// sessions without a connection. Returns `false` if that is not enough. Called once a share, so that most messages need
-    /// no sum over all sessions.
+    /// sessions without a connection. Returns `false` if that is not enough. Called once per share, so that most
+    /// messages need no sum over all sessions.
     fn make_room_for_messages(&mut self, peer: &Peer, outputs: &mut Vec<LinkOutput>) -> bool {
         let mut kept: usize = self.sessions.values().map(Session::queue_bytes).sum();
         while kept >= SESSIONS_BYTES_MAX {
@@ -627,7 +638,7 @@ mod tests {
             session.detach(number as u64);
             links.sessions.insert(peer(number), session);
         }
-        // One buffer for all messages, so the test itself keeps little.
+        // One buffer for all messages, so the test itself uses little memory.
         let message = Bytes::from(vec![0; MESSAGE_BYTES_MAX]);
         let mut outputs = Vec::new();
         for number in 0..peers {

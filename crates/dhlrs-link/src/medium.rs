@@ -1,11 +1,11 @@
-//! Where a channel runs.
+//! The medium over which a channel runs.
 
-/// Where a channel runs. It decides whether the link is sealed.
+/// The medium over which a channel runs. The medium determines whether the link is encrypted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Medium {
     /// Within one machine: memory, or a socket whose peer has a loopback address. If both sides report this medium, the link
-    /// is not sealed.
+    /// is not encrypted.
     Local,
     /// A network or a broker, even a broker on this machine.
     #[default]

@@ -1,4 +1,4 @@
-//! Noise's handshake. Its ephemeral secret is given, so the link needs no random source.
+//! The Noise handshake. The caller supplies the ephemeral secret, so the link needs no random source.
 
 use core::fmt;
 
@@ -27,12 +27,12 @@ impl Initiator {
         Ok((Self(Box::new(state)), first))
     }
 
-    /// Takes the second message. After an error, another message can be tried.
+    /// Processes the second message. After an error, another message can be tried.
     pub(crate) fn read(&mut self, second: &[u8]) -> Result<(), Error> {
         self.0.read_message(second, &mut []).map(drop)
     }
 
-    /// Ends the handshake after a successful [`read`](Self::read).
+    /// Completes the handshake after a successful [`read`](Self::read).
     pub(crate) fn finish(self) -> Result<Seal, Error> {
         Seal::new(*self.0)
     }
@@ -44,7 +44,7 @@ impl fmt::Debug for Initiator {
     }
 }
 
-/// The accepting side's whole handshake: takes the first message, and returns the second one.
+/// Runs the accepting side's whole handshake: processes the first message, and returns the second message.
 pub(crate) fn respond(
     secret: [u8; 32],
     greetings: Transcript,
@@ -68,7 +68,8 @@ fn write(state: &mut HandshakeState) -> Result<Vec<u8>, Error> {
     Ok(message)
 }
 
-/// The secret of one ephemeral key, as `snow`'s source of random bytes. The pattern NN draws once a side.
+/// The secret of one ephemeral key, as `snow`'s source of random bytes. The pattern NN draws random bytes once per
+/// side.
 struct Ephemeral([u8; 32]);
 
 impl Random for Ephemeral {

@@ -1,5 +1,5 @@
-//! The offer to seal a connection, which stands at the beginning of a greeting's nonce. Releases without the seal take it for
-//! random bytes.
+//! The offer to encrypt a connection, encoded at the start of a greeting's nonce. Releases without link encryption
+//! treat the offer as random bytes.
 
 use crate::Medium;
 
@@ -11,7 +11,7 @@ pub(crate) fn mark(nonce: &mut [u8; 32], medium: Medium) {
     nonce[OFFER.len()] = u8::from(medium != Medium::Local);
 }
 
-/// Whether a connection is sealed. `ours` is `None` if this side makes no offer.
+/// Whether a connection is encrypted. `ours` is `None` if this side makes no offer.
 pub(crate) fn seals(ours: Option<Medium>, their_nonce: &[u8; 32]) -> bool {
     match (ours, their_nonce.strip_prefix(OFFER)) {
         (Some(ours), Some([0, ..])) => ours != Medium::Local,

@@ -8,18 +8,18 @@ use crate::frame;
 use crate::seal::Seal;
 use crate::{LINK_BYTES_MAX, LINK_FRAMES_MAX, LinkId, LinkOutput};
 
-/// Number of places in the driver's queue that are reserved for frames without a message: handshake, acknowledgement, ping
-/// and goodbye.
+/// Number of slots in the driver's queue that are reserved for frames without a message: handshake, acknowledgement, ping and
+/// goodbye.
 const CONTROL_FRAMES_MAX: usize = 16;
 
-/// The frames of one connection that the driver has taken and not sent yet.
+/// The frames of one connection that the driver has queued but not sent yet.
 #[derive(Debug)]
 pub(crate) struct Outbox {
     link: LinkId,
     unsent: VecDeque<Unsent>,
     unsent_bytes: usize,
     acks_unsent: usize,
-    /// `None`: frames leave as they are.
+    /// The cipher state. `None`: frames are sent unencrypted.
     seal: Option<Seal>,
 }
 
@@ -40,7 +40,7 @@ impl Outbox {
         }
     }
 
-    /// Seals each frame that is put in from now on. A frame that is put in again gets a new number.
+    /// Encrypts each frame that is queued from now on. A frame that is queued again gets a new number.
     pub(crate) fn seal_with(&mut self, seal: Seal) {
         self.seal = Some(seal);
     }
@@ -49,7 +49,7 @@ impl Outbox {
         self.seal.is_some()
     }
 
-    /// The seal, to open received frames with.
+    /// The cipher state, for decrypting received frames.
     pub(crate) const fn seal_mut(&mut self) -> Option<&mut Seal> {
         self.seal.as_mut()
     }
@@ -59,7 +59,8 @@ impl Outbox {
             && self.unsent_bytes < LINK_BYTES_MAX
     }
 
-    // One unsent acknowledgement is enough: the next one is made after it was sent, and covers more messages.
+    // One unsent acknowledgement is enough: the next acknowledgement is created after the queued one has been sent, and
+    // covers more messages.
     pub(crate) fn takes_ack(&self) -> bool {
         self.acks_unsent == 0 && self.takes_control()
     }

@@ -10,7 +10,7 @@ use dhlrs_path::NodeName;
 pub struct LinkId(u64);
 
 impl LinkId {
-    /// The id with this number.
+    /// Creates the id with this number.
     #[must_use]
     pub const fn new(number: u64) -> Self {
         Self(number)
@@ -31,7 +31,7 @@ impl fmt::Display for LinkId {
 
 /// The process at the other end of a link: its proven key and its name.
 ///
-/// Several processes may share a key, for example the commands of one user. Their names differ.
+/// Several processes may share a key, for example the commands of one user. Such processes have different names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Peer {
     /// The key.

@@ -2,13 +2,13 @@
 
 use crate::{ChannelProperties, MESSAGE_BYTES_MAX, MissingError, SEALED_MESSAGE_BYTES_MAX};
 
-/// Requirements of the layers above on a hop. Every link also delivers each message once and in order.
+/// The requirements that higher layers place on one hop. Every link also delivers each message once and in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requirements {
     /// Size in bytes of the longest message.
     pub message_bytes_max: usize,
-    /// Whether the channel must be encrypted, so that no third party can read or change a message. The link's own seal does
-    /// not count, because the peer may not offer it.
+    /// Whether the channel must be encrypted, so that no third party can read or change a message. The link's own encryption
+    /// does not count, because the peer may not offer it.
     pub encrypted: bool,
 }
 
@@ -29,7 +29,7 @@ pub struct Additions {
     pub acknowledgement: bool,
     /// Messages that are not acknowledged in time are sent again on the same channel.
     pub retransmission: bool,
-    /// Messages that arrive out of order are dropped until the sender repeats them in order.
+    /// Messages that arrive out of order are dropped until the sender resends them in order.
     pub order: bool,
 }
 
@@ -37,7 +37,7 @@ pub struct Additions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Missing {
-    /// Frames that are long enough for the longest message. The link does not cut messages into chunks.
+    /// Frames that are long enough for the longest message. The link does not fragment messages.
     FrameBytes {
         /// Size in bytes of a frame with the longest message.
         needed: usize,
@@ -86,7 +86,7 @@ impl Requirements {
         }
         let in_turn = capability.ordered && capability.reliable;
         Ok(Additions {
-            // An acknowledgement by the transport does not mean that the peer's engine has taken the message.
+            // An acknowledgement by the transport does not mean that the peer's engine has received the message.
             acknowledgement: true,
             retransmission: !in_turn,
             order: !in_turn,

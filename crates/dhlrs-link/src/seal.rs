@@ -1,4 +1,4 @@
-//! Sealed frames: a kind, a number, and the plain frame in encrypted pieces.
+//! Link encryption. An encrypted frame consists of a kind, a number, and the plain frame in encrypted pieces.
 
 use core::fmt;
 
@@ -18,21 +18,21 @@ const PIECES_MAX: u64 = 32;
 /// Maximum size in bytes of the kind and the number.
 const HEAD_BYTES_MAX: usize = 11;
 
-/// The keys of a sealed connection, and the numbers of its frames in both directions.
+/// The keys of an encrypted connection, and the numbers of its frames in both directions.
 pub(crate) struct Seal {
     keys: Box<StatelessTransportState>,
     handshake_hash: [u8; 32],
-    /// The number of the next frame that is sealed.
+    /// The number of the next frame that is encrypted.
     sealed: u64,
     opened: Numbers,
 }
 
-/// The numbers of the frames that were opened, as far as the last 128 numbers.
+/// The replay window: which of the last 128 frame numbers have been received.
 #[derive(Debug, Default)]
 struct Numbers {
-    /// The number after the highest one.
+    /// The highest frame number received, plus one.
     next: u64,
-    /// Bit *i* stands for the number `next - 1 - i`.
+    /// Bit *i* records receipt of the number `next - 1 - i`.
     recent: u128,
 }
 
@@ -45,7 +45,7 @@ pub(crate) enum Broken {
 }
 
 impl Seal {
-    /// The seal that a finished handshake agrees on.
+    /// Creates the cipher state from a finished handshake.
     pub(crate) fn new(state: HandshakeState) -> Result<Self, Error> {
         let handshake_hash = state.get_handshake_hash().try_into();
         Ok(Self {
@@ -56,7 +56,7 @@ impl Seal {
         })
     }
 
-    /// The hash of Noise's handshake. A signature of it binds the seal to the signer's key.
+    /// The hash of Noise's handshake. A signature of this hash binds the encrypted connection to the signer's key.
     pub(crate) const fn handshake_hash(&self) -> [u8; 32] {
         self.handshake_hash
     }
@@ -75,7 +75,8 @@ impl Seal {
         for (nonce, (piece, place)) in (self.sealed * PIECES_MAX..).zip(pieces.zip(places)) {
             let written =
                 (self.keys).write_message_with_additional_data(nonce, &count, piece, place);
-            // Each piece fits Noise's limit and its place. If it did not, the peer would refuse the zeros.
+            // Each piece fits Noise's limit and its slot in the buffer. Otherwise the slot would stay zeroed, and the
+            // peer would refuse the frame.
             debug_assert!(written.is_ok());
         }
         self.sealed += 1;
@@ -110,8 +111,8 @@ impl Seal {
 }
 
 impl Numbers {
-    /// Whether the number is known to be new. A late frame has to count: the oldest unacknowledged message is the only one
-    /// that the session takes, and on a channel that reorders, some later frame overtakes it nearly every time.
+    /// Whether the number is known to be new. Late frames must be accepted: the session accepts only the oldest
+    /// unacknowledged message, and on a channel that reorders, a later frame almost always overtakes that message.
     fn lacks(&self, number: u64) -> bool {
         match self.next.checked_sub(number) {
             None | Some(0) => true,
@@ -142,9 +143,9 @@ impl fmt::Debug for Seal {
 impl fmt::Display for Broken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NotSealed => "a frame without the seal came over a sealed connection",
-            Self::OutOfTurn => "a sealed frame was lost or repeated on its way",
-            Self::Altered => "a sealed frame was altered on its way",
+            Self::NotSealed => "an unencrypted frame arrived on an encrypted connection",
+            Self::OutOfTurn => "an encrypted frame was lost or duplicated in transit",
+            Self::Altered => "an encrypted frame was altered in transit",
         })
     }
 }

@@ -13,7 +13,7 @@ use crate::{
     SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, SESSION_SHARE_BYTES, SendErrorKind, Traffic,
 };
 
-/// The least size in bytes of a message that can take a thin line more than a second.
+/// The minimum size in bytes at which a message can take more than a second on a slow link.
 const LONG_MESSAGE_BYTES_MIN: usize = 1024;
 
 /// The state of the messages between two processes. It is independent of the connection that carries them.
@@ -46,7 +46,7 @@ pub(crate) struct Session {
     is_within_frame: bool,
 }
 
-/// The connection that carries a session at present.
+/// The connection that currently carries a session.
 #[derive(Debug)]
 struct Attached {
     link: LinkId,
@@ -73,7 +73,7 @@ impl core::fmt::Display for Violation {
         f.write_str(match self {
             Self::AckOfTheFuture => "a message was acknowledged that was never sent",
             Self::OutOfTurn => "a message is missing before this one",
-            Self::OverCredit => "the peer sent more than its credit",
+            Self::OverCredit => "the peer sent more than its flow-control credit",
             Self::Forgotten => "acknowledged messages were requested again",
         })
     }
@@ -149,7 +149,7 @@ impl Session {
         self.queue.len() as u64 - self.unknown_messages()
     }
 
-    /// The credit that the peer still has. Every greeting contains it.
+    /// The credit that the peer still has. Every greeting contains this value.
     pub(crate) fn credit(&mut self) -> Credit {
         if !self.held {
             self.granted_frames = self.received + CREDIT_FRAMES_MAX;
@@ -216,13 +216,13 @@ impl Session {
         self.is_within_frame = true;
     }
 
-    /// Whether the message takes the session beyond a multiple of [`SESSION_SHARE_BYTES`].
+    /// Whether queuing the message would raise the session's size past a multiple of [`SESSION_SHARE_BYTES`].
     pub(crate) fn begins_a_share(&self, message: &Bytes) -> bool {
         let share = |bytes: usize| bytes / SESSION_SHARE_BYTES;
         share(self.queue_bytes + message.len()) > share(self.queue_bytes)
     }
 
-    /// Refuses a message. The sender is told when the session has room again.
+    /// Refuses a message. The sender is notified when the session has room again.
     pub(crate) fn refuse(&mut self) -> SendErrorKind {
         self.owes_writable = true;
         SendErrorKind::Full
@@ -244,7 +244,7 @@ impl Session {
         roomy && core::mem::take(&mut self.owes_writable)
     }
 
-    /// Takes a message from the peer. Returns whether it is new and must be passed on.
+    /// Handles a message from the peer. Returns whether the message is new and must be passed on.
     pub(crate) fn on_data(
         &mut self,
         now_ms: u64,
@@ -304,7 +304,7 @@ impl Session {
         }
         let progress = received > self.acked;
         self.is_within_frame = false;
-        // The peer repeats its acknowledgement while a long frame arrives there.
+        // The peer resends its acknowledgement while it is receiving a long frame.
         let is_long = |message: &Bytes| message.len() >= LONG_MESSAGE_BYTES_MIN;
         self.advances +=
             u64::from(!progress && credit.is_some() && self.queue.front().is_some_and(is_long));
@@ -378,7 +378,8 @@ impl Session {
             self.next_bytes = self.acked_bytes;
             attached.retransmit_ms = (attached.retransmit_ms * 2).min(RETRANSMIT_MS_MAX);
             attached.retransmit_due_ms = None;
-            // The acknowledgement that granted more credit may be lost. A ping makes the peer send another one.
+            // The acknowledgement that granted more credit may be lost. A ping makes the peer send another
+            // acknowledgement.
             if self.waits_for_credit() && outbox.takes_control() {
                 outbox.put(frame::ping(), outputs);
             }
@@ -412,7 +413,8 @@ impl Session {
         self.attached = Some(attached);
     }
 
-    /// The next message if the peer's credit covers it, and the total size in bytes of all messages up to it.
+    /// Returns the next message if the peer's credit covers it, and the total size in bytes of all messages up to that
+    /// message.
     fn next_message(&self) -> Option<(&Bytes, u64)> {
         let at = usize::try_from(self.next - self.acked - 1).ok()?;
         let message = self.queue.get(at)?;
@@ -421,7 +423,7 @@ impl Session {
         covered.then_some((message, through))
     }
 
-    /// Whether all sent messages are acknowledged, and the credit does not cover the next one.
+    /// Whether all sent messages are acknowledged, and the credit does not cover the next message.
     fn waits_for_credit(&self) -> bool {
         self.next == self.acked + 1 && !self.queue.is_empty() && self.next_message().is_none()
     }

@@ -1,10 +1,10 @@
-//! The progress of transfers that take longer than a moment.
+//! The progress of long-running transfers.
 
 use dhlrs_clock::Time;
 
 use crate::{LinkId, LinkOutput, Links, Peer};
 
-/// The messages of one link session, in both directions.
+/// Traffic counters of one link session, in both directions.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
@@ -14,15 +14,15 @@ pub struct Traffic {
     pub received_bytes: u64,
     /// Size in bytes of the messages that are unsent or unacknowledged.
     pub waiting_bytes: u64,
-    /// Counts the signs that a long frame is advancing. It stands still on an idle link, and on a dead one.
+    /// Counts the progress reports for partly transferred frames. The count does not increase on an idle or dead link.
     pub advances: u64,
-    /// Whether there was such a sign since the last frame from the peer.
+    /// Whether progress on a partial frame was reported since the last complete frame from the peer.
     pub is_within_frame: bool,
 }
 
 impl Links {
-    /// Notes that the channel has moved bytes of a frame that is not whole yet. Call it about once a second while that lasts.
-    /// It is a sign of life, and does not extend a handshake.
+    /// Records that the channel has transferred part of a frame. Call this about once a second during the transfer. The
+    /// progress shows that the peer is alive, but does not extend the handshake timeout.
     #[doc(hidden)]
     pub fn advanced(&mut self, now: Time, link: LinkId, outputs: &mut Vec<LinkOutput>) {
         let Some(connection) = self.connections.get_mut(&link) else {
@@ -36,10 +36,25 @@ impl Links {
         };
         connection.heard_ms = now.monotonic_ms;
         session.note_advance();
-        // The sender's pings wait behind its frame, so it needs an answer that it has not asked for.
+        // The sender's pings are queued behind its long frame, so send it an unsolicited answer.
         if !connection.is_slow() {
             session.acknowledge_at(now.monotonic_ms);
             self.pump(now, link, outputs);
+        }
+    }
+
+    /// Monotonic time in ms of the last sign of life of a peer. `None`: the peer is not connected.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn heard_ms(&self, peer: &Peer) -> Option<u64> {
+        Some(self.connections.get(&self.link(peer)?)?.heard_ms)
+    }
+
+    /// Pings a peer, if it is connected.
+    #[doc(hidden)]
+    pub fn ping(&mut self, now: Time, peer: &Peer, outputs: &mut Vec<LinkOutput>) {
+        if let Some(link) = self.link(peer) {
+            self.ask(now, link, outputs);
         }
     }
 

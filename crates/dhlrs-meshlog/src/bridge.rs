@@ -1,4 +1,4 @@
-//! The bridge: a log between the mesh and the store.
+//! The bridge, which synchronises the mesh and the store through a local event log.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -19,10 +19,11 @@ use crate::log::Log;
 use crate::showing::Showing;
 use crate::{BridgeError, BridgeErrorKind};
 
-/// Timeout of each request to the store. It is repeated afterwards.
+/// The timeout of each request to the store. A request that times out is retried.
 const STORE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A bridge that has read its directory and watches its path. The front page of this crate has an example.
+/// An open bridge, which has loaded its event log and watches the bridged path. See the crate documentation for an
+/// example.
 #[derive(Debug)]
 pub struct Bridge {
     shared: Shared,
@@ -30,23 +31,24 @@ pub struct Bridge {
     listener: MeshListener,
 }
 
-/// The state that the exchanges and the store's side share.
+/// The state shared by the peer exchanges and the task that updates the store.
 #[derive(Debug)]
 pub(crate) struct Shared {
     log: Mutex<Log>,
-    /// Notified when the log has taken events.
+    /// Notified when events have been added to the log.
     pub(crate) arrival: Notify,
 }
 
 impl Bridge {
-    /// Opens the bridge for `path`. Run one bridge for a path.
+    /// Opens the bridge for `path`. Run only one bridge per path.
     ///
-    /// `directory` holds its key and `events.jsonl`, and is made if it is missing. The bridge reads and syncs that file on
-    /// the calling task. While `rnsd` or, later, the store cannot be reached, it warns and tries again.
+    /// `directory` holds the bridge's key and `events.jsonl`, and is created if missing. The bridge reads and syncs
+    /// `events.jsonl` on the calling task. If `rnsd` is unreachable, or the store becomes unreachable after opening,
+    /// the bridge logs a warning and retries.
     ///
     /// # Errors
     ///
-    /// Each [`BridgeErrorKind`].
+    /// Can fail with any [`BridgeErrorKind`].
     pub async fn open(
         store: StoreHandle,
         path: Path<'static>,
@@ -64,7 +66,7 @@ impl Bridge {
         let key_file = directory.join("bridge.key");
         if key_file.exists() && !directory.join(EVENTS_FILE).exists() {
             let message = format!(
-                "{} has a key and no {EVENTS_FILE}, so the bridge would number its events again: remove bridge.key too",
+                "{} has a key but no {EVENTS_FILE}, so the bridge would reuse event numbers: remove bridge.key too",
                 directory.display()
             );
             return Err(BridgeError::new(BridgeErrorKind::Directory, message));
@@ -87,7 +89,7 @@ impl Bridge {
         })
     }
 
-    /// Lets each request to the store take so long, if that is more than 60 s. A store behind a radio needs minutes.
+    /// Sets the timeout of each request to the store. The minimum is 60 s. A store reached by radio needs minutes.
     #[must_use]
     pub fn store_timeout(mut self, timeout: Duration) -> Self {
         self.showing.timeout = timeout.max(STORE_TIMEOUT);
@@ -106,13 +108,13 @@ impl Bridge {
         self.listener.address()
     }
 
-    /// The number of events in its file.
+    /// Returns the number of events in the bridge's log file.
     #[must_use]
     pub fn events(&self) -> usize {
         self.shared.log().events()
     }
 
-    /// Bridges until the file cannot be read or written. Dropping the future at any time loses nothing.
+    /// Runs the bridge until the log file cannot be read or written. Dropping the future at any time loses nothing.
     pub async fn run(self) -> BridgeError {
         let Self {
             shared,

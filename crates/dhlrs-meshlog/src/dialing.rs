@@ -1,6 +1,7 @@
-//! Links to the meshlogd nodes that the bridge has heard.
+//! Opens links to the meshlogd nodes whose announces the bridge has received.
 //!
-//! meshlogd opens a link only when it hears an announce, and `rnsd` passes on about one an hour. So the bridge dials too.
+//! meshlogd opens a link only when it hears an announce, and `rnsd` forwards only about one announce per hour. So the
+//! bridge also opens links itself.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -10,11 +11,12 @@ use dhlrs_transport_reticulum::{MeshAddress, MeshLink, MeshListener};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-/// Maximum number of remembered nodes. The one that was heard longest ago is forgotten first.
+/// Maximum number of remembered nodes. The least recently heard node is forgotten first.
 const NODES_MAX: usize = 64;
-/// The time after an announce in which the node may open the link itself, and the time between two looks at a link.
+/// How long the bridge waits after an announce for the node to open the link itself. Also the interval between checks
+/// of a link.
 const LOOK_AFTER: Duration = Duration::from_secs(15);
-/// The first and the longest pause in ms after an attempt.
+/// The initial and the maximum delay between connection attempts, in ms.
 const PAUSE_MS: (u64, u64) = (30_000, 3_600_000);
 
 struct Known {

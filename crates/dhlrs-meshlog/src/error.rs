@@ -4,7 +4,7 @@ use std::error::Error;
 use std::fmt;
 use std::path::Path;
 
-/// Why a bridge cannot start or go on: a [kind](Self::kind) for code, a message for people.
+/// Why a bridge cannot start or continue: a [kind](Self::kind) for code, a message for people.
 #[derive(Debug)]
 pub struct BridgeError {
     kind: BridgeErrorKind,
@@ -20,7 +20,7 @@ pub enum BridgeErrorKind {
     Directory,
     /// Another bridge uses the directory.
     InUse,
-    /// The path has an index or a query.
+    /// The path is invalid for a bridge: it must not contain an index or a query.
     BadPath,
     /// The store cannot be watched. The source is the [`Error`](dhlrs_node::Error) of the node.
     Store,

@@ -7,10 +7,10 @@ use sha2::{Digest, Sha256};
 
 use crate::json::{DEPTH_MAX, Json, inside};
 
-/// Maximum size in bytes of an author's name, as it is spelled.
+/// Maximum size in bytes of an author's name, as written in JSON.
 const AUTHOR_BYTES_MAX: usize = 128;
 
-/// Maximum size in bytes of an event. It leaves room for the message around it.
+/// Maximum size in bytes of an event. It leaves room for the enclosing message.
 pub(crate) const EVENT_BYTES_MAX: usize = RESOURCE_BYTES_MAX - 32;
 
 /// The first 16 bytes of the SHA-256 of an event's body. It prints as 32 hex digits.
@@ -20,24 +20,24 @@ pub(crate) struct Id([u8; 16]);
 /// The wall time in ms and the counter of meshlog's hybrid clock.
 pub(crate) type Stamp = (u64, u64);
 
-/// An event whose id fits its content.
+/// An event whose id matches its content.
 #[derive(Clone, Debug)]
 pub(crate) struct Event {
-    /// The token of the author's name.
+    /// The author's name as a JSON string token, including the quotes.
     pub(crate) author: String,
-    /// The number in the author's feed, from 1.
+    /// The sequence number in the author's feed, starting at 1.
     pub(crate) seq: u64,
     pub(crate) id: Id,
-    /// The id of the event before. `None`: this is the first one.
+    /// The id of the previous event in the feed; `None` for the first event.
     pub(crate) previous: Option<Id>,
-    /// Whether it has the member `g`.
+    /// Whether the event has a signature, the JSON member `g`.
     pub(crate) is_signed: bool,
     /// The event as JSON, without white space.
     pub(crate) line: String,
 }
 
 impl Event {
-    /// `None`: a member is missing or over a limit, or the id is wrong.
+    /// Parses an event. Returns `None` if a member is missing or exceeds a limit, or if the id is wrong.
     pub(crate) fn of(json: &Json<'_>) -> Option<Self> {
         let author = json.get("a")?.text_token()?;
         let id = Id::parse(inside(json.get("i")?.text_token()?))?;
@@ -53,14 +53,14 @@ impl Event {
             is_signed: json.get("g").is_some(),
             line: json.to_string(),
         };
-        // A message adds an object and a list.
+        // The enclosing message adds two nesting levels: an object and a list.
         let fits = author.len() <= AUTHOR_BYTES_MAX + 2
             && event.line.len() <= EVENT_BYTES_MAX
             && json.depth() + 2 <= DEPTH_MAX;
         (fits && Id::of(&body(json)?) == id).then_some(event)
     }
 
-    /// A signed `field.set`. `payload` is JSON. `None`: it is too large.
+    /// Creates a signed `field.set` event. `payload` is JSON. Returns `None` if the event would be too large.
     pub(crate) fn field_set(
         identity: &MeshIdentity,
         (seq, previous): (u64, Option<Id>),
@@ -78,7 +78,7 @@ impl Event {
         Self::of(&Json::parse(line.as_bytes())?)
     }
 
-    /// The identity hash that the author's name spells. `None`: it is another name.
+    /// Parses the author's name as an identity hash. Returns `None` if the name is not a hash.
     pub(crate) fn author_hash(&self) -> Option<[u8; 16]> {
         unhex(inside(&self.author))
     }
@@ -93,12 +93,12 @@ impl Event {
     }
 }
 
-/// The token of an identity's name as an author.
+/// Returns an identity's author name as a JSON string token.
 pub(crate) fn author_of(identity: &MeshIdentity) -> String {
     format!("\"{}\"", hex(&identity.hash()))
 }
 
-/// The bytes that the id hashes and the signature covers.
+/// Returns the bytes that the id hashes and the signature covers.
 fn body(event: &Json<'_>) -> Option<String> {
     let [author, hlc, kind, payload, prev, seq] =
         ["a", "h", "k", "p", "v", "s"].map(|key| event.get(key));

@@ -16,17 +16,18 @@ use crate::event::Event;
 use crate::json::inside;
 use crate::message::{Frontier, Message, events_message, frontier_message};
 
-/// The least time between two frontiers on one link. A peer answers each with all events that the bridge lacks.
+/// The minimum interval between two frontier messages on one link. A peer answers each frontier with all events that
+/// the bridge lacks.
 const ASK_AFTER: Duration = Duration::from_secs(30);
 
-/// The time after which the bridge ends a silent link that it has opened. meshlogd uses such a link only if the one packet with
-/// the bridge's identity has arrived.
+/// The bridge closes a link that it opened if no message arrives within this time. meshlogd ignores such a link if the
+/// single packet with the bridge's identity was lost.
 const FIRST_MESSAGE_WITHIN: Duration = Duration::from_secs(1_800);
 
-/// The time after which the bridge speaks first on a link that it has opened.
+/// How long the bridge waits for the peer on a link that the bridge opened, before sending the first message itself.
 const WAKE_AFTER: Duration = Duration::from_secs(60);
 
-/// The number of questions for a feed that bring nothing, after which the bridge warns.
+/// The bridge logs a warning after this many requests for a feed have returned no new events.
 const FRUITLESS_ASKS_MAX: u32 = 4;
 
 /// Serves a link until it ends.
@@ -77,7 +78,8 @@ pub(crate) async fn exchange(
     }
 }
 
-/// The feeds that the peer was asked for, each with its end and with the number of questions since that has moved.
+/// The feeds requested from the peer. Each entry has the feed's last sequence number, and the number of requests since
+/// that number advanced.
 #[derive(Default)]
 struct Stalls(BTreeMap<String, (u64, u32)>);
 
@@ -109,8 +111,8 @@ async fn ask(shared: &Shared, sender: &MeshSender) {
     sender.send(message.as_bytes()).await;
 }
 
-/// meshlogd remembers an ended link to the bridge, and then sends nothing on a new one. But it opens a link itself when it has
-/// an answer to send. So this asks for the last event of each feed again.
+/// Prompts a silent peer by requesting the last event of each feed again. meshlogd remembers a closed link to the
+/// bridge, and then sends nothing on a new link. But meshlogd opens a link itself when it has an answer to send.
 async fn wake(shared: &Shared, sender: &MeshSender) {
     sleep(WAKE_AFTER).await;
     let mut frontier = shared.log().frontier();
@@ -120,7 +122,8 @@ async fn wake(shared: &Shared, sender: &MeshSender) {
     sender.send(frontier_message(&frontier).as_bytes()).await;
 }
 
-/// Sends the events that the peer lacks, one message at a time. After a failure, the peer's next frontier asks again.
+/// Sends the events that the peer lacks, one message at a time. After a failure, the peer's next frontier requests the
+/// missing events again.
 async fn answer(
     shared: &Shared,
     sender: &MeshSender,
@@ -156,7 +159,7 @@ async fn take(
         }
         let key = hash.and_then(|hash| keys.get(&hash).copied().flatten());
         let lacks_signature = key.is_some_and(|key| !event.is_signed_by(&key));
-        // The bridge signs all its events, so nobody can begin its feed for it.
+        // The bridge signs all its events, so no other node can start the bridge's feed.
         if lacks_signature && hash == Some(own.hash()) {
             shared.log().note_dropped("a forged event");
             continue;

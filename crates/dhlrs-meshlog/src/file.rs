@@ -15,7 +15,7 @@ pub(crate) const EVENTS_FILE: &str = "events.jsonl";
 /// Maximum size in bytes of a line that is read. meshlogd writes a space after each comma and colon.
 const LINE_BYTES_MAX: u64 = 2 * RESOURCE_BYTES_MAX as u64;
 
-/// The place of a line, without its end.
+/// The position of a line in the file, excluding its line break.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Place {
     offset: u64,
@@ -38,7 +38,7 @@ impl EventFile {
         let failed = |cause| BridgeError::file(&path, cause);
         std::fs::create_dir_all(directory).map_err(|cause| BridgeError::file(directory, cause))?;
         let mut options = File::options();
-        // Windows cannot cut a file that is open for appending.
+        // Windows cannot truncate a file that is open for appending.
         let file = options
             .read(true)
             .write(true)
@@ -67,7 +67,7 @@ impl EventFile {
         })
     }
 
-    /// Finds all lines, and cuts a torn last one.
+    /// Returns the positions of all lines, and truncates a partially written last line.
     pub(crate) fn scan(&mut self) -> Result<Vec<Place>, BridgeError> {
         self.try_scan().map_err(|cause| self.failed(cause))
     }
@@ -83,9 +83,10 @@ impl EventFile {
                 .read_until(b'\n', &mut line)?;
             let is_ended = line.pop_if(|last| *last == b'\n').is_some();
             if !is_ended && bytes as u64 == LINE_BYTES_MAX {
-                // Its beginning is no JSON, so it counts as unreadable.
+                // Skip the rest of an oversized line. Its beginning is not valid JSON, so the line counts as
+                // unreadable.
                 bytes += reader.skip_until(b'\n')?;
-                // The last line may lack its end. An empty line does no harm.
+                // The last line may lack its line break. An extra empty line is harmless.
                 if reader.fill_buf()?.is_empty() {
                     self.unsynced.push(b'\n');
                 }
@@ -94,7 +95,7 @@ impl EventFile {
             } else if !is_ended {
                 if bytes > 0 {
                     warn!(
-                        "{}: a torn last line of {bytes} bytes is cut",
+                        "{}: an incomplete last line of {bytes} bytes was removed",
                         self.path.display()
                     );
                     self.file.set_len(offset)?;

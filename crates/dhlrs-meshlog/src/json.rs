@@ -1,17 +1,18 @@
-//! Python's JSON, with each scalar as it was spelled.
+//! Parses Python's JSON dialect, and preserves the exact text of each scalar.
 //!
-//! The id of an event hashes its spelling. A general parser would respell floats, and refuse `NaN` and lone surrogates.
+//! An event's id is a hash of its exact text. A general parser would reformat floats, and reject `NaN` and lone
+//! surrogates.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
-/// Maximum number of lists and objects around a value.
+/// The maximum nesting depth of lists and objects.
 pub(crate) const DEPTH_MAX: usize = 128;
 
 /// A JSON value. It prints without white space, and with its keys sorted by code point.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Json<'a> {
-    /// A well-formed scalar. A text has its quotes.
+    /// The text of a well-formed scalar. A string includes its quotes.
     Token(&'a str),
     List(Vec<Json<'a>>),
     /// The tokens of the keys, sorted and distinct, with their values.
@@ -19,7 +20,7 @@ pub(crate) enum Json<'a> {
 }
 
 impl<'a> Json<'a> {
-    /// `None`: the bytes are not one JSON value, or nest deeper than [`DEPTH_MAX`].
+    /// Parses JSON. Returns `None` if the bytes are not one JSON value, or nest deeper than [`DEPTH_MAX`].
     pub(crate) fn parse(bytes: &'a [u8]) -> Option<Self> {
         let mut reader = Reader(str::from_utf8(bytes).ok()?);
         let value = reader.value(DEPTH_MAX)?;
@@ -27,7 +28,7 @@ impl<'a> Json<'a> {
         reader.0.is_empty().then_some(value)
     }
 
-    /// The member of an object whose key is spelled without escapes.
+    /// Looks up a member of an object. Only keys written without escapes can match.
     pub(crate) fn get(&self, key: &str) -> Option<&Self> {
         let Self::Object(members) = self else {
             return None;
@@ -37,7 +38,7 @@ impl<'a> Json<'a> {
         Some(value)
     }
 
-    /// The token of a text, with its quotes.
+    /// Returns the token of a string, with its quotes.
     pub(crate) fn text_token(&self) -> Option<&'a str> {
         match self {
             Self::Token(token) if token.starts_with('"') => Some(token),
@@ -45,7 +46,7 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// `None`: it is no text, or has a lone surrogate.
+    /// Decodes a string. Returns `None` if the value is not a string, or has a lone surrogate.
     pub(crate) fn text(&self) -> Option<String> {
         let points = code_points(self.text_token()?);
         points.into_iter().map(char::from_u32).collect()
@@ -58,7 +59,7 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// The number of lists and objects around its deepest value.
+    /// Returns the nesting depth of lists and objects in this value.
     pub(crate) fn depth(&self) -> usize {
         match self {
             Self::Token(_) => 0,
@@ -94,12 +95,12 @@ impl fmt::Display for Json<'_> {
     }
 }
 
-/// The token of a text without its quotes.
+/// Returns the token of a string without its quotes.
 pub(crate) fn inside(token: &str) -> &str {
     token.get(1..token.len() - 1).unwrap_or_default()
 }
 
-/// The code points of a text's token, lone surrogates included.
+/// Returns the code points of a string's token, lone surrogates included.
 pub(crate) fn code_points(token: &str) -> Vec<u32> {
     let mut units = Vec::with_capacity(token.len());
     let mut chars = inside(token).chars();
@@ -147,7 +148,7 @@ impl<'a> Reader<'a> {
             while self.has_more('}', members.is_empty())? {
                 let key = self.text()?;
                 self.takes(':').then_some(())?;
-                // Of equal keys the last one counts, as in Python.
+                // For duplicate keys the last value wins, as in Python.
                 members.insert(code_points(key), (key, self.value(depth_left)?));
             }
             return Some(Json::Object(members.into_values().collect()));
@@ -158,7 +159,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Takes the comma before an item, or the end of a list or object.
+    /// Consumes the comma before an item, or the end of a list or object. Returns whether an item follows.
     fn has_more(&mut self, end: char, is_first: bool) -> Option<bool> {
         if self.takes(end) {
             return Some(false);
@@ -181,7 +182,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A number or a name.
+    /// Reads a number, or a literal such as `true`.
     fn word(&mut self) -> Option<&'a str> {
         let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
         let word = self.cut(self.0.bytes().take_while(is_part).count())?;

@@ -12,10 +12,10 @@
 //! # }
 //! ```
 //!
-//! The events of the mesh show as bag nodes below the path. A value that is written to `records.RECORD.fields.FIELD` there
-//! becomes an event of the mesh. The bridge is a peer of stock meshlogd 0.1.0 and 0.5.0.
+//! The events of the mesh appear as bag nodes below the path. A value that is written to `records.RECORD.fields.FIELD`
+//! below that path becomes an event of the mesh. The bridge interoperates with unmodified meshlogd 0.1.0 and 0.5.0.
 //!
-//! It admits every node, as meshlog does. Nodes of dhlrs need no bridge among themselves: they link over `rns://`.
+//! Like meshlog, the bridge accepts every node. dhlrs nodes need no bridge between them: they link over `rns://`.
 
 mod bridge;
 mod dialing;

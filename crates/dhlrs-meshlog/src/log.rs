@@ -1,4 +1,5 @@
-//! The feeds of all authors. Events stay in the file; memory holds their places, and the winner of each bag node.
+//! The feeds of all authors. Events stay in the file; memory holds their positions, and the winning event for each bag
+//! node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -16,30 +17,31 @@ use crate::json::{Json, code_points};
 use crate::message::Frontier;
 use crate::slots::{self, Slot};
 
-/// Size in bytes of the file at which the bridge takes no more events.
+/// The file size in bytes at which the bridge stops accepting events.
 const FILE_BYTES_MAX: u64 = 256 << 20;
 
-/// Maximum number of feeds, so that a frontier fits a message. The own feed is not counted.
+/// Maximum number of feeds, so that a frontier fits a message. The local feed is not counted.
 const FEEDS_MAX: usize = 4_096;
 
-/// Maximum number of events that wait for earlier ones of their feeds. Beyond it, some are dropped, and peers repeat them.
+/// The maximum number of out-of-order events that wait for their predecessors. Beyond this limit, events are dropped,
+/// and peers resend them.
 const EARLY_EVENTS_MAX: usize = 4_096;
 
-/// Maximum total size in bytes of those events.
+/// The maximum total size of the waiting out-of-order events, in bytes.
 const EARLY_BYTES_MAX: usize = 16 << 20;
 
 /// Maximum number of events in one message.
 const MESSAGE_EVENTS_MAX: usize = 32;
 
-/// Maximum size in bytes of an own event. meshlogd sends 32 events in a message whatever their size, and a bridge must be
-/// able to take them back.
+/// Maximum size in bytes of a local event. meshlogd sends 32 events in a message whatever their size, and a bridge must
+/// be able to receive such a message of its own events.
 const OWN_EVENT_BYTES_MAX: usize = 31 << 10;
 
 #[derive(Debug)]
 pub(crate) struct Log {
     file: EventFile,
     identity: MeshIdentity,
-    /// By the token of the author.
+    /// The feeds, keyed by the JSON token of the author's name.
     feeds: BTreeMap<String, Feed>,
     places: BTreeMap<Id, Place>,
     winners: BTreeMap<Slot, Winner>,
@@ -56,13 +58,14 @@ pub(crate) struct Log {
 struct Feed {
     places: Vec<Place>,
     last: Option<Id>,
-    /// Whether one of its events has a signature.
+    /// Whether any event of the feed has a signature.
     is_signed: bool,
-    /// The code points of the author's name, by which Python compares it.
+    /// The code points of the author's name. Python compares names by code point.
     name: Arc<[u32]>,
 }
 
-/// Of the events for one bag node, the greatest wins. The order of the fields is that of the comparison.
+/// The winning event for a bag node. Events are compared by these fields in declaration order, and the greatest event
+/// wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Winner {
     stamp: Stamp,
@@ -71,18 +74,18 @@ pub(crate) struct Winner {
     pub(crate) id: Id,
 }
 
-/// An event that is in no feed yet.
+/// An event that has not been added to a feed yet.
 #[derive(Debug)]
 struct Candidate {
     event: Event,
-    /// Whether the author's key is known, and has not signed it.
+    /// Whether the author's key is known, but the event has no valid signature from that key.
     lacks_signature: bool,
-    /// `None`: it is not in the file.
+    /// The event's position in the file; `None` if the event has not been written yet.
     place: Option<Place>,
 }
 
 impl Log {
-    /// Reads the file of a directory, and makes both if they are missing.
+    /// Loads the log file in a directory. Creates the directory and the file if they are missing.
     pub(crate) fn open(
         directory: &Path,
         identity: impl FnOnce() -> Result<MeshIdentity, BridgeError>,
@@ -118,12 +121,12 @@ impl Log {
         let path = log.file.path().display();
         if let Some(first) = first_unfit {
             warn!(
-                "{path}: {unfit} lines are no events of their feeds, and are skipped; the first is line {first}"
+                "{path}: {unfit} lines are not events of their feeds, and are skipped; the first is line {first}"
             );
         }
         if !log.early.is_empty() {
             warn!(
-                "{path}: {} events wait for earlier ones of their feeds",
+                "{path}: {} events wait for earlier events of their feeds",
                 log.early.len()
             );
         }
@@ -143,8 +146,8 @@ impl Log {
         (feeds.map(|(author, feed)| (author.clone(), feed.places.len() as u64))).collect()
     }
 
-    /// The feeds of which a peer with this frontier has events that the log would take, each with the number that the log
-    /// has.
+    /// Returns the feeds in which the peer's frontier is ahead and the log can accept more events. Each feed is listed
+    /// with its last local sequence number.
     pub(crate) fn lacking(&self, theirs: &Frontier) -> Frontier {
         let ends = theirs
             .iter()
@@ -159,8 +162,8 @@ impl Log {
         self.places.contains_key(&id)
     }
 
-    /// Takes events of a peer, each with whether it lacks a signature of its author's known key. They are on disk when
-    /// this returns.
+    /// Adds events from a peer. Each event's flag is true if its author's key is known but has not signed the event.
+    /// Appended events are on disk when this returns.
     pub(crate) fn take(&mut self, events: Vec<(Event, bool)>) -> Result<(), BridgeError> {
         for (event, lacks_signature) in events {
             let place = None;
@@ -177,7 +180,7 @@ impl Log {
         self.file.sync()
     }
 
-    /// Counts a fault of a peer. The first one is logged, and each tenfold.
+    /// Counts invalid input from a peer. Logs a message at the counts 1, 10, 100 and so on.
     pub(crate) fn note_dropped(&mut self, what: &str) {
         self.dropped += 1;
         if 10_u64.pow(self.dropped.ilog10()) == self.dropped {
@@ -188,8 +191,8 @@ impl Log {
         }
     }
 
-    /// Adds a `field.set` to the own feed, which wins over all events for the slot. Call [`sync`](Self::sync) before
-    /// anything else reads the log. `None`: there is no room.
+    /// Adds a `field.set` to the local feed. The new event wins over all existing events for the slot. Call
+    /// [`sync`](Self::sync) before anything else reads the log. Returns `None` if a limit would be exceeded.
     pub(crate) fn set_field(&mut self, slot: &Slot, payload: &str, wall_ms: u64) -> Option<Id> {
         let stamp = match self.winners.get(slot).map(|winner| winner.stamp) {
             Some((later_ms, u64::MAX)) if later_ms >= wall_ms => (later_ms.checked_add(1)?, 0),
@@ -208,10 +211,10 @@ impl Log {
         self.file.sync()
     }
 
-    /// The next events that a peer lacks, as many as fit a message. Advances `theirs` past them.
+    /// Returns the next events that a peer lacks, as many as fit a message. Advances `theirs` past them.
     ///
-    /// meshlogd drops a whole message for one event whose time it cannot read. So a message has the events of one feed,
-    /// and such an event begins a new one.
+    /// meshlogd drops a whole message if it cannot read the time of one event. So each message contains events of only
+    /// one feed, and an event with an unreadable time starts a new message.
     pub(crate) fn next_for(&mut self, theirs: &mut Frontier) -> Result<Vec<String>, BridgeError> {
         let (mut lines, mut bytes) = (Vec::new(), 0);
         for (author, feed) in &self.feeds {
@@ -243,13 +246,14 @@ impl Log {
         self.winners.get(slot).map(|winner| winner.id)
     }
 
-    /// The slots with a winner at and below these labels.
+    /// Returns the slots at and below these labels that have a winning event.
     pub(crate) fn slots_below<'a>(&'a self, labels: &'a Slot) -> impl Iterator<Item = &'a Slot> {
         let from = self.winners.range(labels.clone()..).map(|(slot, _)| slot);
         from.take_while(|slot| slot.starts_with(labels))
     }
 
-    /// The value that an event gives to a bag node. `None`: the log lacks the event, or that is for other bag nodes.
+    /// Returns the value that an event assigns to a bag node. Returns `None` if the log lacks the event, or if the
+    /// event does not affect that bag node.
     pub(crate) fn value(&mut self, id: Id, slot: &Slot) -> Result<Option<Value>, BridgeError> {
         let Some(place) = self.places.get(&id) else {
             return Ok(None);
@@ -263,8 +267,8 @@ impl Log {
             .map(|(_, value)| value))
     }
 
-    /// Adds an event to its feed with those that have waited for it, or lets it wait. `false`: it is dropped, and was no
-    /// mere repetition.
+    /// Appends an event to its feed, followed by any buffered successors. An out-of-order event is buffered instead.
+    /// Returns `false` if the event was dropped for a reason other than being a duplicate.
     fn offer(&mut self, candidate: Candidate) -> bool {
         let (author, seq) = (candidate.event.author.clone(), candidate.event.seq);
         let (last, _) = self.end_of(&author);
@@ -327,7 +331,7 @@ impl Log {
             if self.winners.get(&slot).is_none_or(|winner| *winner < rival) {
                 self.winners.insert(slot.clone(), rival.clone());
             }
-            // Also if it has lost: the bag node may have waited for it.
+            // Mark the slot even if the event did not win: the bag node may have been waiting for this event.
             self.touched.insert(slot);
         }
     }
@@ -339,7 +343,7 @@ impl Log {
             .remove(&key)
             .map_or(0, |old| old.event.line.len());
         let bytes = candidate.event.line.len();
-        // The events of a feed whose gap never closes must not keep those of others out.
+        // Evict buffered events, so that a feed with a permanent gap cannot crowd out other feeds.
         while self.early.len() >= EARLY_EVENTS_MAX || self.early_bytes + bytes > EARLY_BYTES_MAX {
             let ends = [self.early.last_key_value(), self.early.first_key_value()];
             let other = ends
@@ -359,7 +363,8 @@ impl Log {
         true
     }
 
-    /// Takes the waiting event that is next in a feed, and drops one whose place is taken.
+    /// Removes and returns the buffered event that comes next in a feed. Drops a buffered event whose sequence number
+    /// is already in the feed.
     fn take_early(&mut self, author: &str) -> Option<Candidate> {
         let (last, _) = self.end_of(author);
         let [taken, next] =
@@ -369,7 +374,7 @@ impl Log {
         next
     }
 
-    /// The number and the id of a feed's last event.
+    /// Returns the sequence number and the id of a feed's last event.
     fn end_of(&self, author: &str) -> (u64, Option<Id>) {
         let feed = self.feeds.get(author);
         feed.map_or((0, None), |feed| (feed.places.len() as u64, feed.last))
@@ -380,7 +385,7 @@ impl Log {
         if is_full && !std::mem::replace(&mut self.has_warned_full, true) {
             let (path, mib) = (self.file.path().display(), FILE_BYTES_MAX >> 20);
             warn!(
-                "{path} has {mib} MiB: the bridge takes no more events, from the mesh or from the store"
+                "{path} has reached {mib} MiB: the bridge accepts no more events, from the mesh or from the store"
             );
         }
         is_full

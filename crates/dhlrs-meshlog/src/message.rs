@@ -7,18 +7,18 @@ use dhlrs_transport_reticulum::RESOURCE_BYTES_MAX;
 use crate::event::Event;
 use crate::json::Json;
 
-/// For the token of each author, the number of its last event.
+/// The last sequence number of each feed, keyed by the JSON token of the author's name.
 pub(crate) type Frontier = BTreeMap<String, u64>;
 
 #[derive(Debug)]
 pub(crate) enum Message {
     Frontier(Frontier),
-    /// `None` stands for a malformed event.
+    /// `None` represents a malformed event.
     Events(Vec<Option<Event>>),
 }
 
 impl Message {
-    /// `None`: it is malformed, or too large.
+    /// Parses a message. Returns `None` if the message is malformed or too large.
     pub(crate) fn parse(bytes: &[u8]) -> Option<Self> {
         let json = Json::parse(Some(bytes).filter(|bytes| bytes.len() <= RESOURCE_BYTES_MAX)?)?;
         match (json.get("t")?.text_token()?, json.get("f"), json.get("e")) {
@@ -29,7 +29,8 @@ impl Message {
             }
             (r#""events""#, _, Some(Json::List(events))) => {
                 let mut events: Vec<_> = events.iter().map(Event::of).collect();
-                // One note of malformed events is enough, and a message can hold half a million.
+                // Collapse consecutive malformed events: one report is enough, and a message can contain half a million
+                // of them.
                 events.dedup_by(|a, b| a.is_none() && b.is_none());
                 Some(Self::Events(events))
             }
@@ -50,10 +51,11 @@ pub(crate) fn events_message(lines: &[String]) -> String {
     format!(r#"{{"t":"events","e":[{}]}}"#, lines.join(","))
 }
 
-/// Reads a message as the bridge does, and writes it as the bridge would pass it on. `None`: it is dropped. For fuzzing.
+/// For fuzzing: parses a message, and re-encodes it as the bridge would forward it. Returns `None` if the bridge would
+/// drop the message.
 #[must_use]
 pub fn respelled(bytes: &[u8]) -> Option<String> {
-    // No mutation finds a valid id, so the parts behind that check get the whole input.
+    // A fuzzer cannot guess a valid id, so pass the whole input directly to the code that follows the id check.
     if let Some(json) = Json::parse(bytes) {
         crate::slots::of(&json, "0");
         crate::values::spelled(&crate::values::shown(&json));

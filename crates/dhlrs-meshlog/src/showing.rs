@@ -1,4 +1,4 @@
-//! Keeps the bag nodes below the bridged path and the log in step.
+//! Synchronises the bag nodes below the bridged path with the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -20,13 +20,13 @@ use crate::log::Log;
 use crate::slots::{self, SLOT_DEPTH, Slot};
 use crate::values::{spelled, spelled_text};
 
-/// The attribute with the id of the event that a bag node shows.
+/// The attribute that holds the id of the event that supplied a bag node's value.
 const ATTRIBUTE: &str = "meshlog";
 
 /// Maximum number of bag nodes that are examined at a time.
 const BATCH_NODES_MAX: usize = 64;
 
-/// The pause after the store could not be reached.
+/// The retry delay if the store is unreachable.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 /// The bridged path in its store.
@@ -35,15 +35,16 @@ pub(crate) struct Showing {
     store: StoreHandle,
     base: Path<'static>,
     pub(crate) timeout: Duration,
-    /// `None`: the last watch has ended.
+    /// The watch on the bridged path; `None` after the watch has ended.
     watch: Option<Watch>,
-    /// The labels of changed bag nodes. Each stands for all slots at and below it.
+    /// The labels of changed bag nodes. Each entry stands for all slots at and below that node.
     changed: BTreeSet<Slot>,
     unmarked: Unmarked,
 }
 
-/// The fields whose value has become an event that their attribute does not name yet. Each has the id that the attribute
-/// had then, and that of the event. Without it, a user who writes the old value again would seem to have changed nothing.
+/// The fields whose value has been turned into an event, but whose attribute does not hold that event's id yet. Each
+/// entry has the attribute's old id and the new event's id. Without this map, a user who writes the old value again
+/// would seem to have changed nothing.
 type Unmarked = BTreeMap<Slot, (Option<Id>, Id)>;
 
 /// Why a round has stopped.
@@ -52,7 +53,7 @@ enum Stop {
     Log(BridgeError),
 }
 
-/// A write that makes a bag node show an event.
+/// A write that updates a bag node to reflect an event.
 struct Mend {
     id: Id,
     /// `None`: only the attribute is written.
@@ -85,7 +86,7 @@ impl Showing {
                 &outcome,
                 std::mem::replace(&mut is_failing, outcome.is_err()),
             ) {
-                (Ok(()), true) => info!("{} answers again", self.store.address()),
+                (Ok(()), true) => info!("{} is responding again", self.store.address()),
                 (Err(Stop::Store(error)), false) => {
                     warn!(%error, "{} does not answer; trying again", self.store.address());
                 }
@@ -109,7 +110,7 @@ impl Showing {
         Ok(())
     }
 
-    /// Waits until there is work, and notes the changes that the watch has.
+    /// Waits until there is work, and records the changes that the watch has reported.
     async fn wait(&mut self, shared: &Shared) {
         while let Some(watch) = &mut self.watch {
             let has_work = !(self.changed.is_empty() && shared.log().touched.is_empty());
@@ -215,7 +216,7 @@ impl Showing {
                 | RefusalKind::Overloaded
                 | RefusalKind::UnknownSession,
             ) => return Err(error),
-            // The path has labels of strangers.
+            // The path contains labels chosen by untrusted peers.
             Some(kind) => warn!(
                 "the store refuses event {} at {:?} as {}: {:?}",
                 mend.id,
@@ -227,7 +228,7 @@ impl Showing {
         Ok(())
     }
 
-    /// The fields that the store has at and below these labels.
+    /// Returns the fields that the store has at and below these labels.
     async fn fields_below(&self, labels: &Slot) -> Result<Vec<Slot>, Error> {
         if !slots::leads_to_fields(labels) {
             return Ok(Vec::new());
@@ -260,11 +261,11 @@ impl Showing {
 
     fn path_of(&self, slot: &Slot) -> Option<Path<'static>> {
         let path = Path::from_labels(slot).and_then(|below| self.base.join(&below));
-        path.inspect_err(|error| warn!(%error, "{slot:?} cannot stand below {}", self.base))
+        path.inspect_err(|error| warn!(%error, "{slot:?} cannot be stored below {}", self.base))
             .ok()
     }
 
-    /// The labels of the slot, or of the bag, that a change concerns.
+    /// Returns the labels of the slot, or of the bag, that a change concerns.
     fn labels_of(&self, path: &Path<'_>) -> Slot {
         let below = path.strip_prefix(&self.base).unwrap_or_default();
         let labels = below.steps().take(SLOT_DEPTH).map_while(|step| match step {
@@ -275,7 +276,7 @@ impl Showing {
     }
 }
 
-/// Decides between a bag node and the winner of its slot. If a user has changed a field, this appends an event.
+/// Reconciles a bag node with the winning event of its slot. If a user has changed a field, this appends an event.
 fn examine(
     log: &mut Log,
     unmarked: &mut Unmarked,
@@ -284,7 +285,7 @@ fn examine(
 ) -> Result<Option<Mend>, BridgeError> {
     let named = reading.and_then(|own| Id::parse(own.attributes().get(ATTRIBUTE)?.as_text()?));
     if named.is_some_and(|id| !log.has(id)) {
-        // Another bridge wrote it, or the directory is new. The event will come from the mesh.
+        // Another bridge wrote this bag node, or the directory is new. The event will come from the mesh.
         return Ok(None);
     }
     if unmarked.get(slot).is_some_and(|(then, _)| *then != named) {
@@ -308,9 +309,7 @@ fn examine(
     };
     let Some(value) = present.and_then(spelled) else {
         let found = present.map_or("bag", Value::type_name);
-        warn!(
-            "field {field:?} of record {record:?} stays in the store: the mesh has no such {found}"
-        );
+        warn!("field {field:?} of record {record:?} is not sent: the mesh has no such {found}");
         return Ok(None);
     };
     let (name, record_id) = (spelled_text(field), spelled_text(record));
@@ -319,7 +318,7 @@ fn examine(
     let id = log.set_field(slot, &payload, u64::try_from(wall_ms).unwrap_or(u64::MAX));
     unmarked.extend(id.map(|id| (slot.clone(), (named, id))));
     if id.is_none() {
-        warn!("field {field:?} of record {record:?} stays in the store: its event is over a limit");
+        warn!("field {field:?} of record {record:?} is not sent: its event is over a limit");
     }
     Ok(id.map(|id| Mend { id, value: None }))
 }

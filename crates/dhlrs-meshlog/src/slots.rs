@@ -1,4 +1,4 @@
-//! The bag nodes at which an event shows.
+//! Maps an event to the bag nodes that represent it.
 
 use dhlrs_bag::Value;
 use dhlrs_path::Path;
@@ -13,7 +13,7 @@ pub(crate) type Slot = Vec<String>;
 /// The number of labels of the deepest slots.
 pub(crate) const SLOT_DEPTH: usize = 4;
 
-/// The bag nodes of an event with this id, and their values.
+/// Returns the bag nodes that represent an event, with their values.
 pub(crate) fn of(event: &Json<'_>, id: &str) -> Vec<(Slot, Value)> {
     of_record(event, id).unwrap_or_else(|| {
         let slot = |label: &str| ["events", id, label].map(str::to_owned).to_vec();
@@ -25,7 +25,8 @@ pub(crate) fn of(event: &Json<'_>, id: &str) -> Vec<(Slot, Value)> {
     })
 }
 
-/// `None`: the event has another kind, or a member, a label or its stamp is unfit.
+/// Returns the bag nodes for a record event. Returns `None` for other kinds of event, or if a member, a label or the
+/// timestamp is invalid.
 fn of_record(event: &Json<'_>, id: &str) -> Option<Vec<(Slot, Value)>> {
     stamp(event)?;
     let payload = event.get("p")?;
@@ -61,7 +62,7 @@ pub(crate) fn stamp(event: &Json<'_>) -> Option<Stamp> {
     wall_ms.number().zip(counter.number())
 }
 
-/// The record and the name of a field. `None`: the slot is no field.
+/// Returns the record and the name of a field. `None`: the slot is not a field.
 pub(crate) fn field(slot: &[String]) -> Option<(&str, &str)> {
     match slot {
         [_, record, _, field] if leads_to_fields(slot) => Some((record, field)),

@@ -1,4 +1,4 @@
-//! Values of the tree, and their spelling in Python's JSON.
+//! Converts between tree values and Python's JSON.
 
 use std::fmt::Write;
 
@@ -6,7 +6,7 @@ use dhlrs_bag::{List, Value};
 
 use crate::json::Json;
 
-/// The value that shows for a part of an event: a plain value, or else its JSON text.
+/// Converts part of an event to a tree value. Anything other than a plain value is stored as JSON text.
 pub(crate) fn shown(json: &Json<'_>) -> Value {
     let plain = match json {
         Json::List(items) => {
@@ -39,7 +39,7 @@ fn scalar(json: &Json<'_>) -> Option<Value> {
     }
 }
 
-/// A value as Python's `json.dumps` spells it. `None`: it is not plain.
+/// Formats a value like Python's `json.dumps`. Returns `None` if the value is not a plain JSON value.
 pub(crate) fn spelled(value: &Value) -> Option<String> {
     match value {
         Value::Null => Some("null".to_owned()),

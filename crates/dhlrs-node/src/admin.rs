@@ -1,16 +1,19 @@
-//! The changes of a running node: its access file, further stores, invitations, and the keys that it has met.
+//! Administration of a running node: its access file, added stores, invitations and known keys.
 
+pub(crate) mod access_copy;
 pub(crate) mod access_file;
 mod access_text;
 mod comparison;
 pub(crate) mod file_watch;
 pub(crate) mod history;
 pub(crate) mod joined;
+pub(crate) mod kept_options;
 pub(crate) mod known_keys;
 mod lines_by_key;
 mod listed_keys;
 mod members;
 mod notes;
+pub(crate) mod old_copies;
 mod removals;
 pub(crate) mod stores;
 
@@ -19,7 +22,7 @@ use std::time::Duration;
 use dhlrs_bag::Timestamp;
 use dhlrs_engine::port::Input;
 use dhlrs_identity::{Ed25519Verifier, PublicKey};
-use dhlrs_path::NodeName;
+use dhlrs_path::{NodeName, StoreName};
 use dhlrs_wire::access::{
     AccessChange, AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, Permit,
 };
@@ -31,26 +34,36 @@ use tokio::time::timeout;
 use crate::admin::access_file::{AccessFile, wall_time};
 use crate::admin::comparison::{Answers, Comparison};
 use crate::admin::file_watch::FileChange;
+use crate::admin::kept_options::{Kept, KeptOptions};
 use crate::admin::members::Update;
 use crate::admin::stores::RunningStores;
+use crate::api::attachments::fetcher::Fetcher;
 use crate::api::node_handle::NodeHandle;
 use crate::clock::Clock;
+use crate::config::store_options::StoreOptions;
 use crate::error::Error;
 use crate::mailbox::command::{AdminCall, Command};
 
-/// The requests that wait for the task, and the edits that wait for other members.
+/// The maximum number of queued admin requests, and of edits that wait for other members.
 pub(crate) const ADMIN_CALLS_MAX: usize = 256;
 
-/// The task that executes the requests of admins, one after the other, and follows the access file.
+/// The task that executes admin requests one at a time, and reloads the access file when it changes.
 pub(crate) struct Administration {
     stores: RunningStores,
     file: Option<AccessFile>,
-    /// They run beside the task, because two members may ask each other at once.
+    /// These edits run in separate tasks, because two members may call each other at the same time.
     edits_at_members: JoinSet<()>,
+    kept: KeptOptions,
+    /// A task for each store that an admin has told to fetch all attachments.
+    fetchers: JoinSet<()>,
 }
 
 impl Administration {
-    pub(crate) fn new(stores: RunningStores, mut file: Option<AccessFile>) -> Self {
+    pub(crate) fn new(
+        stores: RunningStores,
+        mut file: Option<AccessFile>,
+        kept: KeptOptions,
+    ) -> Self {
         if let Some(file) = &mut file {
             file.is_member = stores.node.shared.any.is_some();
         }
@@ -58,6 +71,8 @@ impl Administration {
             stores,
             file,
             edits_at_members: JoinSet::new(),
+            kept,
+            fetchers: JoinSet::new(),
         }
     }
 
@@ -120,6 +135,7 @@ impl Administration {
             AdminRequest::Edit { .. }
                 | AdminRequest::Invite { .. }
                 | AdminRequest::Enrol { .. }
+                | AdminRequest::EnrolAgain { .. }
                 | AdminRequest::Push
                 | AdminRequest::Replace(_)
         );
@@ -148,7 +164,7 @@ impl Administration {
                     send(&node, vec![Input::Administered { id, result }]).await;
                 });
             }
-            // The answer comes first, because the change may end the link of the caller.
+            // Send the answer first, because the change may close the caller's link.
             (_, result) => {
                 send(
                     &node,
@@ -174,6 +190,19 @@ impl Administration {
             }),
             AdminRequest::List => AdminReply::Lines(self.file()?.lines().cloned().collect()),
             AdminRequest::Edit { edit, .. } => AdminReply::Edited(self.edit(caller, edit).await?),
+            AdminRequest::AddReplica {
+                name,
+                root,
+                fetches_attachments,
+                retains_all,
+            } => {
+                let asked = Kept {
+                    fetches_attachments,
+                    retains_all,
+                };
+                let is_new = self.add_replica(name, root, asked).await?;
+                AdminReply::StoreAdded { is_new }
+            }
             AdminRequest::AddStore {
                 name,
                 is_replicated,
@@ -192,10 +221,21 @@ impl Administration {
             AdminRequest::Enrol { key, proof }
                 if AdminRequest::proves(&Ed25519Verifier, &key, &caller, &proof) =>
             {
-                self.enrol(caller, key).await?;
+                self.enrol(caller, key, key).await?;
                 self.welcome(key).await?
             }
-            AdminRequest::Enrol { .. } => {
+            AdminRequest::EnrolAgain {
+                key,
+                proof,
+                old_key,
+                old_proof,
+            } if AdminRequest::proves(&Ed25519Verifier, &key, &caller, &proof)
+                && AdminRequest::proves(&Ed25519Verifier, &old_key, &caller, &old_proof) =>
+            {
+                self.enrol(caller, key, old_key).await?;
+                self.welcome(key).await?
+            }
+            AdminRequest::Enrol { .. } | AdminRequest::EnrolAgain { .. } => {
                 return Err(Refusal::new(
                     RefusalKind::Invalid,
                     "the new key has not signed its enrolment",
@@ -221,12 +261,12 @@ impl Administration {
         })
     }
 
-    /// Reads the file now, because a push often follows an edit by hand at once.
+    /// Rereads the access file first, because a push often comes right after a manual edit.
     async fn prepare_push(&mut self, caller: PublicKey) -> Result<AccessChange, Refusal> {
         let invalid = |why: String| Refusal::new(RefusalKind::Invalid, why);
         if !self.file()?.is_member {
             return Err(invalid(format!(
-                "{} is no member of a cluster",
+                "{} is not a member of a cluster",
                 self.stores.node.name()
             )));
         }
@@ -277,6 +317,43 @@ impl Administration {
         Ok(change)
     }
 
+    /// Returns whether the store is new. An existing store keeps its options, except that fetching of attachments can
+    /// be enabled.
+    async fn add_replica(
+        &mut self,
+        name: StoreName,
+        root: Option<PublicKey>,
+        asked: Kept,
+    ) -> Result<bool, Error> {
+        let options = StoreOptions {
+            root,
+            retains_all: asked.retains_all,
+            ..StoreOptions::replicated(name.as_str())
+        };
+        let is_new = self.stores.add_with(&name, options).await?;
+        let before = self.kept.get(&name);
+        if !is_new && asked.retains_all && !before.retains_all {
+            let message = format!(
+                "the store {name} is open without retain=all: give the option to `dhlrs serve --store`"
+            );
+            return Err(Refusal::new(RefusalKind::Exists, message).into());
+        }
+        let now = Kept {
+            fetches_attachments: asked.fetches_attachments || before.fetches_attachments,
+            retains_all: asked.retains_all || before.retains_all,
+        };
+        self.kept.set(&name, now).await.map_err(|error| {
+            let message =
+                format!("the store {name} is open, but its options could not be saved: {error}");
+            Refusal::new(RefusalKind::Unavailable, message)
+        })?;
+        if now.fetches_attachments && !before.fetches_attachments {
+            self.fetchers
+                .spawn(Fetcher::new(self.stores.node.clone(), name).run());
+        }
+        Ok(is_new)
+    }
+
     async fn invite(
         &mut self,
         caller: PublicKey,
@@ -285,12 +362,15 @@ impl Administration {
         permits: Vec<Permit>,
         valid_ms: u64,
     ) -> Result<Timestamp, Error> {
-        self.file()?;
+        let is_listed = self
+            .file()?
+            .lines()
+            .any(|line| line.name.as_ref() == Some(&name) && line.invited_until.is_none());
         let shared = &self.stores.node.shared;
-        if name == shared.node || shared.neighbours.borrow().is_linked(&name) {
+        if name == shared.node || !is_listed && shared.neighbours.borrow().is_linked(&name) {
             return Err(Refusal::new(
                 RefusalKind::Exists,
-                format!("a running node has the name {name}: choose another one"),
+                format!("a running node already has the name {name}: choose another one"),
             )
             .into());
         }
@@ -315,31 +395,47 @@ impl Administration {
         Ok(until)
     }
 
-    async fn enrol(&mut self, invitation: PublicKey, key: PublicKey) -> Result<(), Error> {
-        // Any listed key can send the request. Only an invitation may cause work on the disk.
+    /// `old_key` equals `key` unless the replica is replacing its key.
+    async fn enrol(
+        &mut self,
+        invitation: PublicKey,
+        key: PublicKey,
+        old_key: PublicKey,
+    ) -> Result<(), Error> {
+        // Any listed key can send this request, so check the invitation before doing disk IO.
         self.file()?.text.check_invited(invitation)?;
         let offered: Vec<KeyLine> = self.file()?.text.of_key(invitation).cloned().collect();
         if let Some(store) = self.stores.revoked_in(key, &offered).await? {
             let message = format!(
-                "the key of this directory is revoked for good in {store}: use the same invitation with a new data directory"
+                "the key of this directory is revoked permanently in {store}: if the directory has a replica of it, upgrade \
+                 this program and repeat `--join`, which keeps the unsent writes; otherwise join with an empty directory"
             );
             return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }
+        // Try the enrolment on a copy of the access text first, so that a refused enrolment changes no control log.
+        self.file()?.text.clone().enrol(invitation, key, old_key)?;
+        self.stores.pass_forks(key, &offered).await?;
+        if old_key != key {
+            self.stores.retire(old_key).await?;
+        }
         self.file()?
             .edit("the use of an invitation", move |text| {
-                text.enrol(invitation, key)
+                text.enrol(invitation, key, old_key)
             })
             .await?;
         let (node, lines) = (self.stores.node.clone(), self.lines_of(key)?);
         let holder = Holder::Key(key, lines.iter().find_map(|line| line.name.clone()));
         let permits = lines.into_iter().map(|line| line.permit).collect();
+        // A member refuses to give the name to the new key while the old key still uses that name.
+        let removal = (old_key != key).then(|| AccessEdit::Remove {
+            holder: Holder::Key(old_key, None),
+            places: Vec::new(),
+        });
+        let addition = AccessEdit::Add { holder, permits };
         self.edits_at_members.spawn(async move {
-            members::update(
-                &node,
-                Update::Edit(AccessEdit::Add { holder, permits }),
-                &mut AccessChange::default(),
-            )
-            .await
+            for edit in removal.into_iter().chain([addition]) {
+                members::update(&node, Update::Edit(edit), &mut AccessChange::default()).await;
+            }
         });
         Ok(())
     }
@@ -359,7 +455,7 @@ impl Administration {
             .map(AdminReply::Welcome)
     }
 
-    /// An admin, for the log.
+    /// Returns the name under which an admin appears in log messages.
     fn name_of(&mut self, key: PublicKey) -> Result<String, Refusal> {
         let name = self
             .file()?
@@ -392,7 +488,7 @@ impl Administration {
     }
 }
 
-/// `None`: an invitation has expired.
+/// Waits for the next change of the access file. Returns `None` if an invitation expires first.
 async fn next_change(
     file: Option<&mut AccessFile>,
     reloads: &mut watch::Receiver<()>,
@@ -408,7 +504,7 @@ async fn next_change(
 }
 
 async fn send(node: &NodeHandle, inputs: Vec<Input>) {
-    // It fails only when the node stops.
+    // Sending fails only when the node stops.
     let _ = node.shared.commands.send(Command::Inputs(inputs)).await;
 }
 

@@ -1,4 +1,4 @@
-//! Both clocks of the process.
+//! The monotonic clock and the wall clock of the process.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -7,11 +7,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use dhlrs_clock::Time;
 use tokio::time::Instant;
 
-/// The time of this process, which clones share.
+/// The clock of this process. Clones share their state.
 ///
-/// The monotonic clock goes on while the machine is suspended, so that caches and readings of other
-/// clocks age by the time that has passed. The runtime's own clock stands still then on some systems,
-/// and its timers with it.
+/// The monotonic clock keeps running while the machine is suspended, so that caches and readings of other clocks age by the
+/// time that has passed. The runtime's own clock and timers stop during a suspension on some systems.
 #[derive(Clone, Debug)]
 pub(crate) struct Clock {
     start: Instant,
@@ -21,18 +20,18 @@ pub(crate) struct Clock {
 /// How long the machine was suspended while this process ran.
 #[derive(Debug)]
 struct Suspended {
-    /// The same since some moment before this process began to count, in milliseconds.
+    /// Reads the total time suspended, in ms, since an arbitrary earlier moment.
     read_ms: fn() -> u64,
     before_start_ms: u64,
-    /// The last reading that counts. Never falls.
+    /// The last accepted reading. It never decreases.
     known_ms: AtomicU64,
 }
 
-/// A change of the reading that counts. It is the difference of two clocks that are read one after the
-/// other, and trembles; no machine is suspended and woken within this time.
+/// The smallest change that is treated as a suspension. The reading is the difference of two clocks
+/// read in sequence, so it jitters. No real suspension is this short.
 const SUSPENDED_MS_MIN: u64 = 100;
 
-/// How late after a suspension the clock is looked at.
+/// The maximum delay before a suspension is noticed.
 const LOOK_MS_MAX: u64 = 10_000;
 
 /// A hundred years.
@@ -44,7 +43,8 @@ impl Clock {
     }
 
     fn with(read_ms: fn() -> u64) -> Self {
-        let before_start_ms = read_ms();
+        // A preempted reading is too low.
+        let before_start_ms = read_ms().max(read_ms());
         Self {
             start: Instant::now(),
             suspended: Arc::new(Suspended {
@@ -56,23 +56,20 @@ impl Clock {
     }
 
     pub(crate) fn now(&self) -> Time {
-        let wall = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
         Time {
-            wall_ms: ms(wall),
+            wall_ms: ms(wall_time()),
             monotonic_ms: self.monotonic_ms(),
         }
     }
 
-    /// When the runtime's clock shows this time, unless the machine is suspended until then.
+    /// Converts a monotonic time to an instant of the runtime, assuming no suspension before then.
     pub(crate) fn at(&self, monotonic_ms: u64) -> Instant {
         let wait_ms = monotonic_ms.saturating_sub(self.monotonic_ms());
-        // A deadline that no clock can express is never.
+        // Clamp the deadline, so that it cannot overflow the clock.
         Instant::now() + Duration::from_millis(wait_ms.min(FAR_MS))
     }
 
-    /// When to see whether it is this time: then, or earlier, as the machine may be suspended.
+    /// Returns when to wake up for this deadline. The wake-up may be early, in case the machine is suspended meanwhile.
     pub(crate) fn look_at(&self, monotonic_ms: u64) -> Instant {
         self.at(monotonic_ms.min(self.monotonic_ms() + LOOK_MS_MAX))
     }
@@ -93,8 +90,8 @@ impl Suspended {
     }
 }
 
-/// The clock that goes on while the machine is suspended, less the time that `Instant` has counted, which does not: a constant, and
-/// how long the machine was suspended.
+/// The time that the machine has spent suspended, plus a constant. It is the difference between a clock that runs during
+/// suspension and `Instant`, which does not.
 #[cfg(any(target_os = "linux", target_os = "android", target_vendor = "apple"))]
 fn suspended_ms() -> u64 {
     use std::sync::LazyLock;
@@ -103,21 +100,35 @@ fn suspended_ms() -> u64 {
 
     #[cfg(not(target_vendor = "apple"))]
     const GOES_ON: ClockId = ClockId::Boottime;
-    // Here `Instant` reads another one.
+    // On these systems, `Instant` uses a different clock.
     #[cfg(target_vendor = "apple")]
     const GOES_ON: ClockId = ClockId::Monotonic;
     static FIRST: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
 
-    let awake_ms = ms(FIRST.elapsed());
+    // In this order, a preemption between the two readings lowers the result, so it cannot look like a suspension.
     let read = clock_gettime(GOES_ON);
+    let awake_ms = ms(FIRST.elapsed());
     let read_ms = u64::try_from(read.tv_sec * 1_000 + read.tv_nsec / 1_000_000).unwrap_or(0);
     read_ms.saturating_sub(awake_ms)
 }
 
-/// Elsewhere nothing says so, or the runtime's own clock goes on.
+/// Other systems either do not report suspension, or keep the runtime's clock running.
 #[cfg(not(any(target_os = "linux", target_os = "android", target_vendor = "apple")))]
 fn suspended_ms() -> u64 {
     0
+}
+
+/// Returns the time since 1970. In a test that has paused the clock of tokio, the time advances with tokio's clock.
+#[doc(hidden)]
+#[must_use]
+pub fn wall_time() -> Duration {
+    let skipped = Instant::now()
+        .into_std()
+        .saturating_duration_since(std::time::Instant::now());
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        + skipped
 }
 
 pub(crate) fn ms(duration: Duration) -> u64 {
@@ -190,5 +201,12 @@ mod tests {
             assert!(now >= last && now < 60_000, "{last}, {now}");
             last = now;
         }
+    }
+
+    #[test]
+    fn a_low_reading_is_no_suspension() {
+        static CALLS: AtomicU64 = AtomicU64::new(0);
+        let clock = Clock::with(|| 5_000 + CALLS.fetch_add(1, Relaxed) % 2 * 2_000);
+        assert_eq!([(); 3].map(|()| clock.suspended.ms()), [0; 3]);
     }
 }

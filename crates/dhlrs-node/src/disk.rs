@@ -2,10 +2,13 @@
 
 mod attributions;
 pub(crate) mod blobs;
+mod kept_log;
 mod log_thread;
 pub(crate) mod names;
+pub(crate) mod roster;
 pub(crate) mod spool;
 pub(crate) mod text_file;
+pub(crate) mod usage;
 
 use std::cell::Cell;
 use std::fmt;
@@ -17,7 +20,7 @@ use dhlrs_engine::port::Input;
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{BlobLimits, DataDir, Prunable, StorageError, Vfs};
-use dhlrs_store::{AttributionBatch, AttributionSource, Image, Replication};
+use dhlrs_store::{AttributionBatch, AttributionSource, Image, LogSource, Replication};
 use tokio::sync::{mpsc, oneshot};
 use tracing::warn;
 
@@ -25,42 +28,44 @@ use crate::disk::blobs::BlobStore;
 use crate::disk::log_thread::Worker;
 use crate::disk::spool::OpenSpool;
 
-/// Jobs of one store that wait for its thread. One ticket is out at a time, one checkpoint is read, and a look at the
-/// log's file joins only an empty queue, so more do not come.
+/// The capacity of the job queue of a store's thread. It cannot overflow: only one commit group and one checkpoint read are
+/// in flight at a time, and a check of the log file is added only to an empty queue.
 const JOBS_MAX: usize = 8;
-/// Inputs from all disks that wait for the driver.
+/// The capacity of the queue from all disk threads to the driver.
 pub(crate) const DISK_INPUTS_MAX: usize = 8;
 
-/// A file system that data directories can be on; hides which one.
+/// A type-erased file system for data directories.
 pub(crate) trait Disks: Send + Sync {
-    /// Takes a data directory. Blocks.
+    /// Opens and locks a data directory. Blocks.
     fn open(&self, dir: &Path) -> Result<Box<dyn DataDirectory>, StorageError>;
-    /// Whether its files are those of the operating system, so that an identity file can lie there.
+    /// Whether this is the operating system's file system, and so can hold an identity file.
     fn is_real(&self) -> bool;
 }
 
-/// A data directory that is ours until its last thread has ended.
+/// A data directory that stays locked until its last thread has ended.
 pub(crate) trait DataDirectory: Send + Sync {
     fn stores(&self) -> Result<Vec<String>, StorageError>;
     fn identity_path(&self) -> PathBuf;
-    /// The error that names the newest log file of a store, if that was deleted.
+    /// Returns an error with the name of the store's newest log file, if that file was deleted.
     fn missing_log_file(&self, store: &StoreName) -> Result<Option<StorageError>, StorageError>;
     fn is_backup(&self, store: &StoreName) -> Result<bool, StorageError>;
-    /// Whether a power cut may have taken batches whose sync was deferred.
+    /// Whether a power cut may have lost batches whose sync was deferred.
     fn may_lack_batches(&self, store: &StoreName) -> Result<bool, StorageError>;
 
-    fn read_names(&self) -> Result<Vec<u8>, StorageError>;
-    fn write_names(&self, bytes: &[u8]) -> Result<(), StorageError>;
-    /// The spool of a store. Blocks.
+    fn read_list(&self, file: &str) -> Result<Vec<u8>, StorageError>;
+    fn write_list(&self, file: &str, bytes: &[u8]) -> Result<(), StorageError>;
+    /// Opens the spool of a store. Blocks.
     fn open_spool(&self, store: &StoreName) -> Result<OpenSpool, StorageError>;
     fn attributions(&self, store: &StoreName) -> Result<Arc<dyn AttributionSource>, StorageError>;
-    /// The blobs of a store. Blocks.
+    /// `None`: the store has no kept history.
+    fn kept_log(&self, store: &StoreName) -> Option<Arc<dyn LogSource>>;
+    /// Opens the blobs of a store. Blocks.
     fn open_blobs(
         &self,
         store: &StoreName,
         limits: BlobLimits,
     ) -> Result<Box<dyn BlobStore>, StorageError>;
-    /// Starts the thread of a store, which first recovers the log. `inputs` gets what it has to say.
+    /// Starts the thread of a store, which first recovers the log. `inputs` receives the thread's messages.
     fn open_store(
         &self,
         store: &StoreName,
@@ -71,26 +76,26 @@ pub(crate) trait DataDirectory: Send + Sync {
     ) -> std::io::Result<Opening>;
 }
 
-/// A store's thread, and the word that its log has been read.
+/// A store's thread, and the signal that its log has been read.
 pub(crate) struct Opening {
     pub(crate) disk: Disk,
     pub(crate) ready: oneshot::Receiver<Result<(), StorageError>>,
 }
 
-/// The driver's end of a store's thread. Dropping it lets the thread end by itself.
+/// The driver's handle to a store's thread. When the handle is dropped, the thread exits on its own.
 #[derive(Debug)]
 pub(crate) struct Disk {
     jobs: mpsc::Sender<Job>,
     ended: oneshot::Receiver<()>,
-    /// How often the log was handed over to its end.
+    /// The number of completed replays of the log.
     recoveries: u64,
 }
 
 #[derive(Debug)]
 pub(crate) enum Job {
     Persist {
-        /// The value of [`Disk::recoveries`] when this was sent. A ticket from before the last one is void: its store has been
-        /// told that the log failed.
+        /// The value of [`Disk::recoveries`] when this job was sent. A commit group from before the last recovery is
+        /// void, because its store was notified that the log failed.
         recoveries: u64,
         ticket: u64,
         records: Vec<Vec<u8>>,
@@ -102,16 +107,16 @@ pub(crate) enum Job {
         image: Box<Image>,
     },
     Prune,
-    /// A checkpoint was read and is good: what is older can go.
+    /// A checkpoint was verified, so older files can be deleted.
     Remove {
         prunable: Prunable,
     },
-    /// Looks whether the log's file is still there.
+    /// Checks that the log file still exists.
     Look,
 }
 
 impl Disk {
-    /// Hands over a job; gives it back if the thread has ended or is swamped.
+    /// Queues a job. Hands the job back as an error if the thread has ended or its queue is full.
     pub(crate) fn take(&self, job: Job) -> Result<(), Job> {
         self.jobs
             .try_send(job)
@@ -122,15 +127,15 @@ impl Disk {
         self.recoveries
     }
 
-    /// The store is about to hear the end of its log.
+    /// Counts a completed replay, just before the store is notified of it.
     pub(crate) fn recovered(&mut self) {
         self.recoveries += 1;
     }
 
-    /// Has the thread look for the log's file, unless it has something to do: then it looks anyway.
+    /// Asks an idle thread to check that the log file exists. A busy thread checks anyway.
     pub(crate) fn look(&self) {
         if self.jobs.capacity() == self.jobs.max_capacity() {
-            // An error means that the thread is gone, which others tell.
+            // An error means that the thread has stopped, which is reported elsewhere.
             let _ = self.jobs.try_send(Job::Look);
         }
     }
@@ -139,7 +144,7 @@ impl Disk {
     pub(crate) async fn close(self) {
         let Self { jobs, ended, .. } = self;
         drop(jobs);
-        // An error means the same: the thread is gone.
+        // An error also means that the thread has ended.
         let _ = ended.await;
     }
 }
@@ -155,7 +160,7 @@ impl<V: Vfs> Disks for VfsDisks<V> {
         let dir = DataDir::open(self.vfs.clone(), dir)?;
         if let Some(step) = dhlrs_storage::unexpanded_step(dir.dir()) {
             tracing::warn!(
-                "the data is in a folder that is called `{step}`, because no shell has expanded {}: move the data, and write its path out",
+                "the data is in a directory that is called `{step}`, because no shell has expanded {}: move the data, and write its full path",
                 dir.dir().display()
             );
         }
@@ -169,7 +174,7 @@ impl<V: Vfs> Disks for VfsDisks<V> {
             warn!(
                 dir = %dir.store_dir(&store)?.display(),
                 %store,
-                "this store has a directory and no log files. If they were deleted, stop this node and put the directory back \
+                "this store has a directory but no log files. If they were deleted, stop this node and put the directory back \
                  from a backup"
             );
         }
@@ -206,12 +211,12 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
         self.dir.may_lack_batches(store.as_str())
     }
 
-    fn read_names(&self) -> Result<Vec<u8>, StorageError> {
-        self.dir.read_names()
+    fn read_list(&self, file: &str) -> Result<Vec<u8>, StorageError> {
+        self.dir.read_list(file)
     }
 
-    fn write_names(&self, bytes: &[u8]) -> Result<(), StorageError> {
-        self.dir.write_names(bytes)
+    fn write_list(&self, file: &str, bytes: &[u8]) -> Result<(), StorageError> {
+        self.dir.write_list(file, bytes)
     }
 
     fn open_spool(&self, store: &StoreName) -> Result<OpenSpool, StorageError> {
@@ -221,6 +226,11 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
     fn attributions(&self, store: &StoreName) -> Result<Arc<dyn AttributionSource>, StorageError> {
         let files = self.dir.attributions(store.as_str())?;
         Ok(Arc::new(attributions::Source(files)))
+    }
+
+    fn kept_log(&self, store: &StoreName) -> Option<Arc<dyn LogSource>> {
+        let history = self.dir.kept_history(store.as_str())?;
+        Some(Arc::new(kept_log::Source(history)))
     }
 
     fn open_blobs(
@@ -271,7 +281,7 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
     }
 }
 
-/// A storage error with what the operating system said.
+/// Displays a storage error with the operating system's message.
 pub(crate) struct Cause<'a>(pub(crate) &'a StorageError);
 
 impl fmt::Display for Cause<'_> {

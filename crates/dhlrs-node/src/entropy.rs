@@ -1,11 +1,11 @@
-//! Random bytes of the operating system.
+//! Random bytes from the operating system.
 
 use crate::error::{NodeError, NodeErrorKind};
 
 pub(crate) fn random_bytes() -> Result<[u8; 32], NodeError> {
     let mut bytes = [0; 32];
     getrandom::fill(&mut bytes).map_err(|error| {
-        let what = "the operating system gives no random bytes";
+        let what = "cannot get random bytes from the operating system";
         NodeError::caused_by(NodeErrorKind::Entropy, what, error)
     })?;
     Ok(bytes)

@@ -1,4 +1,4 @@
-//! Why a call, a node or a connection did not work.
+//! The errors of calls, nodes and connections.
 
 use std::error::Error as StdError;
 use std::fmt;
@@ -13,7 +13,7 @@ use dhlrs_wire::{Refusal, RefusalCause, RefusalKind};
 
 type Cause = Arc<dyn StdError + Send + Sync>;
 
-/// Why a read, a write or a watch did not work: a [kind](Self::kind) for code, a message for people.
+/// The error of a read, a write or a watch, with a [kind](Self::kind) for code and a human-readable message.
 #[derive(Clone, Debug)]
 pub struct Error {
     kind: ErrorKind,
@@ -22,30 +22,30 @@ pub struct Error {
     source: Option<Cause>,
 }
 
-/// The kind of an [`Error`], by the remedy that the caller has.
+/// The category of an [`Error`], which determines what the caller can do about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// A store or a process on the route refused. The [`RefusalKind`] gives the reason.
+    /// A store or a process on the route refused the request. The [`RefusalKind`] gives the reason.
     Refused(RefusalKind),
-    /// The text is no path, pattern or label. Nothing was asked.
+    /// The string is not a valid path, pattern or label. No request was sent.
     BadPath,
     /// The node was shut down or dropped.
     Closed,
-    /// Only a store of this process can do this.
+    /// The operation is supported only for a store of this process.
     NotLocal,
-    /// The peer answered with something else than was asked for.
+    /// The peer's answer does not match the request.
     Unexpected,
-    /// The subscription was not taken: there are too many.
+    /// The subscription was refused because there are too many subscriptions.
     Subscribe,
     /// The derived value cannot be defined; the source is a `DefinitionError`.
     Define,
-    /// It can be no event: its kind or its payload. Nothing was asked.
+    /// The event's kind or payload is invalid. No request was sent.
     BadEvent,
     /// The attached content cannot be read, or the fetched content cannot be written. The source is the `io::Error`.
     Io,
-    /// The bag node does not fit the type that was asked for, or a value does not fit a tree. For serde types, the source is
-    /// a [`TypedError`].
+    /// The bag node cannot be converted to the requested type, or a value cannot be represented as a tree. For serde
+    /// types, the source is a [`TypedError`].
     WrongType,
 }
 
@@ -95,7 +95,7 @@ impl Error {
     }
 
     pub(crate) fn unexpected() -> Self {
-        let message = "the store's answer does not fit the request";
+        let message = "the store's answer does not match the request";
         Self::new(ErrorKind::Unexpected, message)
     }
 
@@ -110,7 +110,7 @@ impl Error {
         self.kind
     }
 
-    /// The refusal's kind, if it is one.
+    /// The kind of refusal. `None`: the error is not a refusal.
     #[must_use]
     pub fn refusal(&self) -> Option<RefusalKind> {
         match self.kind {
@@ -119,14 +119,14 @@ impl Error {
         }
     }
 
-    /// The cause of a refusal, where its kind has several.
+    /// Returns the specific cause of a refusal, if its kind has several possible causes.
     #[doc(hidden)]
     #[must_use]
     pub fn refusal_cause(&self) -> Option<RefusalCause> {
         RefusalCause::of(self.refusal()?, self.message())
     }
 
-    /// Whether the same read may succeed in a moment.
+    /// Whether the error is temporary, so that a retry of the read may succeed.
     #[doc(hidden)]
     #[must_use]
     pub fn is_outage(&self) -> bool {
@@ -137,7 +137,7 @@ impl Error {
         )
     }
 
-    /// The failure and its place, without the kind.
+    /// A description of the failure and where it occurred, without the kind.
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message
@@ -199,7 +199,7 @@ impl StdError for Error {
     }
 }
 
-/// Why a node does not start, or reaches no neighbour.
+/// The error of a node that cannot start or cannot reach a neighbour.
 #[derive(Clone, Debug)]
 pub struct NodeError {
     kind: NodeErrorKind,
@@ -209,23 +209,23 @@ pub struct NodeError {
     url: Option<Box<TransportUrl>>,
 }
 
-/// The kind of a [`NodeError`], by the remedy that a person has.
+/// The category of a [`NodeError`], which determines what the operator can do about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum NodeErrorKind {
-    /// Another process listens at this address. Choose another port; 0 takes any free one.
+    /// Another process listens at this address. Choose another port; 0 selects any free port.
     PortTaken,
-    /// The transport cannot listen there.
+    /// The transport cannot listen at this URL.
     Listen,
-    /// The URL is misspelled, or not one for its transport.
+    /// The URL is malformed, or invalid for its transport.
     BadUrl,
     /// No transport is registered for the URL's scheme.
     UnknownScheme,
-    /// A listener beyond this machine needs a list of keys that may connect.
+    /// A listener that other machines can reach needs a list of keys that may connect.
     NotLoopbackWithoutAllow,
     /// The options of a transport are missing, unreadable or contradict each other.
     Transport,
-    /// Another process has the data directory.
+    /// Another process has locked the data directory.
     Locked,
     /// The data directory, or a file in it, cannot be written or read.
     NotWritable,
@@ -237,25 +237,25 @@ pub enum NodeErrorKind {
     Corrupt,
     /// Any other failure of the file system.
     Storage,
-    /// The identity file cannot be read, written, or holds no key.
+    /// The identity file cannot be read or written, or contains no key.
     Identity,
-    /// A store's options, a resolver or a binding cannot work.
+    /// A store's options, a resolver or a binding is invalid.
     Config,
-    /// The operating system has no random bytes to give.
+    /// The operating system cannot provide random bytes.
     Entropy,
     /// The peer does not answer, or not in time. The node keeps retrying.
     Unreachable,
     /// The peer does not admit this key or name, or one side does not trust the other.
     Denied,
-    /// Another key or process answered than was asked for.
+    /// The peer is not the expected key or process.
     WrongPeer,
-    /// Something answers there, but no node, or one of another version.
+    /// The peer is not a dhlrs node, or runs an incompatible version.
     WrongProtocol,
     /// The node was shut down or dropped.
     Closed,
     /// The access file cannot be used.
     Access,
-    /// An invitation is damaged, used or expired, or does not fit the data directory.
+    /// An invitation is damaged, used or expired, or is incompatible with the data directory.
     Invitation,
 }
 
@@ -380,7 +380,7 @@ impl NodeError {
         self.kind
     }
 
-    /// The failure and its place.
+    /// A description of the failure and where it occurred.
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message
@@ -395,7 +395,7 @@ impl From<StorageError> for NodeError {
             StorageErrorKind::Full => NodeErrorKind::DiskFull,
             StorageErrorKind::VersionTooNew { .. } => NodeErrorKind::VersionTooNew,
             StorageErrorKind::Corrupt { .. } => NodeErrorKind::Corrupt,
-            // Not what the disk says, but what the directory lacks.
+            // The directory lacks a required file; the operating system reported no error.
             StorageErrorKind::Missing if std::error::Error::source(&error).is_none() => {
                 NodeErrorKind::Corrupt
             }

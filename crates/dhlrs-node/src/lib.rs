@@ -1,7 +1,7 @@
 //! The tokio runtime of a node: it drives an engine over transports and storage.
 //!
-//! A [`Node`] is one process: it has an identity, listens and connects, and holds stores. A
-//! [`StoreHandle`] reads, writes and watches a store, here or in any process that can be reached.
+//! A [`Node`] is one process: it has an identity, accepts and opens connections, and hosts stores. A [`StoreHandle`] reads,
+//! writes and watches a store, either locally or in any reachable process.
 //!
 //! ```
 //! # use dhlrs_node as dhlrs;
@@ -27,9 +27,9 @@
 //! # }
 //! ```
 //!
-//! There is no protocol here: `dhlrs-engine` interprets messages, and `dhlrs-link` interprets frames. One task owns the
-//! engine; each connection has a task, each durable store a thread. All of them end with the node, all queues are bounded,
-//! and no lock is held across a wait.
+//! This crate contains no protocol logic: `dhlrs-engine` interprets messages, and `dhlrs-link` interprets frames. One task
+//! owns the engine, each connection has a task, and each durable store has a thread. They all stop with the node. All queues
+//! are bounded, and no lock is held while waiting.
 
 mod admin;
 mod api;
@@ -75,8 +75,10 @@ pub use api::read::{GetBuilder, ReadBuilder, Reading};
 pub use api::replica::attributions::AttributionsBuilder;
 pub use api::replica::control::{ControlBuilder, DecideBuilder};
 pub use api::replica::policies::{
-    BoundPolicy, ConflictsBuilder, FoundConflict, PoliciesBuilder, SetPolicyBuilder,
+    BoundPolicy, ConflictsBuilder, FoundConflict, Listing, PoliciesBuilder, SetPolicyBuilder,
 };
+#[doc(hidden)]
+pub use api::replica::roster::RosterBuilder;
 pub use api::replica::sync::SyncBuilder;
 pub use api::replica::sync::outcome::{
     SyncError, SyncErrorKind, SyncObstacle, SyncProgress, Synced,
@@ -93,6 +95,8 @@ pub use api::typed::update::{UPDATE_RETRY_MS, UpdateBuilder};
 pub use api::typed::values::FromValue;
 pub use api::write::append::{AppendBuilder, Appended};
 pub use api::write::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
+#[doc(hidden)]
+pub use clock::wall_time;
 pub use config::identity::Identity;
 pub use config::store_options::StoreOptions;
 pub use dhlrs_rules::FunctionOptions;

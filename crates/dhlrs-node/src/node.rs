@@ -27,9 +27,10 @@ use crate::node::builder::NodeBuilder;
 
 /// One running process: an identity, a name, transports and stores.
 ///
-/// Dropping the node ends it without notice to its neighbours. Its tasks end at their next turn. The threads of its logs
-/// finish their present work, and then release the lock of the data directory. [`shutdown`](Self::shutdown) notifies the
-/// neighbours, and waits for the tasks and threads. Remaining handles answer [`Closed`](crate::ErrorKind::Closed).
+/// Dropping the node stops it without notifying its neighbours. Its tasks stop when they next yield. The threads of its
+/// logs finish their current work, and then release the lock of the data directory. [`shutdown`](Self::shutdown)
+/// notifies the neighbours, and waits for the tasks and threads. Remaining handles fail with
+/// [`Closed`](crate::ErrorKind::Closed).
 #[derive(Debug)]
 pub struct Node {
     pub(crate) shared: Arc<Shared>,
@@ -60,13 +61,13 @@ impl Drop for Running {
 }
 
 impl Node {
-    /// Describes a node of this name.
+    /// Returns a builder for a node with this name.
     pub fn builder(name: NodeName) -> NodeBuilder {
         NodeBuilder::new(name)
     }
 
-    /// Describes a client of the node at `url`: no other node calls it. It has a name of its own, so that any number of them
-    /// may run at once.
+    /// Returns a builder for a client of the node at `url`. Other nodes do not send requests to a client. Each client gets a
+    /// random name, so any number of them can run at once.
     ///
     /// ```
     /// # use dhlrs_node as dhlrs;
@@ -88,7 +89,7 @@ impl Node {
         let number = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
         let name = NodeName::new("client", &format!("{number:016x}"));
         let name = name.map_err(|error| {
-            let message = format!("the client cannot get a name: {error}");
+            let message = format!("cannot generate a name for the client: {error}");
             NodeError::caused_by(NodeErrorKind::Config, message, error)
         })?;
         Ok(Self::builder(name).client(true).connect(url))
@@ -110,20 +111,19 @@ impl Node {
         }
     }
 
-    /// Its name.
+    /// The name of the node.
     #[must_use]
     pub fn name(&self) -> &NodeName {
         &self.shared.node
     }
 
-    /// The key that it proves.
+    /// The public key of the node.
     #[must_use]
     pub fn key(&self) -> PublicKey {
         self.shared.key
     }
 
-    /// The URLs at which it listens, with the ports that they really have, in the order in which
-    /// they were given.
+    /// The URLs at which the node listens, with the ports that were actually bound, in the configured order.
     #[must_use]
     pub fn listen_urls(&self) -> Vec<String> {
         self.shared.listen_urls.clone()
@@ -135,14 +135,15 @@ impl Node {
         self.linker.dial(url).await
     }
 
-    /// Opens links and listeners from other tasks.
+    /// Returns a handle with which other tasks can open links and listeners.
     #[doc(hidden)]
     #[must_use]
     pub fn linker(&self) -> Linker {
         self.linker.clone()
     }
 
-    /// The ports of the strong stores, in the order in which the stores were added. A second call returns none.
+    /// Returns the ports of the strong stores, in the order in which the stores were added. A second call returns an
+    /// empty list.
     #[doc(hidden)]
     pub fn take_strong_ports(&mut self) -> Vec<StrongPort> {
         std::mem::take(&mut self.ports)
@@ -153,8 +154,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// Why there is none: at once if waiting cannot help (denied, another key, no node there), else
-    /// [`Unreachable`](crate::NodeErrorKind::Unreachable) when the time is over.
+    /// The reason why no neighbour is connected. The call fails immediately if waiting cannot help: access is denied, the
+    /// peer has another key, or it is not a dhlrs node. Otherwise it fails with
+    /// [`Unreachable`](crate::NodeErrorKind::Unreachable) after the timeout.
     pub async fn connected(&self, timeout: Duration) -> Result<NodeName, NodeError> {
         let mut neighbours = self.shared.neighbours.clone();
         let found = async {
@@ -179,23 +181,26 @@ impl Node {
         }
     }
 
-    /// Waits until there is none of the neighbours that [`connected`](Self::connected) waits for, because the last one
-    /// was lost or the node was shut down. It goes on connecting.
+    /// Waits until the node has lost all neighbours that [`connected`](Self::connected) waits for, or was shut down. A
+    /// running node keeps trying to reconnect.
     pub async fn disconnected(&self) {
         let mut neighbours = self.shared.neighbours.clone();
-        // The error is that of a node that was shut down.
+        // An error means that the node was shut down.
         let _ = neighbours.wait_for(|now| now.first().is_none()).await;
     }
 
-    /// A handle to a store: of this process by its name, of any process by `machine/process/store`.
+    /// Returns a handle to a store. Use the plain name for a local store, and `machine/process/store` for a store of any
+    /// process.
     ///
-    /// At a node that has no stores and connects to a URL, such as a [client](Self::client), `//STORE` is a store of the
-    /// [connected](Self::connected) node. The call waits up to 5 s for that link. At other nodes, it is their own store.
+    /// At a node that has no stores and connects to a URL, such as a [client](Self::client), `//STORE` is a store of
+    /// the [connected](Self::connected) node. The call waits up to 5 s for that link. At other nodes, `//STORE` is a
+    /// local store.
     ///
     /// # Errors
     ///
-    /// `NoStore` for one of this process, with the list of those there; `BadPath` if the text is neither. Whether another
-    /// process has the store shows at the first request. `Denied` or `NoRoute` if `//STORE` gets no link.
+    /// `NoStore` if a local store does not exist; the message lists the existing stores. `BadPath` if `name` is neither a
+    /// name nor an address. `Denied` or `NoRoute` if `//STORE` gets no link. A missing remote store is detected only by the
+    /// first request.
     pub async fn store(&self, name: &str) -> Result<StoreHandle, Error> {
         let name: StoreName = match name.strip_prefix("//") {
             Some(name) if self.only_connects() => {
@@ -244,20 +249,20 @@ impl Node {
         Ok(self.remote(&StoreAddress::new(node, name)))
     }
 
-    /// A handle to a store of another process; [`store`](Self::store) takes its address as a text. Does no IO: whether it can
-    /// be reached shows at the first request.
+    /// A handle to a store of another process; [`store`](Self::store) takes its address as a string. Does no IO: an
+    /// unreachable store is detected only by the first request.
     #[must_use]
     pub fn remote(&self, store: &StoreAddress) -> StoreHandle {
         StoreHandle::new(self.shared.clone(), store.clone())
     }
 
-    /// A handle to a store, here or elsewhere.
+    /// A handle to a local or remote store.
     #[must_use]
     pub fn handle(&self, store: &StoreAddress) -> StoreHandle {
         self.remote(store)
     }
 
-    /// The status of a process. `None` names this process.
+    /// Returns the status of a process. Pass `None` for this process.
     ///
     /// # Errors
     ///
@@ -266,11 +271,11 @@ impl Node {
         NodeHandle::from(self).status_of(node).await
     }
 
-    /// The topics of brokers that a process uses; this one if none is named.
+    /// Returns the broker topics that a process uses. Pass `None` for this process.
     ///
     /// # Errors
     ///
-    /// As [`status_of`](Self::status_of); `Unsupported` from a process that is too old to have any.
+    /// As [`status_of`](Self::status_of); `Unsupported` from a process that is too old to support topics.
     pub async fn topics_of(&self, node: Option<&NodeName>) -> Result<Vec<TopicStatus>, Error> {
         NodeHandle::from(self).topics_of(node).await
     }
@@ -287,7 +292,7 @@ impl Node {
             .await
             .is_ok()
         {
-            // An error means the same: the driver is gone.
+            // An error also means that the driver has stopped.
             let _ = has_stopped.await;
         }
         let _ = (&mut self.running.task).await;

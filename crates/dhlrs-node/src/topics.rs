@@ -1,4 +1,4 @@
-//! Topics of brokers: each has a task, which publishes the changes of a store there or takes commands from there.
+//! Broker topics. Each topic has a task that publishes a store's changes to the topic, or consumes commands from it.
 
 mod command;
 mod comparing;
@@ -24,31 +24,31 @@ use tracing::{info, warn};
 
 use crate::mailbox::shared::Shared;
 
-/// How often the status of a busy topic is told, in ms.
+/// How often the status of a busy topic is reported, in ms.
 const TOLD_MS: u64 = 1_000;
 
-/// How often a session checks that what it knows of its topic still stands. An administrator may have emptied the topic, or
-/// made it again.
+/// How often a session checks that its view of the topic is still valid. An administrator may have emptied or recreated the
+/// topic.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 
-/// How long a copy of a store waits for a first neighbour, in ms, and then for what that says.
+/// How long a replica waits for its first neighbour, and then for that neighbour's state, in ms.
 const MEET_MS: u64 = 5_000;
 const HEAR_MS: u64 = 1_000;
 
 /// Why a session with a topic has ended.
 #[derive(Debug)]
 enum End {
-    /// The node stops.
+    /// The node is stopping.
     Node,
     /// This member no longer leads the strong store.
     Deposed,
-    /// Another program has changed the topic: look again.
+    /// Another program has changed the topic, so the topic must be inspected again.
     Again,
-    /// The broker failed, or refused.
+    /// The broker failed, or refused a request.
     Broker(TransportError),
-    /// The store takes no writes at present.
+    /// The store currently accepts no writes.
     Store(String),
-    /// Going on would do harm, whatever the broker says later.
+    /// Continuing would do harm, so the task must not retry.
     Stopped(String),
 }
 
@@ -61,10 +61,10 @@ impl From<TransportError> for End {
     }
 }
 
-/// The use of a topic.
+/// The purpose for which a store uses a topic.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum TopicUse {
-    /// Publication, by its number in the store.
+    /// A publication, identified by its index in the store.
     Changes(usize),
     /// Commands to the store.
     Commands,
@@ -76,37 +76,38 @@ pub(crate) enum TopicUse {
 pub(crate) struct TopicTask {
     pub(crate) shared: Arc<Shared>,
     pub(crate) registry: Arc<Registry>,
-    /// Its number among the topics of the process.
+    /// The topic's index among the topics of the process.
     pub(crate) number: usize,
     pub(crate) store: StoreName,
-    /// The nodes that are published, or that commands may write.
+    /// The bag nodes that are published, or that commands may write.
     pub(crate) pattern: Pattern,
     pub(crate) url: TransportUrl,
     pub(crate) used_for: TopicUse,
     pub(crate) seed: u64,
-    /// The warnings that were logged already: a topic is opened again after each loss of its connection.
+    /// The warnings that were already logged, so that they are not repeated each time the topic is reopened after a
+    /// lost connection.
     pub(crate) warned: Mutex<BTreeSet<String>>,
-    /// The lead under which the task works. `None`: the store is not strong, or this member does not lead.
+    /// The leadership term under which the task works. `None`: the store is not strong, or this member does not lead.
     pub(crate) lead: Option<u64>,
 }
 
 /// The state that one session passes on to the next.
 #[derive(Debug, Default)]
 struct Progress {
-    /// The session has got so far that it uses the topic.
+    /// Whether the session has started to use the topic.
     has_topic: bool,
     /// The revision that the store had when this process began to publish.
     opened_at: Option<u64>,
-    /// Records that were appended or taken.
+    /// The number of records that were appended or consumed.
     records: u64,
     refused: u64,
-    /// Events that the store or the topic lacks, where that is known.
+    /// The number of events that the store or the topic lacks, if known.
     lag: u64,
-    /// The newest of them, as the topic names it.
+    /// The position of the newest record, in the topic's notation.
     position: String,
-    /// When the status was told last.
+    /// When the status was last reported.
     told_at: Option<Instant>,
-    /// The status shows a failure, and the topic has not worked since.
+    /// Whether the status reports a failure, and the topic has not worked since.
     is_waiting: bool,
 }
 
@@ -119,7 +120,7 @@ impl TopicTask {
         };
     }
 
-    /// The name under which the store writes. All members of a cluster have the same one.
+    /// The name under which the store writes. All members of a cluster use the same name.
     fn node(&self) -> &NodeName {
         self.lead
             .and(self.shared.any.as_ref())
@@ -162,7 +163,7 @@ impl TopicTask {
             self.report(&mut progress, phase, &state).await?;
             let (kind, why) = match end {
                 End::Node | End::Deposed => return Err(end),
-                // A producer may write there all the time.
+                // Another producer may be writing to the topic continuously.
                 End::Again => (TransportErrorKind::Unavailable, None),
                 End::Broker(error) => (error.kind(), Some(error.to_string())),
                 End::Store(why) => (TransportErrorKind::Unavailable, Some(why)),
@@ -176,22 +177,22 @@ impl TopicTask {
                     return Ok(());
                 }
             };
-            // The first failure is news, the hundredth is not.
+            // Avoid flooding the log with repeated failures.
             if let Some(why) = why.filter(|why| told.as_ref() != Some(why)) {
-                warn!(store = %self.store, topic = %self.url, error = %why, "the topic does not work, trying again");
+                warn!(store = %self.store, topic = %self.url, error = %why, "cannot use the topic, trying again");
                 told = Some(why);
             }
             sleep(backoff.after(kind)).await;
         }
     }
 
-    /// Connects to the topic. Says what about it does not fit its use.
+    /// Connects to the topic, and reports any settings that do not suit its use.
     async fn open(&self, keeps: Keeps) -> Result<Box<dyn Topic>, End> {
         let topic = self.registry.topic(&self.url, keeps).await?;
         for warning in topic.warnings() {
             self.warn_once(warning);
         }
-        // With other patterns, no key lies below another.
+        // With other patterns, no record key is a descendant of another record key.
         if topic.partitions() > 1
             && self
                 .pattern
@@ -208,7 +209,7 @@ impl TopicTask {
     }
 
     fn warn_of_loss(&self, remedy: &str) {
-        warn!(store = %self.store, topic = %self.url, "the topic was emptied, made again or rolled back: {remedy}");
+        warn!(store = %self.store, topic = %self.url, "the topic was emptied, recreated or rolled back: {remedy}");
     }
 
     fn warn_once(&self, warning: &str) {
@@ -218,7 +219,7 @@ impl TopicTask {
         }
     }
 
-    /// Gives neighbours the time to say what a copy of a store lacks, before a topic is made equal to it.
+    /// Gives neighbours time to report events that the replica lacks, before a topic is reconciled with the replica.
     async fn meet_neighbours(&self) {
         let mut neighbours = self.shared.neighbours.clone();
         let met = neighbours.wait_for(|now| now.first().is_some());
@@ -227,14 +228,14 @@ impl TopicTask {
         }
     }
 
-    /// Shows the topic in the status. `state` describes the phase for people.
+    /// Reports the topic in the status. `state` is a human-readable description of the phase.
     async fn report(
         &self,
         progress: &mut Progress,
         phase: PartPhase,
         state: &str,
     ) -> Result<(), End> {
-        // A new attempt does not end the problem, so that an alert on it does not flap.
+        // A new attempt does not clear the problem, so that an alert on the problem does not flap.
         if progress.is_waiting && phase == PartPhase::Starting {
             return Ok(());
         }
@@ -265,7 +266,7 @@ impl TopicTask {
         told.await.map_err(|_| End::Node)
     }
 
-    /// Reports a topic that works: now and then, and once it is idle.
+    /// Reports the status of a working topic periodically, and when it becomes idle.
     async fn report_running(&self, progress: &mut Progress, is_idle: bool) -> Result<(), End> {
         let told_at = progress.told_at.filter(|_| !is_idle);
         let is_due = told_at.is_none_or(|at| at.elapsed() >= Duration::from_millis(TOLD_MS));
@@ -275,7 +276,7 @@ impl TopicTask {
         }
     }
 
-    /// Runs something on the store, between two of its inputs.
+    /// Runs a closure on the store, between two of its inputs.
     async fn with_store<T: Send + 'static>(
         &self,
         run: impl FnOnce(&mut Store) -> Option<T> + Send + 'static,

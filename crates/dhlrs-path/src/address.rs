@@ -1,4 +1,4 @@
-//! Whose tree is meant: the names of processes and stores, and paths in them.
+//! Addresses: the names of processes and stores, and paths within a store.
 
 use alloc::sync::Arc;
 use core::fmt;
@@ -9,21 +9,21 @@ use crate::limits::NAME_BYTES_MAX;
 use crate::path::Path;
 use crate::pattern::Pattern;
 
-/// The name of one process: `machine/process`. A clone is a pointer.
+/// The name of one process: `machine/process`. Cloning is cheap.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeName {
-    // Invariant: two valid names around the slash.
+    // Invariant: two valid names separated by a slash.
     text: Arc<str>,
     slash: usize,
 }
 
 impl NodeName {
-    /// The name of this process on this machine.
+    /// Creates a node name from a machine name and a process name.
     ///
     /// # Errors
     ///
-    /// `EmptyName`, `NameTooLong`, `NameCharacter` or `ControlCharacter`, with the byte of the
-    /// joined name.
+    /// `EmptyName`, `NameTooLong`, `NameCharacter` or `ControlCharacter`, with the byte offset within
+    /// `machine/process`.
     pub fn new(machine: &str, process: &str) -> Result<Self, ParsePathError> {
         check(machine, 0)?;
         check(process, machine.len() + 1)?;
@@ -63,12 +63,12 @@ impl FromStr for NodeName {
     }
 }
 
-/// The name of a store of one process. A clone is a pointer.
+/// The name of a store of one process. Cloning is cheap.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StoreName(Arc<str>);
 
 impl StoreName {
-    /// Checks a name.
+    /// Validates `name` and creates a store name.
     ///
     /// # Errors
     ///
@@ -98,7 +98,7 @@ impl AsRef<str> for StoreName {
     }
 }
 
-/// A store and the process that has it: `machine/process/store`.
+/// A store and the process that hosts it: `machine/process/store`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StoreAddress {
     node: NodeName,
@@ -106,12 +106,12 @@ pub struct StoreAddress {
 }
 
 impl StoreAddress {
-    /// The store of this name at that process.
+    /// Creates the address of the store `store` in the process `node`.
     pub const fn new(node: NodeName, store: StoreName) -> Self {
         Self { node, store }
     }
 
-    /// The process.
+    /// Returns the name of the process.
     pub const fn node(&self) -> &NodeName {
         &self.node
     }
@@ -121,12 +121,12 @@ impl StoreAddress {
         &self.store
     }
 
-    /// The address of a path in this store.
+    /// Returns the address of a path in this store.
     pub const fn at(self, path: Path<'static>) -> Address {
         Address { store: self, path }
     }
 
-    /// The address of a pattern in this store.
+    /// Returns the address of a pattern in this store.
     pub const fn at_pattern(self, pattern: Pattern) -> PatternAddress {
         PatternAddress {
             store: self,
@@ -159,17 +159,17 @@ pub struct Address {
 }
 
 impl Address {
-    /// This path in that store.
+    /// Creates the address of `path` in `store`.
     pub const fn new(store: StoreAddress, path: Path<'static>) -> Self {
         Self { store, path }
     }
 
-    /// The process.
+    /// Returns the name of the process.
     pub const fn node(&self) -> &NodeName {
         &self.store.node
     }
 
-    /// The store and its process.
+    /// Returns the store and its process.
     pub const fn store(&self) -> &StoreAddress {
         &self.store
     }
@@ -179,7 +179,7 @@ impl Address {
         &self.path
     }
 
-    /// The store and the path.
+    /// Splits the address into the store and the path.
     pub fn into_parts(self) -> (StoreAddress, Path<'static>) {
         (self.store, self.path)
     }
@@ -206,17 +206,17 @@ pub struct PatternAddress {
 }
 
 impl PatternAddress {
-    /// This pattern in that store.
+    /// Creates the address of `pattern` in `store`.
     pub const fn new(store: StoreAddress, pattern: Pattern) -> Self {
         Self { store, pattern }
     }
 
-    /// The process.
+    /// Returns the name of the process.
     pub const fn node(&self) -> &NodeName {
         &self.store.node
     }
 
-    /// The store and its process.
+    /// Returns the store and its process.
     pub const fn store(&self) -> &StoreAddress {
         &self.store
     }
@@ -226,7 +226,7 @@ impl PatternAddress {
         &self.pattern
     }
 
-    /// The store and the pattern.
+    /// Splits the address into the store and the pattern.
     pub fn into_parts(self) -> (StoreAddress, Pattern) {
         (self.store, self.pattern)
     }
@@ -242,7 +242,7 @@ impl FromStr for PatternAddress {
     }
 }
 
-/// Cuts an address into its store, what follows, and where that begins.
+/// Splits an address into its store, the remainder, and the offset of the remainder.
 fn split(text: &str) -> Result<(StoreAddress, &str, usize), ParsePathError> {
     let (machine, rest) = cut(text, 0)?;
     let store_at = {
@@ -250,7 +250,7 @@ fn split(text: &str) -> Result<(StoreAddress, &str, usize), ParsePathError> {
         machine.len() + 1 + process.len() + 1
     };
     let store = text.get(store_at..).unwrap_or_default();
-    // A query of the root may follow the store at once.
+    // A query on the root may directly follow the store.
     let end = store_at + store.find(['/', '?']).unwrap_or(store.len());
     let address = text.get(..end).unwrap_or_default().parse()?;
     let rest_at = end + usize::from(text.as_bytes().get(end) == Some(&b'/'));
@@ -298,7 +298,7 @@ impl fmt::Display for StoreAddress {
     }
 }
 
-/// Prints the root of a store without a slash behind the store.
+/// Prints the root of a store without a trailing slash.
 fn write_below(f: &mut fmt::Formatter<'_>, store: &StoreAddress, below: &str) -> fmt::Result {
     let slash = if below.is_empty() || below.starts_with('?') {
         ""

@@ -1,4 +1,4 @@
-//! Why a text is no path, pattern, name or address.
+//! Errors from parsing paths, patterns, names and addresses.
 
 use core::error::Error;
 use core::fmt;
@@ -18,25 +18,25 @@ pub struct ParsePathError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ParsePathErrorKind {
-    /// A step holds nothing: two dots in a row, or a dot at either end.
+    /// A step is empty: two dots in a row, or a dot at either end.
     EmptyStep,
     /// The name of an attribute, a machine, a process or a store is empty.
     EmptyName,
     /// An unescaped `/` that is neither `../` at the start of a step nor `/parent` at its end.
     Slash,
-    /// An unescaped `#`, `?`, `*`, `~`, `&`, `=` or `.` in a place where it means nothing.
+    /// An unescaped `#`, `?`, `*`, `~`, `&`, `=` or `.` where it has no meaning.
     Reserved,
     /// A `\` before something other than `. / # ? * ~ & = \`.
     Escape,
-    /// A number after `#` that is no index: leading zeros, or `-0`.
+    /// An invalid index after `#`: it has leading zeros, or is `-0`.
     Index,
     /// A step that begins with `#` and is none of `#INDEX`, `#ATTR=TEXT`, `#=TEXT`, `#parent`.
     HashStep,
     /// The `~` of a displaced label is not followed by 32 lowercase hex digits.
     Displaced,
-    /// `*` or `**` in a path; only patterns hold them.
+    /// A path contains `*` or `**`. Wildcards are allowed only in patterns.
     Wildcard,
-    /// A `#` step, `../` or `/parent` in a pattern.
+    /// A pattern contains a `#` step, `../` or `/parent`, which are allowed only in paths.
     HashInPattern,
     /// A control character in a label or a name.
     ControlCharacter,
@@ -50,7 +50,7 @@ pub enum ParsePathErrorKind {
     LabelTooLong,
     /// A name longer than [`NAME_BYTES_MAX`].
     NameTooLong,
-    /// An address ends before its store: it needs `machine/process/store`.
+    /// An address is incomplete: it must contain at least `machine/process/store`.
     Incomplete,
     /// A character that the name of a machine, a process or a store must not hold: `/`, `?`, `#`,
     /// `*`, `=`, `,` or white space.
@@ -79,20 +79,20 @@ impl ParsePathErrorKind {
             }
             Self::Reserved => "unescaped syntax character: write `\\` before it",
             Self::Escape => "`\\` must be followed by one of . / # ? * ~ & = \\",
-            Self::Index => "not an index: no leading zero, no -0",
-            Self::HashStep => "unknown # step: known are #N, #attr=text, #=text and #parent",
+            Self::Index => "invalid index: leading zeros and -0 are not allowed",
+            Self::HashStep => "unknown # step: expected one of #N, #attr=text, #=text and #parent",
             Self::Displaced => "`~` must be followed by 32 lowercase hex digits",
             Self::Wildcard => {
-                "wildcard in a path: only patterns have * and **; write `\\*` in a label"
+                "wildcard in a path: only patterns can contain * and **; write `\\*` in a label"
             }
-            Self::HashInPattern => "# step, ../ or /parent in a pattern",
+            Self::HashInPattern => "a pattern cannot contain a # step, ../ or /parent",
             Self::ControlCharacter => "control character",
             Self::PathTooLong => "path too long",
             Self::PatternTooLong => "pattern too long",
             Self::TooDeep => "too many steps",
             Self::LabelTooLong => "label too long",
             Self::NameTooLong => "name too long",
-            Self::Incomplete => "incomplete address: it needs machine/process/store",
+            Self::Incomplete => "incomplete address: expected machine/process/store",
             Self::NameCharacter => {
                 "the name of a machine, process or store cannot contain / ? # * = , or a space"
             }
@@ -117,8 +117,8 @@ impl ParsePathError {
         self.kind
     }
 
-    /// The byte of the text at which it is wrong: of an item that is too long its first byte, of a
-    /// path that is too long the first byte past the limit.
+    /// Returns the byte offset of the error. For a label or name that is too long, this is the offset of its first
+    /// byte. For a path that is too long, this is the first byte past the limit.
     pub const fn at(&self) -> usize {
         self.at
     }

@@ -1,5 +1,4 @@
-//! The letters of the grammar: one pass over a text that checks it and, where its spelling is not
-//! canonical, writes the canonical one.
+//! The lexer: one pass that validates the input and, if necessary, rewrites it in canonical spelling.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -7,22 +6,22 @@ use alloc::string::String;
 use crate::error::{ParsePathError, ParsePathErrorKind as Kind};
 use crate::limits::{DEPTH_MAX, LABEL_BYTES_MAX, NAME_BYTES_MAX};
 
-/// Checks that a text can be a label: 1 to [`LABEL_BYTES_MAX`] bytes without control characters.
-/// The text is the label itself, without escapes.
+/// Checks that a string is a valid label: 1 to [`LABEL_BYTES_MAX`] bytes without control characters. Pass the label
+/// itself, without escapes.
 ///
 /// # Errors
 ///
-/// `EmptyStep`, `LabelTooLong`, or `ControlCharacter` with its place.
+/// `EmptyStep`, `LabelTooLong`, or `ControlCharacter` with its position.
 pub fn check_label(label: &str) -> Result<(), ParsePathError> {
     check_word(label, LABEL_BYTES_MAX, Kind::EmptyStep, Kind::LabelTooLong)
 }
 
-/// Checks that a text can be the name of an attribute: 1 to [`NAME_BYTES_MAX`] bytes without
-/// control characters. The text is the name itself, without escapes.
+/// Checks that a string is a valid attribute name: 1 to [`NAME_BYTES_MAX`] bytes without control characters. Pass the
+/// name itself, without escapes.
 ///
 /// # Errors
 ///
-/// `EmptyName`, `NameTooLong`, or `ControlCharacter` with its place.
+/// `EmptyName`, `NameTooLong`, or `ControlCharacter` with its position.
 pub fn check_name(name: &str) -> Result<(), ParsePathError> {
     check_word(name, NAME_BYTES_MAX, Kind::EmptyName, Kind::NameTooLong)
 }
@@ -34,7 +33,7 @@ fn check_word(word: &str, max: usize, empty: Kind, long: Kind) -> Result<(), Par
     if word.len() > max {
         return Err(ParsePathError::new(long, 0));
     }
-    // Most words are of ASCII, in which control characters are single bytes.
+    // Fast path: most words are ASCII, where each control character is a single byte.
     if word.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
         return Ok(());
     }
@@ -44,13 +43,13 @@ fn check_word(word: &str, max: usize, empty: Kind, long: Kind) -> Result<(), Par
     }
 }
 
-/// What a byte means to the reader.
+/// The syntactic class of a byte.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Class {
     Plain,
     /// `. / # ? * ~`
     Syntax,
-    /// `& =`: syntax in a query and in `#a=t`, escaped everywhere.
+    /// `&` and `=`. They are syntax only in a query and in `#a=t`, but the canonical form escapes them everywhere else.
     Pair,
     Backslash,
     /// A control character of one byte.
@@ -98,7 +97,7 @@ pub(crate) fn escape_into(out: &mut String, word: &str) {
     }
 }
 
-/// The word that a canonical spelling stands for.
+/// Removes the escapes from a canonical spelling.
 pub(crate) fn unescape(text: &str) -> Cow<'_, str> {
     if !text.contains('\\') {
         return Cow::Borrowed(text);
@@ -114,7 +113,7 @@ pub(crate) fn unescape(text: &str) -> Cow<'_, str> {
     Cow::Owned(word)
 }
 
-/// Whether a canonical step spells this label. A displaced step spells none.
+/// Returns whether a canonical step represents this label. A displaced step never matches a label.
 pub(crate) fn spells(step: &str, label: &str) -> bool {
     let mut label = label.bytes();
     let mut step = step.bytes();
@@ -131,7 +130,7 @@ pub(crate) fn spells(step: &str, label: &str) -> bool {
     label.next().is_none()
 }
 
-/// Where the first unescaped `needle` of a canonical spelling stands.
+/// Returns the offset of the first unescaped `needle` in a canonical spelling.
 pub(crate) fn find_unescaped(text: &str, needle: u8) -> Option<usize> {
     let bytes = text.as_bytes();
     let mut at = 0;
@@ -147,7 +146,7 @@ pub(crate) fn find_unescaped(text: &str, needle: u8) -> Option<usize> {
     }
 }
 
-/// Where the last unescaped dot of a canonical spelling stands.
+/// Returns the offset of the last unescaped dot in a canonical spelling.
 pub(crate) fn rfind_dot(text: &str) -> Option<usize> {
     let bytes = text.as_bytes();
     let mut end = bytes.len();
@@ -166,7 +165,7 @@ pub(crate) fn rfind_dot(text: &str) -> Option<usize> {
     None
 }
 
-/// What kind of word is read; it decides which bytes end it and which are refused.
+/// The kind of word being parsed. It determines which bytes end the word and which are rejected.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Word {
     Label,
@@ -174,10 +173,10 @@ pub(crate) enum Word {
     Text,
 }
 
-/// Reads a text from left to right.
+/// Reads a string from left to right.
 ///
-/// Up to `copied` the canonical spelling is in `printed`; from there to `at` it is the text's own.
-/// Without `printed` it is the text's own from the start.
+/// The canonical spelling up to `copied` is in `printed`, and the input from there to `at` is already canonical. If
+/// there is no `printed`, all input so far is canonical.
 pub(crate) struct Reader<'a> {
     text: &'a str,
     at: usize,
@@ -246,7 +245,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Passes over `bytes` of the text and prints `instead` for them.
+    /// Skips `bytes` bytes of input, and writes `instead` to the canonical output.
     pub(crate) fn replace(&mut self, bytes: usize, instead: &str) -> Result<(), ParsePathError> {
         let start = self.at;
         self.flush()?.push_str(instead);
@@ -258,7 +257,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// How long the canonical spelling is up to here.
+    /// Returns the length of the canonical spelling so far, in bytes.
     pub(crate) fn printed_bytes(&self) -> usize {
         self.printed.as_ref().map_or(0, String::len) + self.at - self.copied
     }
@@ -285,8 +284,7 @@ impl<'a> Reader<'a> {
         Ok(Cow::Owned(self.printed.unwrap_or_default()))
     }
 
-    /// Reads a label, name or text up to the syntax that ends it, and returns how many bytes of
-    /// the text it takes.
+    /// Reads a label, name or text up to its delimiter, and returns the number of input bytes consumed.
     pub(crate) fn word(&mut self, word: Word) -> Result<usize, ParsePathError> {
         let start = self.at;
         let mut escapes = 0;

@@ -1,9 +1,11 @@
 //! Paths, patterns and global addresses of a reactive tree.
 //!
-//! A path names one node below the root of a tree: `orders.o1.status`; `#3` is the fourth child,
-//! `#colour=red` the first child with that attribute, `#parent` the bag around. A query after the
-//! last step names attributes: `orders.o1?colour`. A pattern names many nodes: `*` is one step,
-//! `**` any number of them. An address says whose tree is meant: `machine/process/store/path`.
+//! A *path* identifies one node below the root of a tree, such as `orders.o1.status`. The step `#3` selects the fourth
+//! child, `#colour=red` the first child with that attribute, and `#parent` the enclosing bag. A query after the last
+//! step selects attributes: `orders.o1?colour`.
+//!
+//! A *pattern* matches many nodes: `*` matches one step, and `**` any number of steps. An *address* is a path prefixed
+//! with the store that it belongs to: `machine/process/store/path`.
 //!
 //! ```
 //! use dhlrs_path::{Address, Path, Pattern, Step};
@@ -12,7 +14,7 @@
 //! assert_eq!(path.to_string(), "orders.#3.status");
 //! assert_eq!(path.steps().nth(1), Some(Step::Index(3)));
 //!
-//! // A label may hold anything but control characters; syntax in it is escaped when printed.
+//! // A label may contain anything but control characters. Syntax characters are escaped when printed.
 //! let path = Path::default().child("v1.5")?.child("a=b")?;
 //! assert_eq!(path.as_str(), r"v1\.5.a\=b");
 //!
@@ -25,9 +27,9 @@
 //! # Ok::<(), dhlrs_path::ParsePathError>(())
 //! ```
 //!
-//! Every text that is accepted has one canonical spelling, which is kept and printed: `parse(print(p)) == p`. Parsing a
-//! borrowed path that is already spelled so allocates nothing. Parsing, matching and comparing are iterative and bounded by
-//! the limits below.
+//! Every valid input has one canonical spelling, which is stored and printed: `parse(print(p)) == p`. Parsing a
+//! borrowed path that is already canonical does not allocate. Parsing, matching and comparing are iterative, and
+//! bounded by the limits below.
 //!
 //! No dependencies, no IO, `no_std` with `alloc`. Values and trees live in `dhlrs-bag`, which also looks paths up.
 

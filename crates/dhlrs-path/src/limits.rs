@@ -1,18 +1,18 @@
-//! The limits of this crate; every one is named in the error that reports it.
+//! The limits of this crate. An error for an exceeded limit states the limit.
 
-/// The longest path, as printed, its query included.
+/// The maximum printed length of a path in bytes, including its query.
 pub const PATH_BYTES_MAX: usize = 1024;
 
-/// The longest pattern, as written and as printed. It leaves room for the `.**` that
-/// [`Pattern::subtree_of`](crate::Pattern::subtree_of) puts behind the longest path.
+/// The maximum length of a pattern in bytes, both as written and as printed. It leaves room for the `.**` that
+/// [`Pattern::subtree_of`](crate::Pattern::subtree_of) appends to the longest path.
 pub const PATTERN_BYTES_MAX: usize = PATH_BYTES_MAX + 3;
 
-/// The most steps of a path, and the most steps other than `**` of a pattern.
+/// The maximum number of steps in a path or pattern. `**` steps are not counted.
 pub const DEPTH_MAX: usize = 64;
 
-/// The longest label, without the escapes of its spelling. The shortest has one byte.
+/// The maximum length of an unescaped label in bytes. A label must not be empty.
 pub const LABEL_BYTES_MAX: usize = 255;
 
-/// The longest name of an attribute, a machine, a process or a store, without the escapes of its
-/// spelling. The shortest has one byte.
+/// The maximum length in bytes of the unescaped name of an attribute, a machine, a process or a store. A name must not
+/// be empty.
 pub const NAME_BYTES_MAX: usize = 255;

@@ -15,27 +15,26 @@ use crate::limits::{DEPTH_MAX, LABEL_BYTES_MAX, PATH_BYTES_MAX};
 use crate::query::Query;
 use crate::step::{Step, StepTexts, Steps};
 
-/// Room for most paths, so that a path which is put together from labels is allocated once.
+/// The initial capacity of a path that is built from labels. Most paths then need only one allocation.
 const USUAL_BYTES: usize = 32;
 
-/// A path below the root of one tree, maybe with a query for attributes behind it.
+/// A path below the root of a tree, optionally followed by a query for attributes.
 ///
-/// Equality, order and hash are those of the canonical spelling. The order is the order of that
-/// text, not of the tree.
+/// Paths are compared and hashed by their canonical string. They therefore sort as strings, not in tree order.
 #[derive(Clone)]
 pub struct Path<'a> {
-    // Invariant: valid and canonically spelled, so that steps are cut without looking back.
+    // Invariant: valid and canonically spelled, so that steps can be split in one forward pass.
     text: Cow<'a, str>,
-    // Where the query's `?` stands, or the length.
+    // The offset of the query's `?`, or the length if there is no query.
     steps_end: usize,
     depth: usize,
     form: Form,
 }
 
-/// What the steps of a path are; of two forms, what holds steps of both is the later.
+/// The kinds of step that a path contains. If several variants apply to a path, the last of them is used.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Form {
-    /// Labels, spelled as they are.
+    /// Only labels, without escapes.
     PlainLabels,
     /// Labels, some of them with escapes.
     Labels,
@@ -61,13 +60,12 @@ impl<'a> Path<'a> {
         form: Form::PlainLabels,
     };
 
-    /// Reads a path. One pass; a text that is spelled canonically is borrowed, and nothing is
-    /// allocated.
+    /// Parses a path in one pass. Canonical input is borrowed without allocating.
     ///
     /// # Errors
     ///
-    /// The first thing from the left that is wrong, with its byte; a text of more than
-    /// [`PATH_BYTES_MAX`] bytes is not looked at.
+    /// Returns the first error, with its byte offset. Input longer than [`PATH_BYTES_MAX`] bytes is rejected without
+    /// being parsed.
     pub fn parse(text: &'a str) -> Result<Self, ParsePathError> {
         if let Some(depth) = plain_depth(text) {
             return Ok(Self {
@@ -100,7 +98,7 @@ impl<'a> Path<'a> {
         })
     }
 
-    /// Takes a text that is known to be canonical and within the limits.
+    /// Wraps a string that is known to be canonical and within the limits.
     pub(crate) fn trusted(text: Cow<'a, str>) -> Self {
         let steps_end = find_unescaped(&text, b'?').unwrap_or(text.len());
         let steps = StepTexts::new(&text[..steps_end]);
@@ -118,12 +116,12 @@ impl<'a> Path<'a> {
         }
     }
 
-    /// The path of these labels, from the root on. The labels are not escaped.
+    /// Builds a path from labels, starting at the root. Pass the labels without escapes.
     ///
     /// # Errors
     ///
-    /// `EmptyStep`, `LabelTooLong`, `ControlCharacter`, `TooDeep` or `PathTooLong`, with the byte
-    /// of the path that was being printed.
+    /// `EmptyStep`, `LabelTooLong`, `ControlCharacter`, `TooDeep` or `PathTooLong`, with the byte offset in the
+    /// resulting path.
     pub fn from_labels<L: AsRef<str>>(
         labels: impl IntoIterator<Item = L>,
     ) -> Result<Path<'static>, ParsePathError> {
@@ -139,7 +137,7 @@ impl<'a> Path<'a> {
         &self.text
     }
 
-    /// The same path with a text of its own.
+    /// Converts to a path that owns its string.
     pub fn into_owned(self) -> Path<'static> {
         Path {
             text: Cow::Owned(self.text.into_owned()),
@@ -147,7 +145,7 @@ impl<'a> Path<'a> {
         }
     }
 
-    /// The same path, borrowing this one's text. Never allocates.
+    /// Returns an equal path that borrows the string of `self`. Never allocates.
     pub fn borrowed(&self) -> Path<'_> {
         Path {
             text: Cow::Borrowed(&self.text),
@@ -159,22 +157,22 @@ impl<'a> Path<'a> {
         &self.text[..self.steps_end]
     }
 
-    /// The steps, from the root on.
+    /// Returns the steps, starting at the root.
     pub fn steps(&self) -> Steps<'_> {
         Steps::new(self.step_texts())
     }
 
-    /// The canonical spellings of the steps, from the root on. Never allocates.
+    /// Returns the canonical spellings of the steps, starting at the root. Never allocates.
     pub fn step_texts(&self) -> StepTexts<'_> {
         StepTexts::new(self.steps_text())
     }
 
-    /// The last step; none of the root.
+    /// Returns the last step; `None` for the root.
     pub fn last(&self) -> Option<Step<'_>> {
         self.steps().next_back()
     }
 
-    /// How many steps there are. O(1).
+    /// Returns the number of steps. O(1).
     pub fn depth(&self) -> usize {
         self.depth
     }
@@ -184,24 +182,23 @@ impl<'a> Path<'a> {
         self.depth == 0
     }
 
-    /// Whether every step is a label: then the path names one place in every tree. O(1).
+    /// Whether every step is a label, so that the path means the same location in every tree. O(1).
     pub fn labels_only(&self) -> bool {
         self.form != Form::Steps
     }
 
-    /// The labels, from the root on, if every step is a label that is spelled as it is; none if a
-    /// step is of another form or holds an escape. The fastest way through a path: never
-    /// allocates.
+    /// Returns the labels, starting at the root, if every step is a label without escapes. Otherwise returns `None`.
+    /// This is the fastest way to iterate over a path, and never allocates.
     pub fn plain_labels(&self) -> Option<impl Iterator<Item = &str> + Clone> {
         (self.form == Form::PlainLabels).then(|| PlainLabels(self.steps_text()))
     }
 
-    /// Which attributes are meant, if any.
+    /// Returns the path's attribute query, if any.
     pub fn query(&self) -> Option<Query<'_>> {
         self.text.get(self.steps_end + 1..).map(Query::of)
     }
 
-    /// The path without its query. Never allocates.
+    /// Returns the path without its query. Never allocates.
     pub fn without_query(&self) -> Path<'_> {
         Path {
             text: Cow::Borrowed(self.steps_text()),
@@ -209,8 +206,8 @@ impl<'a> Path<'a> {
         }
     }
 
-    /// The path with a query for these attributes in place of its own; without names, for all of
-    /// them. The names are not escaped.
+    /// Returns the path with its query replaced by a query for these attributes, or for all attributes if there are no
+    /// names. The names are given without escapes.
     ///
     /// # Errors
     ///
@@ -238,8 +235,8 @@ impl<'a> Path<'a> {
         })
     }
 
-    /// The path without its last step and without a query; none of the root. This is about the
-    /// spelling: the parent of `a.#parent` is `a`. Never allocates.
+    /// Returns the path without its last step and without a query; `None` for the root. The operation is purely
+    /// syntactic: the parent of `a.#parent` is `a`. Never allocates.
     pub fn parent(&self) -> Option<Path<'_>> {
         let mut texts = self.step_texts();
         let last = texts.next_back()?;
@@ -249,25 +246,25 @@ impl<'a> Path<'a> {
         )))
     }
 
-    /// The first so many steps, without a query; the whole path if it has no more. Never allocates.
+    /// Returns the first `steps` steps, without a query; the whole path if the path is shorter. Never allocates.
     pub fn head(&self, steps: usize) -> Path<'_> {
         let texts = self.step_texts().take(steps);
         let bytes: usize = texts.map(|text| text.len() + 1).sum();
         Path::trusted(Cow::Borrowed(&self.text[..bytes.saturating_sub(1)]))
     }
 
-    /// The last so many steps, without a query; the whole path if it has no more. Never allocates.
+    /// Returns the last `steps` steps, without a query; the whole path if the path is shorter. Never allocates.
     pub fn tail(&self, steps: usize) -> Path<'_> {
         let mut texts = self.step_texts();
         let mut start = self.steps_end;
         for text in texts.by_ref().rev().take(steps) {
-            // The dot before the step that was taken last is not part of the tail.
+            // The dot before the tail's first step is not part of the tail.
             start -= text.len() + usize::from(start < self.steps_end);
         }
         Path::trusted(Cow::Borrowed(&self.text[start..self.steps_end]))
     }
 
-    /// The path of a child, without a query. The label is not escaped.
+    /// Returns the path of a child, without a query. Pass the label without escapes.
     ///
     /// # Errors
     ///
@@ -281,7 +278,7 @@ impl<'a> Path<'a> {
         Ok(path)
     }
 
-    /// This path's steps, then the other's steps and query. This path's query is left out.
+    /// Appends the steps and the query of `below` to this path's steps. This path's own query is dropped.
     ///
     /// # Errors
     ///
@@ -308,13 +305,13 @@ impl<'a> Path<'a> {
         })
     }
 
-    /// Whether this path begins with the other one's steps. Queries do not count.
+    /// Returns whether this path begins with the steps of `prefix`. Queries are ignored.
     pub fn starts_with(&self, prefix: &Path<'_>) -> bool {
         self.strip_prefix(prefix).is_some()
     }
 
-    /// The steps after the prefix, with this path's query. `None` if this path does not begin with the prefix's steps. Never
-    /// allocates.
+    /// Returns the steps after the prefix, with this path's query. `None` if this path does not begin with the prefix's
+    /// steps. Never allocates.
     pub fn strip_prefix(&self, prefix: &Path<'_>) -> Option<Path<'_>> {
         let rest = self.text.strip_prefix(prefix.steps_text())?;
         let rest = match rest.as_bytes().first() {
@@ -354,8 +351,8 @@ impl<'a> Path<'a> {
     }
 }
 
-/// How many steps a text has that is nothing but sound labels without escapes, as most paths are:
-/// one look at each byte. None is for the reader to judge.
+/// Fast path: the depth of input that consists only of valid labels without escapes, as most paths do. `None`: the full
+/// parser must decide.
 fn plain_depth(text: &str) -> Option<usize> {
     if text.len() > PATH_BYTES_MAX {
         return None;
@@ -378,8 +375,7 @@ fn plain_depth(text: &str) -> Option<usize> {
     (depth <= DEPTH_MAX).then_some(depth)
 }
 
-/// Reads one step with what stands before and behind it, up to the `.`, the `?` or the end, and
-/// returns whether it is nothing but a label.
+/// Parses one step with its prefix and suffix, up to the `.`, the `?` or the end. Returns whether it is a plain label.
 fn read_step(reader: &mut Reader<'_>) -> Result<bool, ParsePathError> {
     let mut label_only = true;
     while reader.rest().starts_with("../") {
@@ -397,7 +393,7 @@ fn read_step(reader: &mut Reader<'_>) -> Result<bool, ParsePathError> {
         Some(b'*') => return reader.fail(Kind::Wildcard, start),
         _ => {
             let depth = reader.count_step();
-            // An empty step is the nearer mistake, wherever it stands.
+            // Prefer reporting an empty step wherever that applies, because that error is more helpful.
             if !matches!(reader.peek(), None | Some(b'.' | b'?')) {
                 depth?;
             }
@@ -449,7 +445,7 @@ fn read_hash_step(reader: &mut Reader<'_>) -> Result<(), ParsePathError> {
     }
 }
 
-/// What is left of a path without escapes.
+/// The remaining labels of a path without escapes.
 #[derive(Clone)]
 struct PlainLabels<'a>(&'a str);
 

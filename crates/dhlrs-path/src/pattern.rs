@@ -14,28 +14,29 @@ use crate::query::Query;
 use crate::relation::{self, Token, Tokens};
 use crate::step::{Step, StepTexts};
 
-/// The places of a tree whose labels fit: a label fits itself, `*` any one, `**` any number of
-/// them, also none. A query behind it means attributes of the nodes there.
+/// A pattern that matches paths by their labels. A label matches itself, `*` matches any one label, and `**` matches
+/// zero or more labels. A trailing query selects attributes of the matching nodes.
 ///
-/// Kept in canonical form: in a row of wildcards every `*` stands first and one `**` last, so that
-/// patterns that differ only there are equal.
+/// Patterns are stored in canonical form: in a sequence of wildcards, every `*` comes first and a single `**` last.
+/// Patterns that differ only in that order are equal.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Pattern {
-    // Invariant: valid and canonical, as of a `Path`.
+    // Invariant: valid and canonical, as in a `Path`.
     text: String,
     steps_end: usize,
 }
 
 impl Pattern {
-    /// Reads a pattern.
+    /// Parses a pattern.
     ///
     /// # Errors
     ///
-    /// The first thing from the left that is wrong, with its byte. Patterns hold no `#` steps; a
-    /// text of more than [`PATTERN_BYTES_MAX`] bytes is not looked at.
+    /// Returns the first error, with its byte offset. Patterns cannot contain `#` steps. Input longer than
+    /// [`PATTERN_BYTES_MAX`] bytes is rejected without being parsed.
     pub fn parse(text: &str) -> Result<Self, ParsePathError> {
         let mut reader = Reader::new(text, PATTERN_BYTES_MAX, Kind::PatternTooLong)?;
-        // What is printed instead of the text, so that wildcards can change places.
+        // Wildcards are collected in this variable rather than copied from the source text, so that they can be
+        // reordered.
         let mut wildcards = Wildcards::default();
         let mut is_first = true;
         if !matches!(reader.peek(), None | Some(b'?')) {
@@ -67,7 +68,7 @@ impl Pattern {
         })
     }
 
-    /// The pattern of a path's node and everything below it. The path's query is left out.
+    /// Returns the pattern that matches the node at `path` and all its descendants. The path's query is dropped.
     ///
     /// # Errors
     ///
@@ -87,15 +88,14 @@ impl Pattern {
         &self.text[..self.steps_end]
     }
 
-    /// The steps, from the root on.
+    /// Returns the steps, starting at the root.
     pub fn steps(&self) -> PatternSteps<'_> {
         PatternSteps {
             texts: self.step_texts(),
         }
     }
 
-    /// The canonical spellings of the steps, from the root on; wildcards are `*` and `**`. Never
-    /// allocates.
+    /// Returns the canonical spellings of the steps, starting at the root; wildcards are `*` and `**`. Never allocates.
     pub fn step_texts(&self) -> StepTexts<'_> {
         StepTexts::new(self.steps_text())
     }
@@ -104,12 +104,12 @@ impl Pattern {
         Tokens::new(self.step_texts())
     }
 
-    /// Which attributes are meant, if any.
+    /// Returns the pattern's attribute query, if any.
     pub fn query(&self) -> Option<Query<'_>> {
         self.text.get(self.steps_end + 1..).map(Query::of)
     }
 
-    /// The pattern without its query.
+    /// Returns the pattern without its query.
     pub fn without_query(&self) -> Self {
         Self {
             text: self.steps_text().to_owned(),
@@ -117,8 +117,8 @@ impl Pattern {
         }
     }
 
-    /// Whether the place with these labels fits. The labels are not escaped, and the query does
-    /// not count. Never allocates; at worst the product of both lengths.
+    /// Whether the path with these unescaped labels matches. The query is ignored. Never allocates; the worst-case time
+    /// is the product of both lengths.
     pub fn matches<L: AsRef<str>>(
         &self,
         labels: impl IntoIterator<Item = L, IntoIter: Clone>,
@@ -128,8 +128,7 @@ impl Pattern {
         })
     }
 
-    /// Whether the path's place fits; a path with `#` steps never does. Queries do not count. Never
-    /// allocates.
+    /// Whether the path matches. A path with `#` steps never matches. Queries are ignored. Never allocates.
     pub fn matches_path(&self, path: &Path<'_>) -> bool {
         has_no_hash_step(path)
             && relation::matches(self.tokens(), path.step_texts(), |step, other| {
@@ -137,23 +136,22 @@ impl Pattern {
             })
     }
 
-    /// Whether every place that fits the other pattern fits this one. Queries do not count.
+    /// Whether every path that matches the other pattern also matches this pattern. Queries are ignored.
     pub fn includes(&self, other: &Self) -> bool {
         relation::includes(self.tokens(), other.tokens())
     }
 
-    /// Whether some place fits both patterns. Queries do not count.
+    /// Whether some path matches both patterns. Queries are ignored.
     pub fn intersects(&self, other: &Self) -> bool {
         relation::intersects(self.tokens(), other.tokens())
     }
 
-    /// Whether the path's place or one below it fits; never for a path with `#` steps. Never
-    /// allocates.
+    /// Whether the path or any path below it matches. Always false for a path with `#` steps. Never allocates.
     pub fn intersects_subtree(&self, path: &Path<'_>) -> bool {
         has_no_hash_step(path) && relation::reaches(self.tokens(), path.step_texts())
     }
 
-    /// The steps before the first wildcard, as a path.
+    /// Returns the steps before the first wildcard, as a path.
     pub fn literal_prefix(&self) -> Path<'_> {
         let mut end = 0;
         for (token, text) in self.tokens().zip(self.step_texts()) {
@@ -165,10 +163,10 @@ impl Pattern {
         Path::trusted(Cow::Borrowed(&self.text[..end]))
     }
 
-    /// The pattern as a path with its query, if it has no wildcard.
+    /// Returns the pattern as a path with its query, if it has no wildcard.
     pub fn as_path(&self) -> Option<Path<'_>> {
         let is_literal = self.tokens().all(|token| matches!(token, Token::Step(_)));
-        // A pattern may be a little longer than a path.
+        // Parsing can fail, because the length limit for patterns is slightly higher than for paths.
         is_literal.then(|| Path::parse(&self.text).ok()).flatten()
     }
 }
@@ -237,21 +235,20 @@ impl Wildcards {
 pub enum PatternStep<'a> {
     /// The child with this label.
     Label(Cow<'a, str>),
-    /// The child that shows this label but lost it to another one: `label~HEX`.
+    /// A child that lost its label to a sibling with the same label: `label~HEX`.
     Displaced {
-        /// The label that both children show.
+        /// The label that both children claim.
         label: Cow<'a, str>,
-        /// The id of the child that is meant: 32 lowercase hex digits.
+        /// The id of the displaced child: 32 lowercase hex digits.
         hex: &'a str,
     },
     /// `*`: any child.
     Any,
-    /// `**`: any number of steps, also none.
+    /// `**`: zero or more steps.
     AnyDepth,
 }
 
-/// The steps of a pattern, from the root on. Allocates only for labels that are spelled with
-/// escapes.
+/// The steps of a pattern, starting at the root. Allocates only for labels that are spelled with escapes.
 #[derive(Debug, Clone)]
 pub struct PatternSteps<'a> {
     texts: StepTexts<'a>,
@@ -293,7 +290,7 @@ impl TryFrom<&str> for Pattern {
     }
 }
 
-/// The pattern that only this path's place fits.
+/// The pattern that matches only this path.
 impl TryFrom<&Path<'_>> for Pattern {
     type Error = ParsePathError;
 

@@ -1,21 +1,21 @@
-//! The query after the last step: which attributes are meant.
+//! The query after the last step, which selects attributes.
 
 use alloc::borrow::Cow;
 use core::iter::FusedIterator;
 
 use crate::grammar::{find_unescaped, unescape};
 
-/// Which attributes a path or pattern means.
+/// The attributes that a path or pattern selects.
 #[derive(Debug, Clone)]
 pub enum Query<'a> {
-    /// `?`: all of them.
+    /// `?`: all attributes.
     All,
-    /// `?a&b`: these, at least one.
+    /// `?a&b`: the listed attributes. The list is never empty.
     Names(Names<'a>),
 }
 
 impl<'a> Query<'a> {
-    /// Reads what stands behind the `?` in canonical spelling.
+    /// Parses the canonical text after the `?`.
     pub(crate) fn of(text: &'a str) -> Self {
         match text {
             "" => Self::All,
@@ -23,7 +23,8 @@ impl<'a> Query<'a> {
         }
     }
 
-    /// The names in the order in which they were written; none if all attributes are meant.
+    /// Returns the attribute names in the order in which they were written. The iterator is empty if the query selects
+    /// all attributes.
     pub fn names(&self) -> Names<'a> {
         match self {
             Self::All => Names { rest: None },
@@ -31,7 +32,7 @@ impl<'a> Query<'a> {
         }
     }
 
-    /// Whether the attribute is meant.
+    /// Returns whether the query selects this attribute.
     pub fn includes(&self, name: &str) -> bool {
         match self {
             Self::All => true,

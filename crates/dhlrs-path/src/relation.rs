@@ -1,5 +1,5 @@
-//! What patterns have to do with places and with each other. All of it compares canonical
-//! spellings, is iterative, and takes at most the product of both lengths.
+//! Relations of patterns to paths and to other patterns. All functions compare canonical spellings, are iterative, and
+//! take time at most proportional to the product of both lengths.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -43,8 +43,8 @@ impl<'a> Iterator for Tokens<'a> {
     }
 }
 
-/// Whether the words fit the pattern. Only the last `**` is ever tried again: what an earlier one
-/// could reach by taking more, the last one can too.
+/// Whether the words match the pattern. Backtracking to the last `**` is enough, because it can reach everything that
+/// an earlier `**` could.
 pub(crate) fn matches<'p, W>(
     mut pattern: Tokens<'p>,
     mut words: impl Iterator<Item = W> + Clone,
@@ -80,7 +80,7 @@ pub(crate) fn matches<'p, W>(
     }
 }
 
-/// Whether the steps, or more steps that begin with them, fit the pattern.
+/// Whether the steps, or an extension of them, match the pattern.
 pub(crate) fn reaches(mut pattern: Tokens<'_>, steps: StepTexts<'_>) -> bool {
     for step in steps {
         match pattern.next() {
@@ -93,23 +93,22 @@ pub(crate) fn reaches(mut pattern: Tokens<'_>, steps: StepTexts<'_>) -> bool {
     true
 }
 
-/// Whether everything that fits `narrow` fits `wide`.
+/// Whether every path that matches `narrow` also matches `wide`.
 ///
-/// A row of wildcards of `wide` that holds a `**` takes any number of steps from a least one on.
-/// What stands between two such rows begins and ends with a label, so it has to stand whole within
-/// one piece of `narrow` between two `**`: otherwise a longer run of labels that `wide` does not
-/// know, in the place of that `**`, would not fit. So `narrow` is matched as if it were a text, in
-/// which a `*` is an unknown label and a `**` counts no step.
+/// In `wide`, a sequence of wildcards that contains `**` matches any number of steps from some minimum upward. The
+/// segment between two such sequences begins and ends with a label, so it must match entirely within one segment of
+/// `narrow` between two `**`. Otherwise that `**` could expand to labels that `wide` does not contain, and the match
+/// would fail. `narrow` is therefore matched like a plain path, in which `*` is an unknown label and `**` adds no step.
 pub(crate) fn includes(wide: Tokens<'_>, narrow: Tokens<'_>) -> bool {
     let narrow: Vec<_> = narrow.collect();
-    // How many steps at least the first `i` tokens take.
+    // `least[i]` is the minimum number of steps that the first `i` tokens match.
     let mut least = Vec::with_capacity(narrow.len() + 1);
     least.push(0_usize);
     for token in &narrow {
         let before = least.last().copied().unwrap_or_default();
         least.push(before + usize::from(*token != Token::AnyDepth));
     }
-    // Which of the first `i` tokens the part of `wide` so far can take.
+    // `reached[i]` is true if the part of `wide` processed so far can match the first `i` tokens of `narrow`.
     let mut reached = vec![false; narrow.len() + 1];
     reached[0] = true;
     for part in parts(wide) {
@@ -140,7 +139,7 @@ pub(crate) fn includes(wide: Tokens<'_>, narrow: Tokens<'_>) -> bool {
 }
 
 enum Part<'a> {
-    /// A row of wildcards with a `**` in it.
+    /// A sequence of wildcards that contains `**`.
     Gap {
         least: usize,
     },
@@ -149,7 +148,7 @@ enum Part<'a> {
 
 fn parts(tokens: Tokens<'_>) -> Vec<Part<'_>> {
     let mut parts = Vec::new();
-    // Canonical: the `*` of a row stand before its `**`.
+    // In canonical form, each `*` of a sequence precedes its `**`.
     let mut singles = 0;
     for token in tokens {
         match token {
@@ -169,17 +168,17 @@ fn parts(tokens: Tokens<'_>) -> Vec<Part<'_>> {
     parts
 }
 
-/// Whether something fits both.
+/// Whether some path matches both patterns.
 pub(crate) fn intersects(left: Tokens<'_>, right: Tokens<'_>) -> bool {
     let right: Vec<_> = right.collect();
     let end = right.len();
-    // Whether some text fits all of `left` so far and the first `i` tokens of `right`.
+    // Whether some path matches all of `left` so far and the first `i` tokens of `right`.
     let mut reached = vec![false; end + 1];
     reached[0] = true;
     pass_any_depth(&mut reached, &right);
     for token in left {
         if token == Token::AnyDepth {
-            // It takes whatever one instance of any token of `right` is.
+            // A `**` in `left` can consume any token of `right`.
             for at in 0..end {
                 reached[at + 1] |= reached[at];
             }
@@ -202,7 +201,7 @@ pub(crate) fn intersects(left: Tokens<'_>, right: Tokens<'_>) -> bool {
     reached[end]
 }
 
-/// A `**` may take nothing.
+/// Advances past each `**`, because it may match zero steps.
 fn pass_any_depth(reached: &mut [bool], tokens: &[Token<'_>]) {
     for (at, token) in tokens.iter().enumerate() {
         if *token == Token::AnyDepth {

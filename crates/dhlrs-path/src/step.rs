@@ -13,31 +13,30 @@ use crate::grammar::{escape_into, find_unescaped, rfind_dot, unescape};
 pub enum Step<'a> {
     /// The child with this label.
     Label(Cow<'a, str>),
-    /// The child that shows this label but lost it to another one: `label~HEX`.
+    /// A child that lost its label to a sibling with the same label: `label~HEX`.
     Displaced {
-        /// The label that both children show.
+        /// The label that both children claim.
         label: Cow<'a, str>,
-        /// The id of the child that is meant: 32 lowercase hex digits.
+        /// The id of the displaced child: 32 lowercase hex digits.
         hex: &'a str,
     },
-    /// The child at a place: 0 is the first, -1 the last. A number beyond 64 bits, which is the place
-    /// of no child, is the largest or the smallest one.
+    /// The child at an index: 0 is the first, -1 the last. A number beyond 64 bits saturates, and selects no child.
     Index(i64),
-    /// The first child with an attribute that is this Text, or another scalar that prints so.
+    /// The first child whose attribute `name` is a scalar that prints as `text`.
     Attribute {
         /// The attribute.
         name: Cow<'a, str>,
         /// The text that the value has to print as.
         text: Cow<'a, str>,
     },
-    /// The first child whose value is this Text, or another scalar that prints so.
+    /// The first child whose value is a scalar that prints as this string.
     Value(Cow<'a, str>),
-    /// The bag around.
+    /// The parent bag.
     Parent,
 }
 
 impl<'a> Step<'a> {
-    /// The step that a canonical spelling stands for.
+    /// Parses a step in canonical spelling.
     pub(crate) fn of(text: &'a str) -> Self {
         let Some(rest) = text.strip_prefix('#') else {
             if !text.bytes().any(|byte| byte == b'~' || byte == b'\\') {
@@ -60,17 +59,17 @@ impl<'a> Step<'a> {
             None => match rest.parse() {
                 Ok(index) => Self::Index(index),
                 Err(error) => match error.kind() {
-                    // No bag has so many children.
+                    // Saturating is safe, because no bag has this many children.
                     IntErrorKind::PosOverflow => Self::Index(i64::MAX),
                     IntErrorKind::NegOverflow => Self::Index(i64::MIN),
-                    // What is no index was checked to be `#parent`.
+                    // Parsing has verified that a step other than an index is `#parent`.
                     _ => Self::Parent,
                 },
             },
         }
     }
 
-    /// The label, if the step is nothing but one.
+    /// Returns the label if this is a plain label step.
     pub fn label(&self) -> Option<&str> {
         match self {
             Self::Label(label) => Some(label),
@@ -106,7 +105,7 @@ impl fmt::Display for Step<'_> {
     }
 }
 
-/// The steps of a path, from the root on. Allocates only for words that are spelled with escapes.
+/// The steps of a path, starting at the root. Allocates only for words that are spelled with escapes.
 #[derive(Debug, Clone)]
 pub struct Steps<'a> {
     texts: StepTexts<'a>,
@@ -135,15 +134,15 @@ impl DoubleEndedIterator for Steps<'_> {
 
 impl FusedIterator for Steps<'_> {}
 
-/// The canonical spellings of the steps of a path or pattern, from the root on. Two steps are equal if and only if their
-/// spellings are equal. Never allocates.
+/// The canonical spellings of the steps of a path or pattern, starting at the root. Two steps are equal if and only if
+/// their spellings are equal. Never allocates.
 #[derive(Debug, Clone)]
 pub struct StepTexts<'a> {
     rest: Option<&'a str>,
 }
 
 impl<'a> StepTexts<'a> {
-    /// Cuts a canonical spelling without its query.
+    /// Splits a canonical spelling into steps. `text` must not include a query.
     pub(crate) fn new(text: &'a str) -> Self {
         Self {
             rest: (!text.is_empty()).then_some(text),

@@ -9,7 +9,7 @@ use crate::{PolicyError, PolicyErrorKind, PolicyName};
 
 const PREFIX: &str = "merge:";
 
-/// The most bytes of a pattern that a policy is bound to.
+/// The maximum size in bytes of a pattern that a policy is bound to.
 pub const BOUND_PATTERN_BYTES_MAX: usize = NAME_BYTES_MAX - PREFIX.len();
 
 /// The policies of the paths of one store.
@@ -20,7 +20,8 @@ pub struct PolicyBindings {
 }
 
 impl PolicyBindings {
-    /// Reads the attributes `merge:PATTERN` of a root. Those with an invalid pattern or name are ignored.
+    /// Reads the attributes `merge:PATTERN` of a tree's root node. Attributes with an invalid pattern or name are
+    /// ignored.
     #[must_use]
     pub fn of_root(attributes: &Attributes) -> Self {
         let bindings = attributes.iter().filter_map(|(name, value)| {
@@ -33,16 +34,16 @@ impl PolicyBindings {
         Self { bindings }
     }
 
-    /// The attribute of the root that binds a policy to this pattern.
+    /// Returns the name of the root attribute that binds a policy to this pattern.
     ///
     /// # Errors
     ///
-    /// [`BadPattern`](PolicyErrorKind::BadPattern) if the pattern names attributes or the root, or is too long.
+    /// [`BadPattern`](PolicyErrorKind::BadPattern) if the pattern selects attributes or the root, or is too long.
     pub fn attribute(pattern: &Pattern) -> Result<Name, PolicyError> {
         let refuse = |message| PolicyError::new(PolicyErrorKind::BadPattern, message);
         if pattern.query().is_some() {
             return Err(refuse(format!(
-                "{pattern} names attributes, which always follow the policy `last`"
+                "{pattern} selects attributes, which always follow the policy `last`"
             )));
         }
         match pattern.as_str().len() {
@@ -58,7 +59,8 @@ impl PolicyBindings {
         }
     }
 
-    /// Whether a binding is without effect on the bags that its pattern names. A final `**` names their values too.
+    /// Whether the binding has no effect on bags that its pattern matches. A pattern that ends in `**` does affect such
+    /// bags, because it also matches the values inside them.
     #[doc(hidden)]
     #[must_use]
     pub fn passes_over_bags(pattern: &Pattern, policy: &PolicyName) -> bool {
@@ -71,12 +73,12 @@ impl PolicyBindings {
         self.bindings.is_empty()
     }
 
-    /// The bindings. Of several that match a path, the first one counts.
+    /// Returns the bindings in order of precedence. If several match a path, the first applies.
     pub fn iter(&self) -> impl Iterator<Item = &(Pattern, PolicyName)> {
         self.bindings.iter()
     }
 
-    /// The policy of a path of labels. `None`: it is `last`, which needs no shares.
+    /// Returns the policy for a path that consists of labels. `None` means the policy `last`, which needs no shares.
     #[must_use]
     pub fn policy_at(&self, path: &Path<'_>) -> Option<&PolicyName> {
         let (_, policy) = self.iter().find(|(own, _)| own.matches_path(path))?;
@@ -84,7 +86,7 @@ impl PolicyBindings {
     }
 }
 
-/// The pattern with the most labels comes first, then the least text.
+/// Patterns with more labels come first. Ties are broken by the order of their text.
 fn precedence(pattern: &Pattern) -> (Reverse<usize>, &str) {
     let is_label =
         |step: &PatternStep<'_>| !matches!(step, PatternStep::Any | PatternStep::AnyDepth);

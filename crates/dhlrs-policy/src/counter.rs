@@ -1,4 +1,5 @@
-//! The shares of a counter: a tally for each process, and the start that a `set` has written.
+//! The parts (shares) of a counter: a running total of increments for each process, and the start value written by a
+//! `set`.
 
 mod running;
 
@@ -16,7 +17,7 @@ struct Tally<'a> {
 }
 
 impl<'a> Tally<'a> {
-    /// `None`: the share is malformed.
+    /// Parses a tally. Returns `None` if the share is malformed.
     fn of(value: &'a Value) -> Option<Self> {
         let [
             Value::Int(adds),
@@ -35,15 +36,15 @@ fn tally(adds: u64, total: Value) -> Option<Value> {
     List::new(items).ok().map(Value::List)
 }
 
-/// The id, the adds and the total of a share, as the author of a start has seen them.
+/// A counter share as the author of a `set` saw it: the share's id, its number of increments, and its total.
 type Listed = ([u8; 16], u64, Value);
 
-/// The number at which a count begins, and the tallies that it replaces, sorted by id.
+/// The value that a `set` gave the counter, and the per-process totals that the `set` replaces, sorted by id.
 #[derive(Clone, Debug)]
 struct Start(Number, Vec<Listed>);
 
 impl Start {
-    /// `None`: the share is malformed.
+    /// Parses a start value. Returns `None` if the share is malformed.
     fn of(value: &Value) -> Option<Self> {
         let decoded = dhlrs_codec::decode(value.as_bytes()?, VALUE_BYTES_MAX);
         let (number, mut listed): (Value, Vec<Listed>) = decoded.ok()?;
@@ -75,7 +76,7 @@ impl Start {
         terms.into_iter().flatten()
     }
 
-    /// The write of an add. If the total of the own share would overflow, the add begins another share.
+    /// Returns the write for an add. If the total of the local share would overflow, the add starts a new share.
     fn add<'a>(
         &self,
         tallies: impl Iterator<Item = (u128, Tally<'a>)>,
@@ -83,7 +84,7 @@ impl Start {
         writer: &mut ShareWriter,
     ) -> (ShareLabel, Value) {
         let own = tallies.filter(|(id, _)| writer.owns(*id));
-        // A total that a `set` has replaced must not lend its digits behind the point to the new count.
+        // A total that a `set` has replaced must not affect the decimal scale of the new count.
         let scale = Number::of(amount)
             .and_then(|own| own.scale)
             .max(self.0.scale);
@@ -110,7 +111,7 @@ impl Start {
 pub(crate) struct Counter<'a> {
     start: Start,
     tallies: Vec<(u128, Tally<'a>)>,
-    /// The newest write of a share. `None`: there is none, so the bag node is no counter yet.
+    /// The newest write of a share. `None`: no share was written, so the bag node is not a counter yet.
     pub(crate) newest: Option<&'a Sibling>,
 }
 
@@ -168,7 +169,7 @@ impl<'a> Counter<'a> {
         self.start.add(self.tallies.iter().copied(), amount, writer)
     }
 
-    /// The value of the start that a `set` writes.
+    /// Returns the value that a `set` to `number` writes to the start share.
     pub(crate) fn restart(&self, number: &Value) -> Result<Value, PolicyError> {
         let listed = self.tallies.iter();
         let listed = listed.map(|(id, own)| (id.to_be_bytes(), own.adds, own.total));
@@ -184,13 +185,14 @@ impl<'a> Counter<'a> {
         Ok(Value::Bytes(Bytes::new(&bytes)))
     }
 
-    /// The amount that takes the count to this number.
+    /// Returns the amount to add so that the counter equals `number`.
     pub(crate) fn difference_to(&self, number: &Value) -> Option<Value> {
         exact_sum(&[Number::of(number)?, Number::of(&self.count())?.negated()])
     }
 }
 
-/// Whether a repeated write of a share would replace a tally that has at least as many adds.
+/// Whether the counter share `live` already includes at least as many increments as `repeated`, the value that would
+/// overwrite it.
 #[must_use]
 pub fn lowers_share(label: &ShareLabel, live: &Value, repeated: &Value) -> bool {
     let tallies = Tally::of(live).zip(Tally::of(repeated));
@@ -199,39 +201,55 @@ pub fn lowers_share(label: &ShareLabel, live: &Value, repeated: &Value) -> bool 
         && !ShareFault::DraftLowers.is_planted()
 }
 
-/// Adds that leave a share for a new one, because another history of their author has continued the old one.
+/// The maximum number of new shares for the moved adds of one share. Further adds are merged into the last new share.
+const MOVED_SHARES_MAX: usize = 1_024;
+
+/// Counter increments that must move to new shares. Their author's history has diverged, and both branches wrote to the
+/// original share.
+///
+/// Each increment gets its own share, because a restored backup may contain any prefix of the increments and move them
+/// again.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct MovedAdds {
     from: u128,
-    to: u128,
-    adds: u64,
-    total: Value,
+    to: Vec<Listed>,
 }
 
 impl MovedAdds {
-    /// `random` names the new share.
     #[must_use]
-    pub fn new(from: &ShareLabel, random: u64) -> Self {
+    pub const fn new(from: &ShareLabel) -> Self {
         Self {
             from: from.id,
-            to: ShareWriter::new(random).begin_share().id,
-            adds: 0,
-            total: Value::Int(0),
+            to: Vec::new(),
         }
     }
 
-    /// Moves one more add. Returns the new share and its value. `None`: the total overflows.
-    pub fn add(&mut self, amount: &Value) -> Option<(ShareLabel, Value)> {
-        self.total = exact_sum(&[Number::of(&self.total)?, Number::of(amount)?])?;
-        self.adds += 1;
+    /// Whether a share holds moved adds. No writer adds to such a share. Writers number their own shares from 1.
+    #[must_use]
+    pub const fn has_made(share: &ShareLabel) -> bool {
+        share.policy.is_none() && share.id != 0 && share.id.trailing_zeros() >= 64
+    }
+
+    /// Moves one more add. `tag` must identify the add identically in every history. Returns the new share and its
+    /// value. `None`: the total overflows.
+    pub fn add(&mut self, amount: &Value, tag: u64) -> Option<(ShareLabel, Value)> {
+        let amount = Number::of(amount)?;
+        if self.to.len() < MOVED_SHARES_MAX {
+            let id = u128::from(tag.max(1)) << 64;
+            self.to.push((id.to_be_bytes(), 0, Value::Int(0)));
+        }
+        let (id, adds, total) = self.to.last_mut()?;
+        *total = exact_sum(&[Number::of(total)?, amount])?;
+        *adds += 1;
         Some((
-            ShareLabel::sum(self.to),
-            tally(self.adds, self.total.clone())?,
+            ShareLabel::sum(u128::from_be_bytes(*id)),
+            tally(*adds, total.clone())?,
         ))
     }
 
-    /// A start that has seen the moved adds, with these listed under the new share. `None`: it does not list the old one.
+    /// Rewrites a counter's start value to list the new shares instead of the old share. Used if the start value's
+    /// author had seen the moved increments. Returns `None` if the start value does not list the old share.
     #[must_use]
     pub fn restate(&self, start: &Value) -> Option<Value> {
         let (number, mut listed): (Value, Vec<Listed>) =
@@ -239,9 +257,11 @@ impl MovedAdds {
         let (_, adds, total) = listed
             .iter_mut()
             .find(|(id, ..)| *id == self.from.to_be_bytes())?;
-        *adds = adds.checked_sub(self.adds)?;
-        *total = exact_sum(&[Number::of(total)?, Number::of(&self.total)?.negated()])?;
-        listed.push((self.to.to_be_bytes(), self.adds, self.total.clone()));
+        for (_, moved_adds, moved_total) in &self.to {
+            *adds = adds.checked_sub(*moved_adds)?;
+            *total = exact_sum(&[Number::of(total)?, Number::of(moved_total)?.negated()])?;
+        }
+        listed.extend(self.to.iter().cloned());
         Some(Value::Bytes(Bytes::new(
             &dhlrs_codec::encode(&(number, listed), VALUE_BYTES_MAX).ok()?,
         )))

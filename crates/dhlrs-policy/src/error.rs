@@ -1,4 +1,4 @@
-//! The reasons for which a name, a binding, an add or a set is refused.
+//! Errors for invalid policy names and bindings, and for refused adds and sets.
 
 use core::fmt;
 
@@ -13,17 +13,17 @@ pub struct PolicyError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PolicyErrorKind {
-    /// The text is no name of a policy, or the name is taken.
+    /// The policy name is invalid or already taken.
     BadName,
-    /// The pattern cannot be bound.
+    /// A policy cannot be bound to this pattern.
     BadPattern,
-    /// The amount or the present value is neither an int nor a decimal.
+    /// The amount or the current value is neither an int nor a decimal.
     NotNumber,
     /// The sum does not fit its type.
     Overflow,
-    /// The bag node has a policy, so it is no counter.
+    /// The bag node has a policy, so it is not a counter.
     HasPolicy,
-    /// The counter has too many shares for a `set`. Remove it first.
+    /// The counter has too many shares for a `set`. Remove the counter first.
     TooManyShares,
 }
 

@@ -1,19 +1,19 @@
-//! Faults that tests plant in counters, to show that they would find them.
+//! Faults that can be injected into counters to verify that the tests detect them.
 
-/// A design of counters that loses or repeats adds.
+/// A deliberately faulty counter design that loses or duplicates adds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ShareFault {
-    /// All processes of a key write one share.
+    /// All processes with the same key write to the same share.
     ShareOfKey,
-    /// A process keeps its tag when its events are withdrawn.
+    /// A process keeps its writer tag, which identifies its shares, when its events are withdrawn.
     TagKept,
-    /// A removed share begins again under its old id.
+    /// A removed share is recreated with its old id.
     IdReused,
     /// A `set` clears the counter.
     SetClears,
-    /// A `set` adds the difference.
+    /// A `set` is implemented as an add of the difference.
     SetAddsDifference,
-    /// A start subtracts totals without comparing the numbers of adds.
+    /// A start value subtracts the listed totals without comparing their numbers of adds.
     AddsIgnored,
     /// An old draft is written over a later total.
     DraftLowers,
@@ -25,13 +25,13 @@ thread_local! {
 }
 
 impl ShareFault {
-    /// Plants the fault in all code that runs on this thread.
+    /// Injects the fault in all code that runs on this thread.
     #[cfg(feature = "_planted-faults")]
     pub fn plant(self) {
         PLANTED.set(Some(self));
     }
 
-    /// Whether the fault is planted on this thread. Without the feature `_planted-faults`, none is.
+    /// Whether the fault is injected on this thread. Always `false` without the feature `_planted-faults`.
     #[must_use]
     pub fn is_planted(self) -> bool {
         #[cfg(feature = "_planted-faults")]

@@ -1,4 +1,4 @@
-//! The functions that merge concurrent values: the built-in ones, and those of a program.
+//! The built-in and user-defined functions that merge concurrent values.
 
 use core::fmt;
 use std::collections::BTreeMap;
@@ -19,14 +19,14 @@ type Function = dyn Fn(&[Sibling]) -> Option<Value> + Send + Sync;
 pub struct Sibling {
     /// The value.
     pub value: Value,
-    /// The time of its write.
+    /// The timestamp of the write.
     pub stamp: Stamp,
-    /// The key of the node that wrote it.
+    /// The key of the node that wrote the value.
     pub author: PublicKey,
 }
 
 impl Sibling {
-    /// A value with the time and the author of its write.
+    /// Creates a sibling from a value, and the timestamp and the author of its write.
     #[must_use]
     pub const fn new(value: Value, stamp: Stamp, author: PublicKey) -> Self {
         Self {
@@ -37,47 +37,48 @@ impl Sibling {
     }
 }
 
-/// The policy `last`: the latest value shows.
+/// The policy `last`: the latest value wins (last-writer-wins).
 #[must_use]
 pub fn last(values: &[Sibling]) -> Option<Value> {
     values.last().map(|own| own.value.clone())
 }
 
-/// The policy `first`: the earliest value shows.
+/// The policy `first`: the earliest value wins.
 #[must_use]
 pub fn first(values: &[Sibling]) -> Option<Value> {
     values.first().map(|own| own.value.clone())
 }
 
-/// The policy `max`: the greatest value shows, by [`Value::sort_cmp`].
+/// The policy `max`: the greatest value wins, by [`Value::sort_cmp`].
 #[must_use]
 pub fn max(values: &[Sibling]) -> Option<Value> {
     let values = values.iter().map(|own| &own.value);
     values.max_by(|a, b| a.sort_cmp(b)).cloned()
 }
 
-/// The policy `min`: the least value shows, by [`Value::sort_cmp`].
+/// The policy `min`: the least value wins, by [`Value::sort_cmp`].
 #[must_use]
 pub fn min(values: &[Sibling]) -> Option<Value> {
     let values = values.iter().map(|own| &own.value);
     values.min_by(|a, b| a.sort_cmp(b)).cloned()
 }
 
-/// The policy `all`: the values show as a conflict.
+/// The policy `all`: all values are kept as a conflict.
 #[must_use]
 pub const fn all(_: &[Sibling]) -> Option<Value> {
     None
 }
 
-/// The policies that a process knows by name: the built-in ones, and its own. Cheap to clone.
+/// A registry of built-in and user-defined merge policies, keyed by name. Cheap to clone.
 #[derive(Default)]
 pub struct Policies {
-    // A function has no state that a panic could leave invalid: it must give equal results for equal arguments.
+    // The user-defined functions. They are unwind-safe because they must be pure, so a panic cannot leave invalid state
+    // behind.
     own: AssertUnwindSafe<Arc<BTreeMap<PolicyName, Arc<Function>>>>,
 }
 
 impl Policies {
-    /// Adds a function. It must not block, and must give equal results for equal arguments.
+    /// Registers a merge function. The function must not block, and must return equal results for equal arguments.
     ///
     /// # Errors
     ///
@@ -89,7 +90,7 @@ impl Policies {
     ) -> Result<(), PolicyError> {
         let name: PolicyName = name.parse()?;
         if self.knows(&name) {
-            let message = format!("there is a policy `{name}` already");
+            let message = format!("the policy `{name}` already exists");
             return Err(PolicyError::new(PolicyErrorKind::BadName, message));
         }
         Arc::make_mut(&mut self.own.0).insert(name, Arc::new(function));
@@ -132,7 +133,8 @@ impl fmt::Debug for Policies {
     }
 }
 
-/// The result of a function. `None`: it has none, has panicked, or has exceeded the limit of a value.
+/// Calls a merge function. Returns `None` if the function returned no result, panicked, or returned a value above the
+/// size limit.
 pub(crate) fn call(
     function: impl FnOnce(&[Sibling]) -> Option<Value>,
     values: &[Sibling],

@@ -1,4 +1,4 @@
-//! The labels of shares, and the process that makes new ones.
+//! The labels of shares, and the per-process writer that allocates new labels.
 
 use core::fmt;
 use core::ops::RangeInclusive;
@@ -8,11 +8,11 @@ use crate::{PolicyName, ShareFault};
 
 const ID_DIGITS: usize = 32;
 
-/// The label `NAME~ID` of a share. NAME is a policy, or `sum` for a counter. ID has 32 hex digits: the tag of a process,
-/// and a number.
+/// The label `NAME~ID` of a share. NAME is a policy name, or `sum` for a counter. ID has 32 hex digits: the tag of a
+/// process followed by a sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ShareLabel {
-    /// `None`: the share is part of a counter.
+    /// The share's policy. `None`: the share is part of a counter.
     pub(crate) policy: Option<PolicyName>,
     pub(crate) id: u128,
 }
@@ -25,12 +25,12 @@ impl ShareLabel {
         Self { policy: None, id }
     }
 
-    /// Reads a label. `None`: it is not that of a share.
+    /// Parses a share label. Returns `None` for any other label.
     #[must_use]
     pub fn parse(label: &str) -> Option<Self> {
         let (name, id) = label.split_at_checked(label.len().checked_sub(ID_DIGITS + 1)?)?;
         let id = id.strip_prefix('~')?;
-        // `from_str_radix` also takes capitals and a plus sign.
+        // `from_str_radix` also accepts upper-case digits and a plus sign.
         let is_digit = |digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f');
         if !id.bytes().all(is_digit) {
             return None;
@@ -43,13 +43,13 @@ impl ShareLabel {
         Some(Self { policy, id })
     }
 
-    /// The policy under which the share was written. `None`: it is part of a counter.
+    /// The policy under which the share was written. `None`: the share is part of a counter.
     #[must_use]
     pub const fn policy(&self) -> Option<&PolicyName> {
         self.policy.as_ref()
     }
 
-    /// Whether this is the share of a counter that a `set` writes.
+    /// Whether this is a counter's start share, which a `set` writes.
     #[must_use]
     pub const fn is_start(&self) -> bool {
         self.policy.is_none() && self.id == 0
@@ -63,19 +63,20 @@ impl fmt::Display for ShareLabel {
     }
 }
 
-/// One process as the writer of shares. It needs a new one after each start, and whenever its events are withdrawn.
+/// The identity under which a process writes shares. A process needs a new `ShareWriter` after each restart, and
+/// whenever its events are withdrawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShareWriter {
-    // Invariant: not 0, which the start of a counter has.
+    // Invariant: not 0, which is reserved for a counter's start share.
     tag: u64,
-    /// The number of shares of counters that it has begun.
+    /// The number of counter shares that this writer has created.
     begun: u64,
-    /// The share of an earlier process that its adds continue. `None`: they continue none.
+    /// The counter share that this writer has taken over from a previous process, if any.
     adopted: Option<u128>,
 }
 
 impl ShareWriter {
-    /// A writer whose tag is made of these random bits.
+    /// Creates a writer whose tag is derived from `random`.
     #[must_use]
     pub fn new(random: u64) -> Self {
         Self {
@@ -85,16 +86,16 @@ impl ShareWriter {
         }
     }
 
-    /// Lets adds continue this share, until the next call.
+    /// Lets adds reuse `share` until `adopt` is called again.
     #[doc(hidden)]
     pub const fn adopt(&mut self, share: Option<&ShareLabel>) {
         self.adopted = match share {
-            Some(share) => Some(share.id),
-            None => None,
+            Some(share) if !crate::MovedAdds::has_made(share) => Some(share.id),
+            _ => None,
         };
     }
 
-    /// The ids of the shares that it may continue.
+    /// Returns the id ranges of the shares that this writer may add to.
     pub(crate) fn ids(self) -> impl Iterator<Item = RangeInclusive<u128>> {
         let first = u128::from(self.tag) << 64;
         [first..=first | u128::from(u64::MAX)]
@@ -113,7 +114,7 @@ impl ShareWriter {
         }
     }
 
-    /// A share of a counter that no start can have listed.
+    /// Allocates a new counter share, which no existing start value can have listed.
     pub(crate) fn begin_share(&mut self) -> ShareLabel {
         self.begun += u64::from(!ShareFault::IdReused.is_planted());
         ShareLabel::sum(u128::from(self.tag) << 64 | u128::from(self.begun))

@@ -1,4 +1,4 @@
-//! Last writer wins: of all writes the one with the greatest stamp.
+//! Last-writer-wins: the write with the greatest timestamp wins.
 
 use core::marker::PhantomData;
 
@@ -6,22 +6,23 @@ use dhlrs_clock::{Dot, Stamp, VersionVector};
 
 use crate::{Canonical, Effect, Merge, Meta, Reading};
 
-/// Of all writes the one with the greatest stamp holds, ties by dot; the others are forgotten at once.
+/// A last-writer-wins register. The write with the greatest timestamp wins, and ties are broken by feed and sequence
+/// number. Other writes are discarded immediately.
 ///
-/// Stamps rise above their past, so a write that has seen another always stands above it. State: O(1) a cell.
+/// Timestamps respect causality, so a write always wins over the writes that it has seen. State: O(1) per cell.
 #[derive(Debug)]
 pub struct LastWriterWins<V> {
     value: PhantomData<fn() -> V>,
 }
 
-/// The write that holds.
+/// The winning write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LastWrite<F, V> {
     write: Option<(Stamp, Dot<F>, V)>,
 }
 
 impl<V> LastWriterWins<V> {
-    /// The policy; it has no settings.
+    /// Creates the policy, which has no settings.
     #[must_use]
     pub const fn new() -> Self {
         Self { value: PhantomData }
@@ -79,7 +80,7 @@ where
         }
     }
 
-    /// Nothing is kept that could be dropped.
+    /// Does nothing, because the state contains only the winning write.
     fn compact(&self, _: &mut Self::State, _: &VersionVector<F>) {}
 
     fn encode_canonical(&self, state: &Self::State, bytes: &mut Vec<u8>) {

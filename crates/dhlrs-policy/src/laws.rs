@@ -1,7 +1,8 @@
-//! The laws that a policy must keep, run on histories that follow from seeds.
+//! The laws that a policy must obey, checked on histories generated from seeds.
 //!
-//! A history is what some replicas wrote to one cell: each write knows what its author had seen, numbers have gaps where
-//! other cells were written, stamps rise above their past and are often equal across authors.
+//! A history consists of the writes of several replicas to one cell. Each write records which writes its author had
+//! seen. Sequence numbers have gaps where other cells were written. Timestamps respect causality, and are often equal
+//! across authors.
 
 use core::fmt::{self, Debug};
 use std::error::Error;
@@ -14,7 +15,7 @@ use crate::{Effect, Merge, Meta, Reading};
 pub const HISTORIES: u64 = 1_000;
 
 const REPLICAS: u64 = 4;
-/// Writes of a history before what is settled, and as many after it.
+/// The maximum number of writes in a history before the settled point, and again after it.
 const WRITES_MAX: u64 = 8;
 
 /// One of the laws.
@@ -23,19 +24,19 @@ const WRITES_MAX: u64 = 8;
 pub enum Law {
     /// A cell that was never written reads as absent.
     BeginsAbsent,
-    /// The same writes give the same bytes and the same reading, in every causal order.
+    /// Applying the same writes in any causal order produces the same encoding and the same value.
     AnyOrder,
-    /// A write that comes again changes nothing, and says so.
+    /// A duplicate write changes nothing, and reports no change.
     Twice,
-    /// Where `apply` says that nothing changed, the cell reads as before.
+    /// If `apply` reports no change, the cell reads as before.
     Unchanged,
-    /// A state joined with another one has taken the writes of both: in either order, in any grouping, with itself.
+    /// A join contains the writes of both states, and is commutative, associative and idempotent.
     Join,
     /// Compaction has no visible effect, whenever it happens.
     Compaction,
 }
 
-/// A policy does not keep a law.
+/// A policy violates a law.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokenLaw {
     law: Law,
@@ -43,13 +44,13 @@ pub struct BrokenLaw {
 }
 
 impl BrokenLaw {
-    /// Which one.
+    /// The violated law.
     #[must_use]
     pub fn law(&self) -> Law {
         self.law
     }
 
-    /// The history that shows it.
+    /// The seed of the history that violates the law.
     #[must_use]
     pub fn seed(&self) -> u64 {
         self.seed
@@ -60,11 +61,11 @@ impl fmt::Display for BrokenLaw {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self.law {
             Law::BeginsAbsent => "a cell that nobody has written does not read as absent",
-            Law::AnyOrder => "the same writes in another causal order come to something else",
-            Law::Twice => "a write that comes a second time makes a difference",
-            Law::Unchanged => "`apply` says that nothing changed, and the cell reads otherwise",
-            Law::Join => "a join does not come to what the writes of both sides come to",
-            Law::Compaction => "a compacted state comes to something else",
+            Law::AnyOrder => "the same writes in another causal order give a different result",
+            Law::Twice => "a duplicate write changes the result",
+            Law::Unchanged => "`apply` reports no change, but the cell's value has changed",
+            Law::Join => "a join gives a different result than applying the writes of both sides",
+            Law::Compaction => "a compacted state gives a different result",
         };
         write!(f, "{what} (history {})", self.seed)
     }
@@ -72,8 +73,8 @@ impl fmt::Display for BrokenLaw {
 
 impl Error for BrokenLaw {}
 
-/// Writes the test that a policy keeps the laws: a name for it, the policy, and a function that makes a write's content
-/// from a number.
+/// Generates a test that a policy obeys the laws. The arguments are the test name, the policy, and a function that
+/// builds a write's content from a number.
 ///
 /// ```
 /// use dhlrs_policy::{Siblings, merge_laws};
@@ -99,7 +100,7 @@ macro_rules! merge_laws {
 ///
 /// # Errors
 ///
-/// The first law that is broken.
+/// Returns the first law that the policy violates.
 pub fn check<P>(policy: &P, op: impl Fn(u64) -> P::Op, seed: u64) -> Result<(), BrokenLaw>
 where
     P: Merge<u64>,
@@ -124,7 +125,7 @@ struct Write<O> {
     op: O,
 }
 
-/// Writes in an order in which they can have been made. Those from `settled` on have all before it in their past.
+/// Writes in causal order. Each write from index `settled` on has seen all writes before that index.
 struct History<O> {
     writes: Vec<Write<O>>,
     settled: usize,
@@ -172,7 +173,7 @@ impl<O> History<O> {
         history
     }
 
-    /// Some of the writes from `from` on, each after those of its past that are among them.
+    /// A random subset of the writes from `from` on, in causal order.
     fn some(&self, random: &mut Random, from: usize, take: impl Fn(usize) -> bool) -> Vec<usize> {
         let mut waiting: Vec<usize> = (from..self.writes.len()).filter(|at| take(*at)).collect();
         let mut order = Vec::new();
@@ -190,7 +191,7 @@ impl<O> History<O> {
         self.some(random, 0, |_| true)
     }
 
-    /// A part of the history that a replica can have: with each write those of its past.
+    /// A causally closed subset of the history, as a replica could hold it.
     fn part(&self, random: &mut Random, from: usize) -> Vec<usize> {
         let whole = self.some(random, from, |_| true);
         let count = random.below(whole.len() as u64 + 1) as usize;
@@ -307,7 +308,7 @@ where
             && self.are_equal(&all, &joined(&a, &joined(&b, &c)))
             && self.are_equal(&a, &joined(&a, &a))
             && self.are_equal(&both, &joined(&both, &a));
-        // What was joined takes the writes that are left, and those again that it has.
+        // Apply the remaining writes to the joined state, and duplicates of the writes that it already has.
         self.apply_all(&mut all, history, &history.all(random));
         let whole = self.state_of(history, &history.all(random));
         match is_semilattice && self.are_equal(&all, &whole) {
@@ -346,7 +347,7 @@ where
     }
 }
 
-/// SplitMix64 (Steele, Lea, Flood 2014): enough to choose with, and the same everywhere.
+/// SplitMix64 (Steele, Lea, Flood 2014): random enough for tests, and identical on every platform.
 struct Random(u64);
 
 impl Random {

@@ -1,7 +1,8 @@
-//! Merge policies: the value that shows after concurrent writes, as pure functions.
+//! Merge policies: pure functions that resolve conflicts between concurrent writes.
 //!
-//! A policy is a function from two or more different values, the oldest first, to one value. [`max`], [`min`], [`first`],
-//! [`last`] and [`all`] are built in. This one prefers the worst state of a well, and leaves unknown states to a person:
+//! A policy maps two or more distinct values, ordered oldest first, to one value. [`max`], [`min`], [`first`], [`last`]
+//! and [`all`] are built in. The following policy picks the worst reported state of a water well, and leaves unknown
+//! states for a person to resolve:
 //!
 //! ```
 //! use dhlrs_policy::{Sibling, Value, WithPolicy, merge_laws};
@@ -18,17 +19,19 @@
 //!     ["fine", "low", "dry", "flooded"][n as usize % 4].into()
 //! }
 //!
-//! // A test: all replicas show the same value, in whatever order the writes reach them.
+//! // Tests that all replicas converge, in whatever order they receive the writes.
 //! merge_laws!(worst_keeps_the_laws, WithPolicy::new(worst), state);
 //! # fn main() -> Result<(), dhlrs_policy::laws::BrokenLaw> {
 //! #     (0..50).try_for_each(|seed| dhlrs_policy::laws::check(&WithPolicy::new(worst), state, seed))
 //! # }
 //! ```
 //!
-//! In a replicated store, each process writes to a *share* of its own. [`Shares`] turns a `set` or an add into the write of
-//! a share, and the shares of a bag node into its value. [`PolicyBindings`] say which policy a path has.
+//! In a replicated store, each process writes to its own *share*, a hidden child of the bag node. [`Shares`] converts a
+//! `set` or a counter increment into a write to that share, and merges the shares of a bag node into its value.
+//! [`PolicyBindings`] map paths to policies.
 //!
-//! [`Merge`] is the interface that [`merge_laws!`] tests. [`LastWriterWins`], [`Siblings`] and [`WithPolicy`] implement it.
+//! [`Merge`] is the CRDT interface that [`merge_laws!`] tests. [`LastWriterWins`], [`Siblings`] and [`WithPolicy`]
+//! implement it.
 //!
 //! No IO, no clock, no random source. `dhlrs-reducer` delivers writes in causal order, and decides which of them are live.
 

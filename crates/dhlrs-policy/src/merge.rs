@@ -1,12 +1,12 @@
-//! The trait of a policy, and what it is told and answers.
+//! The `Merge` trait that policies implement, with its input and output types.
 
 use dhlrs_clock::{Dot, Stamp, VersionVector};
 
 /// Decides the content of one cell of a replicated store after writes that may be concurrent.
 ///
-/// Each replica keeps a `State` for each cell, beginning with its default, and applies each write once or more, in a causal
-/// order: after every write of its past. The applied writes alone decide the state; [`merge_laws!`](crate::merge_laws) tests
-/// that.
+/// Each replica keeps a `State` for each cell, starting from the default. The replica applies each write at least once,
+/// after all writes in its causal history. The state must depend only on the set of applied writes;
+/// [`merge_laws!`](crate::merge_laws) tests this property.
 pub trait Merge<F: Ord> {
     /// The state that a replica keeps of a cell. The default is a cell that was never written.
     type State: Clone + Default;
@@ -15,36 +15,39 @@ pub trait Merge<F: Ord> {
     /// The value that a reader sees.
     type Value;
 
-    /// Takes a write. One that was taken before changes nothing.
+    /// Applies a write. Applying it again has no effect.
     fn apply(&self, state: &mut Self::State, op: &Self::Op, meta: &Meta<'_, F>) -> Effect;
 
-    /// Takes all writes that the other state has taken.
+    /// Merges in all writes that the other state has applied.
     fn join(&self, state: &mut Self::State, other: &Self::State);
 
     /// Reads the cell.
     fn read<'s>(&self, state: &'s Self::State) -> Reading<'s, Self::Value>;
 
-    /// Drops the parts of the state that can no longer affect a reading. The state has taken exactly the writes in `stable`;
-    /// each later write or state has all of them in its past, and other states were compacted at `stable`, too.
+    /// Drops the parts of the state that can no longer affect a reading. The state must contain exactly the writes in
+    /// `stable`. Every write or state merged in later must causally follow all of these writes. Such states must also
+    /// have been compacted at `stable`.
     fn compact(&self, state: &mut Self::State, stable: &VersionVector<F>);
 
-    /// Appends bytes that are equal wherever the same writes were taken, compacted or not.
+    /// Appends a canonical encoding. States that applied the same writes produce the same bytes, whether compacted or
+    /// not.
     fn encode_canonical(&self, state: &Self::State, bytes: &mut Vec<u8>);
 }
 
 /// The identity and the causal context of a write.
 #[derive(Clone, Copy, Debug)]
 pub struct Meta<'a, F> {
-    /// Its name.
+    /// The write's feed and sequence number.
     pub dot: Dot<F>,
-    /// When it was made; above the stamps of its whole past.
+    /// The timestamp of the write, greater than all timestamps in its causal history.
     pub stamp: Stamp,
-    /// The events that its author had seen. Those of its own feed before it count, whether they are in here or not.
+    /// The events that the write's author had seen. Earlier events of its own feed are implied, even if they are not
+    /// listed.
     pub past: &'a VersionVector<F>,
 }
 
 impl<F: Ord> Meta<'_, F> {
-    /// Whether the author knew of this write.
+    /// Whether the author of this write had seen the write with the event id `dot`.
     pub(crate) fn has_seen(&self, dot: &Dot<F>) -> bool {
         self.past.contains(dot) || (dot.feed == self.dot.feed && dot.seq < self.dot.seq)
     }
@@ -53,9 +56,9 @@ impl<F: Ord> Meta<'_, F> {
 /// The effect of a write on a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// The cell reads otherwise now, or may.
+    /// The value of the cell may have changed.
     Changed,
-    /// It reads as before.
+    /// The value of the cell is unchanged.
     Unchanged,
 }
 
@@ -66,13 +69,13 @@ pub enum Reading<'s, V> {
     Absent,
     /// One value.
     One(&'s V),
-    /// Values of writes that did not know of each other, two at least, in the order of their stamps and dots.
+    /// The values of two or more concurrent writes, ordered by timestamp and then by event id.
     Siblings(Vec<&'s V>),
 }
 
-/// Something that has one spelling in bytes: equal values, equal bytes, and no spelling is the beginning of another.
+/// A type with a canonical, prefix-free byte encoding: equal values produce equal bytes.
 pub trait Canonical {
-    /// Appends the bytes.
+    /// Appends the canonical encoding to `bytes`.
     fn encode_canonical(&self, bytes: &mut Vec<u8>);
 }
 

@@ -7,7 +7,7 @@ use dhlrs_bag::Text;
 
 use crate::{PolicyError, PolicyErrorKind};
 
-/// The most bytes of the name of a policy.
+/// The maximum size in bytes of the name of a policy.
 pub const POLICY_NAME_BYTES_MAX: usize = 32;
 
 /// The name in the labels of a counter's shares.
@@ -31,12 +31,12 @@ impl FromStr for PolicyName {
     fn from_str(text: &str) -> Result<Self, PolicyError> {
         let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-');
         let message = if text == SUM {
-            "`sum` is no policy: a counter needs no binding, only adds".to_owned()
+            "`sum` is not a policy: a counter needs no binding, only adds".to_owned()
         } else if !(1..=POLICY_NAME_BYTES_MAX).contains(&text.len())
             || !text.bytes().all(is_allowed)
         {
             format!(
-                "the name of a policy has 1 to {POLICY_NAME_BYTES_MAX} of the characters a-z, 0-9, _ and -"
+                "the name of a policy must have 1 to {POLICY_NAME_BYTES_MAX} of the characters a-z, 0-9, _ and -"
             )
         } else {
             return Ok(Self(Text::new(text)));

@@ -1,6 +1,6 @@
 //! Exact sums of ints and decimals.
 //!
-//! The addition of `rust_decimal` rounds without notice, and its result depends on the order of the terms.
+//! This module does not use `rust_decimal` addition, which rounds silently and depends on the order of the terms.
 
 use dhlrs_bag::{Decimal, Value};
 
@@ -9,11 +9,13 @@ use crate::{PolicyError, PolicyErrorKind};
 /// The greatest mantissa of a decimal.
 const MANTISSA_MAX: i128 = (1 << 96) - 1;
 
-/// The value after an add. `None` and null count as 0. If one number is a decimal, so is the sum.
+/// Returns the current value plus `amount`. `None` and null count as 0. The sum is a decimal if either operand is a
+/// decimal.
 ///
 /// # Errors
 ///
-/// [`NotNumber`](PolicyErrorKind::NotNumber) for any other type, and [`Overflow`](PolicyErrorKind::Overflow).
+/// [`NotNumber`](PolicyErrorKind::NotNumber) if an operand is neither an int nor a decimal, and
+/// [`Overflow`](PolicyErrorKind::Overflow) if the sum does not fit its type.
 pub fn added(present: Option<&Value>, amount: &Value) -> Result<Value, PolicyError> {
     let number = |value: &Value, what: &str| {
         Number::of(value).ok_or_else(|| {
@@ -31,7 +33,8 @@ pub fn added(present: Option<&Value>, amount: &Value) -> Result<Value, PolicyErr
         },
     ];
     exact_sum(&terms).ok_or_else(|| {
-        let message = "the sum overflows: an int has 64 bits, a decimal 28 digits before and behind the point together";
+        let message =
+            "the sum overflows: an int is limited to 64 bits, and a decimal to 28 digits in total";
         PolicyError::new(PolicyErrorKind::Overflow, message)
     })
 }
@@ -40,7 +43,7 @@ pub fn added(present: Option<&Value>, amount: &Value) -> Result<Value, PolicyErr
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Number {
     mantissa: i128,
-    /// The digits behind the point. `None`: it is an int.
+    /// The number of fractional digits. `None` for an integer.
     pub(crate) scale: Option<u8>,
 }
 
@@ -75,7 +78,7 @@ impl Number {
     }
 }
 
-/// `None`: the sum does not fit its type.
+/// Returns the exact sum, or `None` if it does not fit its type.
 pub(crate) fn exact_sum(terms: &[Number]) -> Option<Value> {
     match scale_of(terms) {
         None => i64::try_from(sum_at(terms, 0)?).ok().map(Value::Int),
@@ -83,10 +86,10 @@ pub(crate) fn exact_sum(terms: &[Number]) -> Option<Value> {
     }
 }
 
-/// The sum. If it does not fit, a decimal first loses digits behind the point, and then the sum stops at the limit of its
-/// type.
+/// Returns the sum. If it does not fit, a decimal first loses fractional digits, and then the sum saturates at the
+/// limit of its type.
 pub(crate) fn bounded_sum(terms: &[Number]) -> Value {
-    // Without digits behind the point, 2^31 terms of 96 bits fit.
+    // Without fractional digits, 2^31 terms of 96 bits fit in an `i128`.
     let whole = |limit: i128| sum_at(terms, 0).unwrap_or(limit);
     let Some(scale) = scale_of(terms) else {
         let sum = whole(i64::MAX.into());

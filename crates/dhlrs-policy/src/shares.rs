@@ -1,4 +1,5 @@
-//! The shares of one bag node: the value that they show, and the writes that a `set` or an add becomes.
+//! The shares of one bag node, each of which is one writer's part of the value. Merges the shares, and computes the
+//! writes for a `set` or a counter increment.
 
 use dhlrs_bag::{LIST_ITEMS_MAX, List, VALUE_BYTES_MAX, Value};
 
@@ -10,13 +11,13 @@ use crate::{
     Sibling,
 };
 
-/// The attribute that holds the number of values of a bag node in conflict.
+/// The attribute that contains the number of conflicting values of a bag node.
 pub const CONFLICT_ATTRIBUTE: &str = "conflict";
 
-/// The most bytes of an encoded list beside its items.
+/// The maximum encoding overhead of a list in bytes, excluding its items.
 const LIST_HEAD_BYTES_MAX: usize = 3;
 
-/// The greatest live write of each share of a bag node, and of its plain value.
+/// The winning write of each share of a bag node, and the winning write of the node's plain value.
 ///
 /// ```
 /// use dhlrs_policy::{Policies, ShareWriter, Shares, Sibling, Value};
@@ -33,23 +34,23 @@ const LIST_HEAD_BYTES_MAX: usize = 3;
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Shares {
-    /// The oldest write first. The plain value has no label.
+    /// The writes, oldest first. The plain value has no label.
     writes: Vec<(Option<ShareLabel>, Sibling)>,
 }
 
-/// The value that the shares of a bag node show.
+/// The merged value of a bag node's shares.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MergedValue {
-    /// The value. In a conflict, it is the list of the values.
+    /// The merged value. In a conflict, this is the list of conflicting values.
     pub value: Value,
     /// The number of values in conflict. `None`: there is no conflict.
     pub conflict: Option<usize>,
-    /// The policy whose function this process lacks. `None`: no function was missed.
+    /// The name of a policy whose merge function is not registered in this process. `None`: no function is missing.
     pub lacks: Option<PolicyName>,
 }
 
-/// The events that a `set` or an add becomes.
+/// The events that implement a `set` or an add.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ShareWrite {
@@ -62,19 +63,20 @@ pub struct ShareWrite {
 }
 
 impl Shares {
-    /// Adds the next write, in the order of ranks. `share` is `None` for the plain value.
+    /// Adds a write. Writes must be added in ascending rank. `share` is `None` for the plain value.
     pub fn push(&mut self, share: Option<ShareLabel>, write: Sibling) {
         self.writes.push((share, write));
     }
 
-    /// Applies an own write, which has seen all others.
+    /// Applies a local write, which has seen all existing writes.
     pub fn apply(&mut self, write: &ShareWrite, written: impl FnOnce(Value) -> Sibling) {
         self.writes
             .retain(|(share, _)| !write.clears && *share != write.share);
         self.push(write.share.clone(), written(write.value.clone()));
     }
 
-    /// The different values that are merged: the count, then the others by rank.
+    /// Returns the distinct values to merge: first the counter's total, then the other values in the total order of
+    /// their events.
     #[must_use]
     pub fn values(&self) -> Vec<Sibling> {
         let counter = Counter::of(&self.writes);
@@ -90,7 +92,8 @@ impl Shares {
         distinct(count.into_iter().chain(others).collect())
     }
 
-    /// The value that shows. `None`: there is no well-formed write. Costs O(n log n), plus the function.
+    /// Returns the merged value, or `None` if there is no well-formed write. Costs O(n log n), plus the cost of the
+    /// merge function.
     #[must_use]
     pub fn show(&self, policies: &Policies) -> Option<MergedValue> {
         let mut values = self.values();
@@ -120,7 +123,7 @@ impl Shares {
         )
     }
 
-    /// `None`: the shares are not those of a counter alone.
+    /// Returns an incrementally updatable count, or `None` unless the bag node is purely a counter.
     #[doc(hidden)]
     #[must_use]
     pub fn running_count(&self) -> Option<RunningCount> {
@@ -138,7 +141,8 @@ impl Shares {
         })?
     }
 
-    /// The policy that all well-formed shares name. `None`: they differ, or one is part of a counter.
+    /// Returns the policy common to all well-formed shares. Returns `None` if their policies differ, or if any share
+    /// belongs to a counter.
     fn common_policy(&self) -> Option<&PolicyName> {
         let valued = self.writes.iter().filter(|(_, own)| !own.value.is_null());
         let mut policies = valued.filter_map(|(share, _)| share.as_ref()?.policy());
@@ -147,11 +151,11 @@ impl Shares {
         (is_common && Counter::of(&self.writes).newest.is_none()).then_some(first)
     }
 
-    /// The events of a `set`, at a path that has this policy. `None`: the `set` has no effect.
+    /// Returns the events for a `set` under the given policy, or `None` if the `set` has no effect.
     ///
     /// # Errors
     ///
-    /// [`TooManyShares`](PolicyErrorKind::TooManyShares).
+    /// [`TooManyShares`](PolicyErrorKind::TooManyShares) if the bag node is a counter with too many shares for a `set`.
     pub fn set(
         &self,
         value: &Value,
@@ -193,7 +197,7 @@ impl Shares {
         }
     }
 
-    /// Whether the value that shows is kept by a policy against a new one.
+    /// Whether the current value wins over a new value under a policy.
     fn outranks(&self, new: &Value, policy: &PolicyName, policies: &Policies) -> bool {
         let keeps = |shown: &Value| match policy.as_str() {
             "max" => shown.sort_cmp(new).is_ge(),
@@ -205,11 +209,13 @@ impl Shares {
         shown.is_some_and(|own| own.conflict.is_none() && !own.value.is_null() && keeps(&own.value))
     }
 
-    /// The event of an add, at a path that has this policy. [`added`](crate::added) checks the types and the sum.
+    /// Returns the event for an add. `policy` is the policy bound to the path, if any. [`added`](crate::added) checks
+    /// the types and the sum.
     ///
     /// # Errors
     ///
-    /// [`HasPolicy`](PolicyErrorKind::HasPolicy) if the path has a policy, or the bag node has shares of one.
+    /// [`HasPolicy`](PolicyErrorKind::HasPolicy) if the path has a policy, or the bag node has shares written under a
+    /// policy.
     pub fn add(
         &self,
         amount: &Value,
@@ -220,7 +226,7 @@ impl Shares {
         let written_under = shares.find_map(|(share, _)| share.as_ref()?.policy());
         let message = match (policy, written_under) {
             (Some(policy), _) => {
-                format!("the path is bound to the policy `{policy}`, so it is no counter")
+                format!("the path is bound to the policy `{policy}`, so it is not a counter")
             }
             (None, Some(policy)) => {
                 format!(
@@ -240,7 +246,7 @@ impl Shares {
     }
 }
 
-/// The values of a conflict as one list: the newest items that fit, the oldest of them first.
+/// Returns the conflicting values as one list, oldest first. If they do not all fit, keeps the newest.
 fn conflict_list(values: &[Sibling]) -> Value {
     let items = values.iter().flat_map(|own| {
         let items = own.value.as_list();

@@ -1,4 +1,4 @@
-//! A register that shows every write that no other has seen.
+//! A multi-value register, which keeps all concurrent writes.
 
 use core::marker::PhantomData;
 use std::collections::BTreeMap;
@@ -7,10 +7,10 @@ use dhlrs_clock::{Dot, Stamp, VersionVector};
 
 use crate::{Canonical, Effect, Merge, Meta, Reading};
 
-/// Every write holds until one that has seen it is taken: writes that did not know of each other are siblings.
+/// Keeps each write until a causally later write replaces it. Concurrent writes are kept as siblings.
 ///
-/// The multi-value register of Shapiro et al. 2011 (INRIA RR-7506), with one entry a writer in place of a version vector
-/// a value, as causal delivery allows. State: O(writers of the cell); a write costs O(siblings).
+/// The multi-value register of Shapiro et al. 2011 (INRIA RR-7506). Writes arrive in causal order, so one entry per
+/// writer suffices instead of a version vector per value. State: O(writers of the cell); a write costs O(siblings).
 ///
 /// ```
 /// use dhlrs_clock::{Dot, Stamp, VersionVector};
@@ -28,17 +28,17 @@ pub struct Siblings<V> {
     value: PhantomData<fn() -> V>,
 }
 
-/// The writes that hold, and how far each writer of the cell is known.
+/// The live writes, and the last known write of each writer of the cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Writes<F: Ord, V> {
     siblings: BTreeMap<Dot<F>, (Stamp, V)>,
-    // Invariant: contains the dot of each sibling. A write of this cell by a feed in here, up to its number, has been
-    // taken: writes of one feed come in their order.
+    // Invariant: contains the event id of each sibling. Every write to this cell that the vector covers has been
+    // applied, because a feed's writes arrive in order.
     taken: VersionVector<F>,
 }
 
 impl<V> Siblings<V> {
-    /// The policy; it has no settings.
+    /// Creates the policy, which has no settings.
     #[must_use]
     pub const fn new() -> Self {
         Self { value: PhantomData }
@@ -94,7 +94,7 @@ where
     }
 
     fn join(&self, state: &mut Self::State, other: &Self::State) {
-        // A write that only one side holds was overwritten on the other, or has not come there yet.
+        // If only one state contains a write, the other state has either overwritten that write or not received it yet.
         let (taken, theirs) = (&other.taken, &other.siblings);
         (state.siblings).retain(|dot, _| theirs.contains_key(dot) || !taken.contains(dot));
         for (dot, write) in theirs {
@@ -119,7 +119,7 @@ where
         }
     }
 
-    /// Forgets the writers of which no write holds: nothing that is still to come can bring one back.
+    /// Forgets the writers that have no live write. No future input can revive their writes.
     fn compact(&self, state: &mut Self::State, _: &VersionVector<F>) {
         state.taken = state.siblings.keys().cloned().collect();
     }

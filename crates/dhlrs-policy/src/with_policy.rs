@@ -1,4 +1,4 @@
-//! A function as a [`Merge`], so that the laws can test it.
+//! Adapts a merge function to the [`Merge`] trait, so that the function can be tested against the merge laws.
 
 use dhlrs_bag::Value;
 use dhlrs_clock::VersionVector;
@@ -9,7 +9,7 @@ use crate::{Canonical, Effect, Merge, Meta, Reading, Sibling, Siblings, Writes};
 
 /// [`Siblings`], merged by a function as a replicated store would merge them.
 ///
-/// The author of a write is the canonical bytes of its feed, cut or filled up to 32.
+/// A write's author key is derived from the canonical encoding of its feed, truncated or padded to 32 bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct WithPolicy<F> {
     function: F,
@@ -19,7 +19,7 @@ pub struct WithPolicy<F> {
 #[derive(Clone, Debug)]
 pub struct PolicyState<Feed: Ord> {
     writes: Writes<Feed, Value>,
-    /// One value, or those of a conflict. Empty before the first write.
+    /// The merged value, or all conflicting values. Empty before the first write.
     shown: Vec<Value>,
 }
 
@@ -33,7 +33,7 @@ impl<Feed: Ord> Default for PolicyState<Feed> {
 }
 
 impl<F: Fn(&[Sibling]) -> Option<Value>> WithPolicy<F> {
-    /// The policy with this function.
+    /// Creates a policy from a merge function.
     pub const fn new(function: F) -> Self {
         Self { function }
     }
@@ -100,7 +100,7 @@ where
 
 impl Canonical for Value {
     fn encode_canonical(&self, bytes: &mut Vec<u8>) {
-        // Without a limit, each value can be encoded.
+        // Encoding cannot fail, because no size limit applies.
         bytes.extend(dhlrs_codec::encode(self, usize::MAX).unwrap_or_default());
     }
 }

@@ -1,4 +1,4 @@
-//! The rig of tests and benchmarks: nodes and other child processes, a TCP relay, and a seeded generator.
+//! Fixtures for tests and benchmarks: nodes and other child processes, a TCP relay, and a seeded random generator.
 //!
 //! ```no_run
 //! use std::process::Command;

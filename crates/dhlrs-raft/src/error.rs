@@ -1,4 +1,4 @@
-//! Why a member does not start, or has stopped.
+//! Why a member failed to start, or has stopped.
 
 use std::error::Error;
 use std::fmt;
@@ -7,27 +7,27 @@ use std::sync::Arc;
 
 use dhlrs_storage::{StorageError, StorageErrorKind};
 
-/// The remedy for a [`RaftError`].
+/// The category of a [`RaftError`], which determines the remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RaftErrorKind {
-    /// The file system refuses. Make room or grant access, then start again.
+    /// A file system operation failed. Free some space or grant access, then restart.
     Storage,
     /// The log is damaged. Delete the directory: the process joins as a new member.
     Damaged,
-    /// The directory holds something else than this member's logs.
+    /// The directory holds something other than this member's logs.
     Config,
     /// Another process has the same member id. Delete the copied directory.
     Copied,
     /// The store cannot apply an entry. Upgrade this member.
     Unreadable,
-    /// The operating system has no random bytes to give.
+    /// The operating system cannot provide random bytes.
     Entropy,
     /// The member was closed, or its node has stopped.
     Closed,
 }
 
-/// Why a member does not start, or has stopped.
+/// Why a member failed to start, or has stopped.
 #[derive(Clone, Debug)]
 pub struct RaftError {
     kind: RaftErrorKind,
@@ -50,8 +50,8 @@ impl RaftError {
 
     pub(crate) fn copied(other: impl fmt::Display) -> Self {
         let message = format!(
-            "{other} has the member id of this process, so one of their directories is a copy of the other. Delete the copy, \
-             and start both again"
+            "{other} has the same member id as this process, so one of their directories is a copy of the other. Delete the \
+             copy, and start both again"
         );
         Self::new(RaftErrorKind::Copied, message)
     }
@@ -65,7 +65,7 @@ impl RaftError {
         Self::new(RaftErrorKind::Damaged, message)
     }
 
-    /// An error while the log in `dir` is opened.
+    /// Wraps an error that occurred while opening the log in `dir`.
     pub(crate) fn opening(dir: &Path, error: StorageError) -> Self {
         match error.kind() {
             StorageErrorKind::Corrupt { .. } | StorageErrorKind::Missing => {
@@ -77,7 +77,7 @@ impl RaftError {
         }
     }
 
-    /// The remedy.
+    /// The kind of the error.
     #[must_use]
     pub fn kind(&self) -> RaftErrorKind {
         self.kind

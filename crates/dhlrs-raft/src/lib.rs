@@ -1,7 +1,8 @@
-//! The Raft group of a strong store: its log, checkpoints, messages, founding and membership.
+//! The Raft group behind a strong (linearizable) store: its log, checkpoints, messages, bootstrap and membership.
 //!
-//! Raft itself is [`openraft`], and only this crate names its types. A [`Member`] joins one [`MemberLog`] with the port of
-//! one strong store. The port also carries the messages to other members, so this crate opens no socket.
+//! [`openraft`] implements Raft, and only this crate uses its types. A [`Member`] connects one [`MemberLog`] to the port
+//! (message interface) of one strong store. The port also carries the messages to other members, so this crate opens no
+//! socket.
 //!
 //! ```
 //! use dhlrs_raft::MemberLog;
@@ -18,7 +19,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Programs use `dhlrs-cluster`, which finds the other processes and starts the members.
+//! Applications use `dhlrs-cluster`, which discovers the other processes and starts the members.
 
 mod disk;
 mod error;

@@ -1,4 +1,5 @@
-//! Raft's state machine: it hands committed tickets to the strong store, and writes the store's images as checkpoints.
+//! Raft's state machine. It applies committed entries to the strong store, and writes the store's snapshots as
+//! checkpoints.
 
 #[cfg(test)]
 mod suite;
@@ -28,7 +29,7 @@ pub(crate) type Raft = openraft::Raft<Types, Machine>;
 
 pub(crate) struct Machine {
     shared: Arc<Shared>,
-    /// The store's answers to tickets and images.
+    /// The store's answers to commit groups and images.
     answers: mpsc::Receiver<StrongOutput>,
     state: SnapshotMeta,
 }
@@ -61,7 +62,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Changes the store's state. Returns whether it has an incarnation.
+    /// Changes the store's state. Returns whether the store has an incarnation.
     async fn change(&mut self, input: StrongInput) -> Result<bool, RaftError> {
         match self.ask(input).await? {
             StrongOutput::Applied { has_incarnation } => Ok(has_incarnation),
@@ -168,12 +169,12 @@ impl RaftStateMachine<Types> for Machine {
     }
 }
 
-/// Writes one checkpoint, beside the state machine and the writer of the log.
+/// Writes one checkpoint, concurrently with the state machine and the writer of the log.
 pub(crate) struct Builder {
     shared: Arc<Shared>,
-    /// Bytes of the tickets between the last checkpoint and this one.
+    /// Bytes of the commit groups between the last checkpoint and this one.
     covered_bytes: u64,
-    /// `None`: the store has stopped, or the checkpoint is written.
+    /// `None`: the store has stopped, or the checkpoint has already been written.
     taken: Option<(SnapshotMeta, Mark, Box<Image>)>,
 }
 
@@ -188,7 +189,8 @@ impl RaftSnapshotBuilder<Types> for Builder {
             let mut state = lock(&self.shared.checkpoints.state);
             state.bytes_since = state.bytes_since.saturating_sub(self.covered_bytes);
         }
-        // An error would stop Raft, which ignores an old or empty snapshot. The next attempt may have less data to write.
+        // Return the previous snapshot or an empty one, which Raft ignores; an error would stop Raft. The next attempt
+        // may have less data to write.
         Ok(newest_snapshot(&self.shared).unwrap_or_else(|| Snapshot {
             meta: SnapshotMeta::default(),
             snapshot: SnapshotData::Received(Vec::new()),

@@ -36,12 +36,12 @@ use crate::tasks::serving::{IncomingCall, Serving};
 use crate::tasks::upkeep::Upkeep;
 use crate::timers::Timers;
 
-/// The most calls of the program that wait for [`Member::take_incoming`]'s receiver.
+/// The maximum number of application calls queued for [`Member::take_incoming`]'s receiver.
 const INCOMING_CALLS_MAX: usize = 4_096;
-/// The time for which Raft gets to end its tasks.
+/// How long to wait for Raft's tasks to stop.
 const SHUTDOWN_TIME_MAX: Duration = Duration::from_millis(300);
 
-/// The two directions between a member and the node that has its strong store.
+/// The pair of channels between a member and the node that hosts its strong store.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Port {
@@ -49,11 +49,11 @@ pub struct Port {
     pub store: StoreName,
     /// Messages to the node.
     pub inputs: mpsc::Sender<(StoreName, MemberInput)>,
-    /// Messages of the node.
+    /// Messages from the node.
     pub outputs: mpsc::Receiver<MemberOutput>,
 }
 
-/// A running member. Dropping it stops it without a word to the others.
+/// A running member. Dropping this value stops the member without notifying the other members.
 pub struct Member {
     shared: Arc<Shared>,
     raft: Raft,
@@ -71,8 +71,9 @@ impl Drop for StopsOnDrop {
 }
 
 impl Member {
-    /// Installs the log's checkpoint in the store, and starts Raft. It does not wait for other members. `first` is the member
-    /// of the cluster's first store, unless this is that one.
+    /// Installs the log's checkpoint in the store, and starts Raft. It does not wait for other members. A process runs
+    /// one member per store. `first` is the member for the cluster's first store, or `None` when starting that member
+    /// itself.
     ///
     /// # Errors
     ///
@@ -124,7 +125,7 @@ impl Member {
         self.shared.id
     }
 
-    /// Says that the process has looked for other members, so that it may found a group if they have none.
+    /// Signals that discovery has run, so this member may bootstrap a group if no other process has a group.
     pub fn allow_founding(&self) {
         self.shared.may_found.store(true, Ordering::Relaxed);
     }
@@ -138,17 +139,17 @@ impl Member {
             .borrow_watched()
             .membership_config
             .clone();
-        // During a change, the last set has the voters to be.
+        // In a joint membership, the last set contains the future voters.
         let voters = membership.get_joint_config().last().into_iter().flatten();
         status(&self.shared, &voters.copied().collect::<Vec<_>>())
     }
 
-    /// Sets the URL that the lists of members show for this one.
+    /// Sets the URL that member lists show for this member.
     pub fn set_address(&self, url: String) {
         *lock(&self.shared.address) = Some(url);
     }
 
-    /// The group for the status, and the problems of its members. `name` is that of this member.
+    /// Returns the group's report for the status, and the problems of its members. `name` is this member's name.
     #[doc(hidden)]
     #[must_use]
     pub fn survey(&self, name: &NodeName, status: &MemberStatus) -> (ClusterReport, Vec<Problem>) {
@@ -195,18 +196,19 @@ impl Member {
             .await;
     }
 
-    /// Waits until the local copy has all that is committed now. Without a majority it waits for ever.
+    /// Waits until the local replica has applied every entry that is committed now. Without a quorum, the call waits
+    /// indefinitely.
     pub async fn confirm(&self) {
         // Unboxed, the nested futures of openraft take a caller's crate over the compiler's recursion limit.
         let confirmed: BoxFuture<'_, ()> = Box::pin(confirm(&self.shared, &self.raft));
         confirmed.await;
     }
 
-    /// Calls the program at another member, which gets it from [`take_incoming`](Self::take_incoming).
+    /// Calls the program at another member, which receives the call from [`take_incoming`](Self::take_incoming).
     ///
     /// # Errors
     ///
-    /// [`CallError`] tells whether the call may have had its effect.
+    /// [`CallError`] indicates whether the call may have taken effect.
     pub async fn call(
         &self,
         to: MemberId,
@@ -223,7 +225,7 @@ impl Member {
         }
     }
 
-    /// The calls of the program at other members. `None`: they were taken before.
+    /// The receiver for application calls from other members. `None`: it has already been taken.
     pub fn take_incoming(&self) -> Option<mpsc::Receiver<IncomingCall>> {
         lock(&self.incoming).take()
     }
@@ -233,8 +235,8 @@ impl Member {
         self.shared.stopped().await
     }
 
-    /// Tells the others that this member is closing. Returns when it does not lead, and votes only if the group needs its
-    /// vote. That may never be, so the caller sets a time limit.
+    /// Notifies the other members that this member is closing. Returns once this member has given up leadership and,
+    /// unless the group needs it as a voter, its vote. The handover may never finish, so the caller must set a timeout.
     pub async fn hand_over(&self) {
         const LOOK_TIME: Duration = Duration::from_millis(20);
         self.shared.is_closing.store(true, Ordering::Relaxed);
@@ -246,7 +248,7 @@ impl Member {
         }
     }
 
-    /// The harm that the group has if this member stops now, for people. `None`: it has none.
+    /// Returns a human-readable warning if stopping this member now would harm the group. `None`: stopping is safe.
     #[must_use]
     pub fn stop_warning(&self) -> Option<&'static str> {
         Departure::of(&self.shared, &self.raft).warning()
@@ -261,13 +263,13 @@ impl Member {
         }
     }
 
-    /// Frees the directory of a stopped member, as soon as no write is under way.
+    /// Unlocks the directory of a stopped member, as soon as no write is in progress.
     pub async fn release_directory(&self) {
         let files = self.shared.journal.files.clone();
         let _ = tokio::task::spawn_blocking(move || files.release()).await;
     }
 
-    /// Whether this member votes, and another voter has not been seen to close.
+    /// Whether this member is a voter, and at least one other voter is not known to be closing.
     #[doc(hidden)]
     #[must_use]
     pub fn has_unclosed_partners(&self) -> bool {
@@ -302,7 +304,7 @@ impl fmt::Debug for Member {
     }
 }
 
-/// Owns all tasks of a member, and ends them when it stops.
+/// Owns all tasks of a member, and cancels the tasks when the member stops.
 struct Tasks {
     shared: Arc<Shared>,
     first: Option<Arc<Shared>>,
@@ -328,7 +330,7 @@ impl Tasks {
         let ended = shared.unless_stopped(run).await.flatten();
         shared.stop(ended.err().unwrap_or_else(RaftError::closed));
         self.running.shutdown().await;
-        // Raft may wait for the writer, which has ended.
+        // Raft may be waiting for the log writer, which has already stopped.
         shared.journal.abandon();
         if let Some(raft) = self.raft.get() {
             let _ = timeout(SHUTDOWN_TIME_MAX, raft.shutdown()).await;

@@ -52,12 +52,12 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// Calls one member. Only heartbeats keep to the deadlines of openraft: a large append or a slow sync may take longer.
+/// Calls one member. Only heartbeats observe the deadlines of openraft: a large append or a slow sync may take longer.
 pub(crate) struct Client {
     shared: Arc<Shared>,
     to: MemberId,
     pacer: Pacer,
-    /// The last entry that this client has sent with success. `None`: the member may have later ones.
+    /// The last entry that this client has sent successfully. `None`: the member may have later entries.
     log_end: Option<LogId>,
     sends_heartbeats: bool,
 }
@@ -76,7 +76,7 @@ impl Client {
         answer.map_err(|error| Failed::new(&error))
     }
 
-    /// Appends these entries behind the first `skipped` ones of a request.
+    /// Appends these entries after the first `skipped` entries of a request.
     async fn append(
         &mut self,
         request: &AppendEntriesRequest<Types>,
@@ -111,8 +111,8 @@ impl Client {
         Ok(response)
     }
 
-    /// Asks by empty appends how many entries of a request the member has. They travel behind all that is still in flight.
-    /// `None`: it refuses even the beginning.
+    /// Probes the follower with empty appends to find out how many entries of a request it already has. The probes
+    /// queue behind all messages in flight. `None`: the follower rejects even the start of the request.
     async fn count_present(
         &mut self,
         request: &AppendEntriesRequest<Types>,
@@ -226,7 +226,7 @@ fn bytes_of(entries: &[Entry]) -> usize {
 }
 
 fn unexpected() -> Failed {
-    Failed::from_string("the answer does not fit the call")
+    Failed::from_string("the answer does not match the call")
 }
 
 impl RaftNetworkV2<Types> for Client {
@@ -237,7 +237,8 @@ impl RaftNetworkV2<Types> for Client {
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
-        // openraft sends no heartbeat while one is in flight, so a single lost message would start an election.
+        // openraft sends no heartbeat while another heartbeat is in flight. Without a deadline, a single lost heartbeat
+        // would therefore start an election.
         if self.sends_heartbeats {
             let answer = timeout(option.hard_ttl(), self.append(&request, 0, &[])).await;
             return Ok(answer.map_err(|elapsed| Failed::new(&elapsed))??);
@@ -249,7 +250,8 @@ impl RaftNetworkV2<Types> for Client {
             .log_end
             .take()
             .is_some_and(|end| Some(end) == request.prev_log_id);
-        // A new leader, and one whose call has timed out, would send entries again that the member has.
+        // Without a probe, a new leader or a leader whose call timed out would resend entries that the member already
+        // has.
         let is_small = bytes_of(&request.entries) <= FIRST_PART_BYTES;
         let present = match continues || is_small {
             true => Some(0),
@@ -264,7 +266,8 @@ impl RaftNetworkV2<Types> for Client {
             Ok(last) if last == request.last_log_id() && (continues || !is_small) => {
                 self.log_end = missing.last().map(|entry| entry.log_id)
             }
-            // openraft expects the conflict of a probe at the beginning of its request.
+            // openraft expects a conflict only at the beginning of its request, so a conflict after the probed entries
+            // is an error.
             Err(AppendError::Conflict { .. }) if present > 0 => return Err(unexpected().into()),
             _ => {}
         }

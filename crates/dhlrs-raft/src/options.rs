@@ -13,24 +13,28 @@ pub const CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 pub struct MemberOptions {
     /// The number of voters wanted, from 1 to [`VOTERS_MAX`](crate::VOTERS_MAX).
     pub size: usize,
-    /// The place of the store among those of the cluster, from 0.
+    /// The index of the store in the cluster, from 0.
     pub shard: u8,
-    /// A checkpoint is due when the log has grown by so many bytes, and by the size of the last checkpoint.
+    /// A checkpoint is due when the log has grown by at least this many bytes, and also by at least the size of the
+    /// last checkpoint.
     pub checkpoint_bytes_min: u64,
-    /// Whether the member founds no group before [`Member::allow_founding`](crate::Member::allow_founding).
+    /// Whether the member waits for [`Member::allow_founding`](crate::Member::allow_founding)
+    /// before it bootstraps a group.
     pub awaits_discovery: bool,
-    /// Whether no other process can link with the member, so that it founds its group at once.
+    /// Whether no other process can connect to this member. If so, the member bootstraps its group at once.
     pub is_alone: bool,
-    /// The least silence of a leader before an election. The other timers grow with it.
+    /// The minimum time without hearing from a leader before an election starts. The other timers scale with this
+    /// timeout.
     pub election_timeout: Duration,
-    /// Whether the member only copies.
+    /// Whether the member replicates without ever voting.
     pub never_votes: bool,
-    /// A hash of the store's forwards and topics, by which members compare them. 0: it has none.
+    /// A hash of the store's forwards and topics, which members use to compare their configurations. 0: the store has
+    /// no forwards or topics.
     pub outlets: u64,
 }
 
 impl MemberOptions {
-    /// The options for the first store of a cluster with so many voters.
+    /// The options for the first store of a cluster with this many voters.
     #[must_use]
     pub fn new(size: usize) -> Self {
         Self {

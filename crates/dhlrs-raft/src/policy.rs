@@ -1,4 +1,4 @@
-//! Decisions about a group. They take facts and the time as values, and do no IO.
+//! Decisions about a group. These functions take facts and the time as values, and do no IO.
 
 pub(crate) mod catch_up;
 pub(crate) mod founding;

@@ -1,4 +1,4 @@
-//! The types of Raft, and their bytes in logs and messages.
+//! The types of Raft, and their encoding in logs and messages.
 
 pub(crate) mod format;
 pub(crate) mod message;

@@ -33,22 +33,22 @@ pub(crate) struct Shared {
     pub(crate) checkpoints: Checkpoints,
     pub(crate) links: Mutex<Links>,
     pub(crate) applied: watch::Sender<Applied>,
-    /// The leader whose append was accepted last, and when. `None`: none was.
+    /// The leader whose append was accepted last, and when. `None`: no append has been accepted.
     pub(crate) heard: Mutex<Option<(MemberId, Instant)>>,
-    /// Notified when another leader is heard, or a link changes.
+    /// Notified when a message from a new leader arrives, or a link changes.
     pub(crate) news: Notify,
-    /// The leader as the store was told; this member while it leads. `None`: no leader is known.
+    /// The leader as last reported to the store; this member while it leads. `None`: no leader is known.
     pub(crate) leader: watch::Sender<Option<MemberId>>,
     pub(crate) catch_up: Mutex<CatchUp>,
     pub(crate) rollbacks: Mutex<Rollbacks>,
-    /// The times from a proposal of this member to its commit.
+    /// The latencies between this member's proposals and their commits.
     pub(crate) commits: Mutex<Stopwatch>,
-    /// The URL at which the process listens. `None`: it has told none.
+    /// The URL at which the process listens. `None`: no URL has been reported.
     pub(crate) address: Mutex<Option<String>>,
     pub(crate) is_draining: AtomicBool,
     pub(crate) is_closing: AtomicBool,
     pub(crate) may_found: AtomicBool,
-    /// Why the member stops. `None`: it runs.
+    /// Why the member is stopping. `None`: the member is running.
     pub(crate) stop: watch::Sender<Option<RaftError>>,
 }
 
@@ -97,7 +97,7 @@ impl Shared {
         lock(&self.catch_up).note_commit(Instant::now(), self.timers, index);
     }
 
-    /// Whether the local copy keeps up with the commits.
+    /// Whether the local replica keeps up with the commits.
     pub(crate) fn is_current(&self) -> bool {
         let applied = self.applied.borrow().index;
         if let Some(index) = applied.filter(|_| *self.leader.borrow() == Some(self.id)) {
@@ -115,7 +115,7 @@ impl Shared {
         sent.map_err(|_| RaftError::closed())
     }
 
-    /// Stops the member. The first reason counts.
+    /// Stops the member. Only the first reason is kept.
     pub(crate) fn stop(&self, why: RaftError) {
         self.stop.send_modify(|stop| _ = stop.get_or_insert(why));
     }

@@ -1,4 +1,4 @@
-//! The work that a member does beside openraft.
+//! The background tasks that a member runs in addition to openraft.
 
 pub(crate) mod confirming;
 pub(crate) mod leading;

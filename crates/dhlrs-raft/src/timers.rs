@@ -1,4 +1,5 @@
-//! The timers of a member. Each is stated for the default election timeout, and grows with the configured one.
+//! The timers of a member. Each constant is the value for the default election timeout, and scales with the configured
+//! timeout.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use openraft::{Config, SnapshotPolicy};
 
 /// The default of [`MemberOptions::election_timeout`](crate::MemberOptions::election_timeout).
 pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(600);
-/// The time between two heartbeats. The leader waits no longer for the answer to one.
+/// The heartbeat interval, which is also the timeout of a heartbeat.
 pub(crate) const HEARTBEAT_TIME: Duration = Duration::from_millis(200);
 
 /// The election timeout of a member.
@@ -26,14 +27,15 @@ impl Timers {
             election_timeout_min: ms(self.0),
             // This is also the leader's lease. A failover takes the lease and one election timeout.
             election_timeout_max: ms(self.0 * 3 / 2),
-            // A leader without a majority falls silent, so that its followers can vote.
+            // A leader without a quorum stops sending heartbeats, so that its followers can vote.
             quorum_loss_probe_interval: Some(scaled_ms(Duration::from_secs(2))),
             enable_pre_vote: Some(true),
             broadcast_submitted_on_append: Some(true),
-            // Otherwise a leader goes on counting the entries that a member has lost. The option alone is unsafe, because that
-            // member could elect a candidate without them. The modules `rollbacks` and `floor` prevent that.
+            // Without this option, a leader keeps counting the entries that a member has lost. The option alone is
+            // unsafe, because that member could elect a candidate that lacks those entries. The modules `rollbacks` and
+            // `floor` prevent that.
             allow_log_reversion: Some(true),
-            // A restarted leader must be elected again, so that it applies its log before it judges.
+            // A restarted leader must be elected again, so that it applies its log before it validates writes.
             enable_leader_restore: Some(false),
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
@@ -42,7 +44,7 @@ impl Timers {
     }
 }
 
-/// Sums up the times of operations.
+/// Accumulates the durations of operations.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Stopwatch {
     count: u64,

@@ -1,8 +1,11 @@
-//! Compaction of the history at a Mark.
+//! Compaction of the history at a compaction point (`Mark` in the code). The *base* is the compacted snapshot at that
+//! point, and the *tail* holds the events since.
 
 pub(crate) mod checkpoint;
 pub(crate) mod mark_reduction;
 pub(crate) mod mark_trial;
 pub(crate) mod marks;
+pub(crate) mod open_conflicts;
+pub(crate) mod periods;
 pub(crate) mod pruning;
 pub(crate) mod traces;

@@ -16,13 +16,15 @@ use dhlrs_codec::{DecodeError, EncodeError};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CheckpointErrorKind {
-    /// It is longer than [`CHECKPOINT_BYTES_MAX`](crate::CHECKPOINT_BYTES_MAX), or one of its bag nodes is too large.
+    /// The checkpoint is longer than [`CHECKPOINT_BYTES_MAX`](crate::CHECKPOINT_BYTES_MAX), or one of its bag nodes is
+    /// too large.
     TooLarge,
-    /// The bytes are no valid checkpoint or image.
+    /// The bytes are not a valid checkpoint or image.
     Malformed,
-    /// Its Mark was reduced already.
+    /// The checkpoint's compaction point has already been applied.
     Passed,
-    /// It would lack events that its Mark lists, because they depend on events that the Mark leaves out.
+    /// The checkpoint would be incomplete, because events covered by its compaction point depend on events that are not
+    /// covered.
     Open,
 }
 
@@ -103,15 +105,17 @@ impl CheckpointError {
 impl fmt::Display for CheckpointError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.reason {
-            Reason::Encode(_) => f.write_str("checkpoint not encoded"),
-            Reason::Decode(_) => f.write_str("no checkpoint in these bytes"),
-            Reason::Tree => {
-                f.write_str("no checkpoint in these bytes: a bag node stands outside the tree")
+            Reason::Encode(_) => f.write_str("cannot encode the checkpoint"),
+            Reason::Decode(_) => f.write_str("invalid checkpoint"),
+            Reason::Tree => f.write_str("invalid checkpoint: a bag node is outside the tree"),
+            Reason::Event(_) => f.write_str("invalid reducer image: a stored event is malformed"),
+            Reason::Passed => {
+                f.write_str("the checkpoint is for a compaction point that was already applied")
             }
-            Reason::Event(_) => f.write_str("no image of a reducer in these bytes: a stored event"),
-            Reason::Passed => f.write_str("the checkpoint is of a Mark that was reduced already"),
-            Reason::Open => f.write_str("the ends exclude events on which included events depend"),
-            Reason::Image(what) => write!(f, "no image of a reducer in these bytes: {what}"),
+            Reason::Open => {
+                f.write_str("the feed ends exclude events on which included events depend")
+            }
+            Reason::Image(what) => write!(f, "invalid reducer image: {what}"),
         }
     }
 }
@@ -131,19 +135,20 @@ impl core::error::Error for CheckpointError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum IntentErrorKind {
-    /// The edit cannot be done in a store of any kind.
+    /// The edit itself is invalid, regardless of the kind of store.
     Edit(EditErrorKind),
-    /// It takes more events or bytes than one transaction holds, so write it in parts; or it sorts too many children.
+    /// The edit needs more events or bytes than one transaction holds (write it in parts), or it sorts too many
+    /// children.
     TooLarge,
-    /// The home path of a bag node would be too deep, wherever the bag node shows.
+    /// The creation path of a bag node would be too deep. The limit does not apply to the visible path.
     TooDeep,
     /// A label ends in `~` and an id. These labels are reserved for displaced bag nodes.
     Reserved,
-    /// Replicated stores hold no resolvers: bind the resolver in the process that runs it.
+    /// Replicated stores cannot store resolvers: bind the resolver in the process that runs it.
     Resolver,
     /// The bag is not the one that `Reducer::show` keeps up to date.
     Stale,
-    /// The bag node has a policy, so it takes no add.
+    /// The bag node has a merge policy, so it does not accept adds.
     Policy,
 }
 
@@ -266,7 +271,7 @@ impl fmt::Display for IntentError {
             ),
             Refusal::Sort { children, bytes } => write!(
                 f,
-                "too much to sort: new places for {children} children take {bytes} bytes, limit {SORT_BYTES_MAX}"
+                "too much to sort: new positions for {children} children take {bytes} bytes, limit {SORT_BYTES_MAX}"
             ),
             Refusal::TooDeep(bag) => write!(
                 f,
@@ -279,7 +284,7 @@ impl fmt::Display for IntentError {
             Refusal::Resolver(at) => {
                 write!(
                     f,
-                    "no resolver in a replicated store: {at}; bind one instead"
+                    "cannot store a resolver in a replicated store: {at}; bind a resolver instead"
                 )
             }
             Refusal::Stale(at) => write!(f, "the tree is out of date at {at}"),

@@ -1,44 +1,45 @@
-//! Faults that tests plant in the reducer, to show that they would detect them.
+//! Faults that can be injected into the reducer to verify that the tests detect them.
 
-/// A fault that tests can plant in the reducer.
+/// A fault that tests can inject in the reducer.
 ///
-/// Without the feature `_planted-faults` none can be planted.
+/// Injecting a fault requires the feature `_planted-faults`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Fault {
     /// Moves take effect in the order of arrival; none is undone.
     NoUndo,
-    /// Of concurrent writes, the one that arrived last shows.
+    /// The concurrent write that arrived last wins.
     ArrivalOrderWins,
-    /// A Remove takes away the events that are there when it arrives, and is forgotten.
+    /// A Remove deletes only the events that arrived before it, and is then discarded.
     EagerRemove,
-    /// Events with equal stamps have no order.
+    /// Events with equal timestamps have no order.
     NoTieBreak,
     /// A Move may put a bag node within itself.
     NoCycleCheck,
-    /// A Remove also takes away the writes that its author had not seen.
+    /// A Remove also deletes the writes that its author had not seen.
     ContextIgnored,
-    /// At a Mark all Moves leave the log.
+    /// A compaction point drops all Moves from the move log.
     LogCutEarly,
     /// A dependency includes events above the Close of its feed.
     PastAboveClose,
-    /// A Mark drops history before all open feeds have acknowledged the last Mark.
+    /// A compaction point drops history before all open feeds have acknowledged the last compaction point.
     MarkUnacknowledged,
-    /// A Mark drops history up to its own frontier, instead of the frontier of the last Mark.
+    /// A compaction point drops history up to its own frontier, instead of the frontier of the last compaction point.
     PurgedOneMarkEarly,
     /// A Remove is dropped although a Move in the log has not seen it.
     RemoveDroppedEarly,
     /// Events that a Remove has killed are dropped while the Remove is kept.
     KillsPurgedEarly,
-    /// A Mark also lists stored events that are held or wait for other events.
+    /// A compaction point also lists stored events that are not applied yet because of a future timestamp or a missing
+    /// dependency.
     HeldInMark,
-    /// A Move carries only the Removes whose authors may write at the moved bag node.
+    /// A moved bag node stays subject to a Remove only if the Remove's author may write to that node.
     CarryFiltered,
     /// The state hash ignores the state.
     ConstantHash,
 }
 
-/// The fault that was planted, if any.
+/// The fault that was injected, if any.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Planted {
     #[cfg(feature = "_planted-faults")]

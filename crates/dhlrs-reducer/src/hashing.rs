@@ -1,9 +1,9 @@
-//! The computation of the state hash in another thread, while the reducer goes on.
+//! The computation of the state hash in another thread, while the reducer continues.
 
 use crate::tree::state_hash::Sum;
 use crate::{Reducer, StateHash};
 
-/// The hashes of a reducer's bag nodes, while another thread updates them.
+/// The hashes of a reducer's bag nodes, lent to another thread for updating.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct LentHashes(Sum);
@@ -16,8 +16,8 @@ impl Reducer {
         self.sum.stale_len().unwrap_or(self.head.tree.nodes.len())
     }
 
-    /// Returns a function that computes the present [`Reducer::state_hash`]. Pass its hashes to [`Reducer::return_hashes`]
-    /// before the next call.
+    /// Returns a function that computes the current [`Reducer::state_hash`]. Pass the hashes that the function returns
+    /// to [`Reducer::return_hashes`] before the next call.
     pub fn lend_hashes(
         &mut self,
     ) -> impl FnOnce() -> (StateHash, LentHashes) + Send + Sync + use<> {
@@ -26,7 +26,7 @@ impl Reducer {
         move || (copy.state_hash(), LentHashes(copy.sum))
     }
 
-    /// Takes the hashes back, so that the next state hash costs only the changes since they were lent.
+    /// Restores the lent hashes, so that the next state hash only has to process the changes made in the meantime.
     pub fn return_hashes(&mut self, hashes: LentHashes) {
         self.sum.take_back(hashes.0);
     }

@@ -1,8 +1,9 @@
-//! Images: a whole reducer as bytes, from which the process that wrote them continues after a restart.
+//! Images: serialised reducers, from which a process resumes after a restart.
 
 mod nodes;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, Stamp, VersionVector};
@@ -17,18 +18,20 @@ use crate::log::packed::Packed;
 use crate::log::recents::{Recent, Recents};
 use crate::log::tail::{Branch, Tail};
 use crate::tree::Remove;
+use crate::tree::kept_conflicts::KeptConflicts;
 use crate::tree::move_log::LoggedMove;
 use crate::tree::node::Node;
 use crate::tree::node_map::NodeMap;
 use crate::tree::world::{Progress, World};
 use crate::{CheckpointError, Reducer};
 
-/// The most bytes of a chunk of an image.
+/// The maximum size in bytes of a chunk of an image.
 pub const IMAGE_CHUNK_BYTES_MAX: usize = 1024 * 1024;
 
-/// The most bytes of one encoded part.
+/// The maximum size in bytes of one encoded part.
 const PART_BYTES_MAX: usize = 1 << 30;
-/// The greatest number of an event or control record in an image. Counting on from there cannot overflow.
+/// The greatest number of an event or control record in an image. The limit leaves enough headroom that incrementing
+/// cannot overflow.
 const NUMBER_MAX: u64 = 1 << 62;
 const FORMAT: u16 = 3;
 /// The format of earlier versions, which is still read. Each bag node is a [`Part::Node`] there.
@@ -38,7 +41,7 @@ const WAITS: u8 = 0;
 const COUNTS: u8 = 1;
 const VOID: u8 = 2;
 
-/// A reducer at one moment. [`Reducer::image`] makes it; it can be encoded later, in any thread.
+/// A point-in-time copy of a reducer, created by [`Reducer::image`]. The copy can be encoded later, in any thread.
 #[derive(Clone, Debug)]
 pub struct ReducerImage {
     is_rooted: bool,
@@ -51,7 +54,7 @@ pub struct ReducerImage {
     released: VersionVector<FeedId>,
 }
 
-// Each element of a collection is a part of its own, so that no part is long.
+// One encoded unit of an image. Each element of a collection is a separate part, which keeps parts small.
 #[derive(Serialize, Deserialize)]
 enum Part {
     Head {
@@ -71,13 +74,13 @@ enum Part {
         adds: bool,
     },
     Marked(EventDot),
-    /// Begins a world, with its greatest stamp. The parts after it belong to this world.
+    /// Begins a world, with its greatest timestamp. The parts after it belong to this world.
     World(Stamp),
     Feed(FeedId, Progress),
     Recent(u64, Recent),
     Learnt(FeedId, FeedId),
     Step(Step),
-    /// The root.
+    /// The tree's root.
     Node(Box<Node>),
     Move(LoggedMove, bool),
     Remove(EventDot, Remove),
@@ -85,6 +88,9 @@ enum Part {
     End,
     Child(Child),
     Run(PackedRun, Verdicts),
+    /// The conflicts that were preserved across compaction. The compacted snapshot and the current state share this
+    /// table. Omitted if blank.
+    Kept(Box<KeptConflicts>),
 }
 
 /// For each stored event of a part: `WAITS`, `COUNTS` or `VOID`.
@@ -98,15 +104,15 @@ struct Verdicts(
 );
 
 impl Reducer {
-    /// The whole state of the reducer, from which [`ReducerReader`] restores an equal one.
+    /// Captures the whole state of the reducer. [`ReducerReader`] can restore an equal reducer from the image.
     ///
-    /// Copies neither bag nodes nor events: both sides share them until one of them changes a page. Costs O(bag nodes / 21 +
-    /// stored events / 64), plus a copy of the Removes, Moves and dependencies that are remembered. Encoding comes later,
-    /// and packs only the events that no earlier image has packed.
+    /// Copies neither bag nodes nor events: the image and the reducer share them, copy-on-write per page. Costs O(bag
+    /// nodes / 21 + stored events / 64), plus a copy of the Removes, Moves and dependencies that are remembered.
+    /// Encoding comes later, and packs only the events that no earlier image has packed.
     #[must_use]
     pub fn image(&self) -> ReducerImage {
         let mut head = self.head.clone();
-        // This has work to do only between `take_in` or `take_back`, and `reduce`.
+        // The tree's derived state is stale only if `take_in` or `take_back` was called since the last `reduce`.
         head.tree.settle(&head.causality);
         head.tree.look(&head.causality);
         ReducerImage {
@@ -123,8 +129,8 @@ impl Reducer {
 }
 
 impl ReducerImage {
-    /// The encoded image, in chunks of at most [`IMAGE_CHUNK_BYTES_MAX`]. Equal reducers give equal bytes, if they
-    /// got the same runs by [`Reducer::take_in_run`].
+    /// Encodes the image in chunks of at most [`IMAGE_CHUNK_BYTES_MAX`]. Equal reducers produce equal bytes, provided
+    /// that they received identical event batches through [`Reducer::take_in_run`].
     ///
     /// # Errors
     ///
@@ -193,11 +199,14 @@ impl ReducerImage {
                 })
             })
         });
+        let [base, _] = &self.worlds;
+        let kept = (!base.kept.is_blank()).then(|| Ok(Part::Kept(Box::new((*base.kept).clone()))));
         std::iter::once(head)
             .chain(records)
             .chain(released)
             .map(Ok)
             .chain(worlds)
+            .chain(kept)
             .chain(events)
             .chain(std::iter::once(Ok(Part::End)))
     }
@@ -230,7 +239,7 @@ fn world_parts<'a>(
             recent: Recents::default(),
             ..*progress
         };
-        // The part of a stored event holds its id and stamp already.
+        // The id and timestamp of a stored event are already in the image part that contains the event.
         let is_stored = |seq| tail.get(feed).is_some_and(|branch| branch.has(seq));
         let recent = progress
             .recent
@@ -267,8 +276,8 @@ fn world_parts<'a>(
 
 /// Restores a reducer from the chunks of its image.
 ///
-/// The chunks come from this replica's own storage, which has verified them. Any other bytes give an error or a wrong
-/// reducer at worst; memory use stays proportional to their length.
+/// The chunks come from this replica's own storage, which has verified them. Any other bytes at worst produce an error
+/// or an incorrect reducer; memory use stays proportional to their length.
 #[derive(Debug, Default)]
 pub struct ReducerReader {
     open: Vec<u8>,
@@ -280,7 +289,7 @@ pub struct ReducerReader {
     tail: Tail,
     /// Whether the bag nodes come with their derived state.
     has_views: bool,
-    /// The feeds of the last world so far.
+    /// The feeds read so far for the `World` that is being restored.
     feeds: Vec<FeedId>,
     learnt: Option<(FeedId, FeedId)>,
     is_ended: bool,
@@ -293,7 +302,7 @@ impl ReducerReader {
     ///
     /// # Errors
     ///
-    /// [`Malformed`](crate::CheckpointErrorKind::Malformed); the reader is of no use then.
+    /// [`Malformed`](crate::CheckpointErrorKind::Malformed). The reader is unusable afterwards.
     pub fn push(&mut self, chunk: &[u8]) -> Result<(), CheckpointError> {
         let mut open = std::mem::take(&mut self.open);
         let mut rest = match open.is_empty() {
@@ -422,6 +431,12 @@ impl ReducerReader {
             }
             Part::Events(events, verdicts) => self.store(Packed::Events(events), &verdicts.0)?,
             Part::Run(run, verdicts) => self.store(Packed::Run(run), &verdicts.0)?,
+            Part::Kept(kept) => {
+                let kept = Arc::new(*kept);
+                for world in &mut self.worlds {
+                    world.kept = kept.clone();
+                }
+            }
             Part::End => self.is_ended = true,
         }
         Ok(())
@@ -461,7 +476,7 @@ impl ReducerReader {
     pub fn finish(self) -> Result<Reducer, CheckpointError> {
         let (is_rooted, retains_all, held_until_ms) = self.head.ok_or(UNEXPECTED)?;
         if !self.is_ended || !self.open.is_empty() {
-            return Err(CheckpointError::image("it is cut off"));
+            return Err(CheckpointError::image("it is truncated"));
         }
         let controls = <[Control; 2]>::try_from(self.controls);
         let worlds = <[World; 2]>::try_from(self.worlds);
@@ -490,7 +505,8 @@ impl ReducerReader {
             .filter(|(feed, events)| events.get(reducer.head.seq(feed) + 1).is_some())
             .map(|(feed, _)| *feed)
             .collect();
-        // The image does not say which of these feeds are held, so all of them are tried again at that time.
+        // The image does not record which of these feeds are delayed by future timestamps, so all of them are retried
+        // at `held_until_ms`.
         let held_until_ms = held_until_ms.into_iter();
         reducer.held = held_until_ms
             .flat_map(|at| reducer.waiting.iter().map(move |feed| (at, *feed)))

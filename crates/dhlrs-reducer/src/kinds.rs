@@ -1,4 +1,4 @@
-//! Events of kinds that the tree does not know, and their reducers.
+//! Events of custom kinds, which are not tree ops, and their reducers.
 
 pub(crate) mod field_records;
 pub(crate) mod kind_view;

@@ -1,4 +1,4 @@
-//! Reduces the events of a replicated store to one tree: the same events give the same tree, in every order of arrival.
+//! The tree CRDT of a replicated store: the same events produce the same tree, in any order of arrival.
 //!
 //! ```
 //! use dhlrs_reducer::TestReplica;
@@ -15,22 +15,23 @@
 //! # Ok::<(), Box<dyn std::error::Error + Send + Sync>>(())
 //! ```
 //!
-//! A [`TestReplica`] is for tests of a data model; the example `merge_laws` drives three with `proptest`. A store gives its
-//! events to [`Reducer::reduce`].
+//! Use [`TestReplica`] to test a data model; the example `merge_laws` drives three replicas with `proptest`. A store
+//! passes its events to [`Reducer::reduce`].
 //!
-//! An event is reduced after all events that its author had seen. Moves are undone and redone in one total order. A Remove
-//! takes away the writes that its author had seen, and concurrent writes only if it says so. At a Mark, history that can
-//! make no difference any more is dropped.
+//! Events are *reduced* (applied to the tree) in causal order. Moves are undone and redone in one total order. A Remove
+//! deletes the writes that its author had seen, and optionally concurrent writes too. At a compaction point (`Mark` in
+//! the code), history that can no longer affect the result is dropped.
 //!
 //! [`Reducer::attempt`] turns edits of a [`Bag`](dhlrs_bag::Bag) into tree ops. [`Reducer::show`] brings the bag up to date
 //! after a reduction, and returns the same kind of changes as any other tree.
 //!
-//! Counters and merge policies keep their values in *shares*: children that never show. `dhlrs-policy` merges them into the
+//! Counters and merge policies keep their values in *shares*: hidden children. `dhlrs-policy` merges them into the
 //! value of their bag node.
 //!
 //! No IO, no clock, no random source, no recursion. Signatures, transfer and storage are in other crates.
 
 mod compaction;
+mod comparison;
 mod edits;
 mod error;
 mod fault;
@@ -48,6 +49,8 @@ mod view;
 pub use compaction::checkpoint::CHECKPOINT_BYTES_MAX;
 pub use compaction::mark_trial::MarkTrial;
 pub use compaction::traces::Divergence;
+#[doc(hidden)]
+pub use comparison::MissingWrite;
 pub use edits::attempt::{Attempt, TRANSACTION_BYTES_MAX};
 #[doc(hidden)]
 pub use edits::replacements::Replacements;
@@ -64,6 +67,8 @@ pub use log::knowledge::Knowledge;
 pub use reducer::Reducer;
 pub use test_replica::TestReplica;
 pub use tree::state_hash::StateHash;
+#[doc(hidden)]
+pub use view::conflicts::FILE_ATTRIBUTES;
 pub use view::conflicts::{ConflictKind, NodeConflict};
 #[doc(hidden)]
 pub use view::displaced_labels::looks_displaced;

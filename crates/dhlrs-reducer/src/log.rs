@@ -1,4 +1,4 @@
-//! The stored events: their order, their past, and their delivery to the tree.
+//! The stored events: their order, their causal history, and their delivery to the tree.
 
 pub(crate) mod block;
 pub(crate) mod causality;

@@ -24,77 +24,82 @@ use crate::view::merged_values::MergedValues;
 use crate::view::previous_head::{Before, Reset};
 use crate::view::{NodeView, Told, ViewChanges};
 
-/// Events examined per call of `shrink`: about 1 ms. A reader that passes over all events again and again has to unpack so
-/// many each time.
+/// Events examined per call of `shrink`: about 1 ms. A reader that repeatedly scans all events has to unpack this many
+/// again after each call.
 const SHRUNK_EVENTS_MAX: u64 = 16 * 1024;
 
-/// Reduces the events of one store to one tree.
+/// Builds a store's tree by applying the store's events.
 ///
-/// The tree depends only on the set of reduced events, not on the order, the grouping or the repetition of their arrival. An
-/// event waits until all events that its author had seen are reduced.
+/// The tree depends only on the set of applied events, not on their order of arrival, batching or duplication. An event
+/// waits until all events that its author had seen are applied.
 #[derive(Clone, Debug)]
 pub struct Reducer {
     pub(crate) is_rooted: bool,
     pub(crate) retains_all: bool,
-    /// Control records that are not reduced yet, by number.
+    /// Control records that are not applied yet, by number.
     pub(crate) records: BTreeMap<u64, ControlRecord>,
-    /// The result of all events up to the newest Mark, compacted.
+    /// The compacted snapshot: the result of all events up to the newest compaction point.
     pub(crate) base: World,
-    /// The result of the control records up to the newest Mark.
+    /// The result of the control records up to the newest compaction point.
     pub(crate) base_control: Control,
-    /// The base of the previous Mark, for peers that are slightly behind. `None` until this process reduces a Mark.
+    /// The snapshot of the previous compaction point, for peers that are slightly behind. `None` until this process
+    /// applies a compaction point.
     pub(crate) base_before: Option<Box<Base>>,
-    /// The result of a trial of the next Mark. `None`: no trial was taken over.
+    /// The result of a trial of the next compaction point. `None`: no trial result is cached.
     pub(crate) tried: Option<Box<TriedBase>>,
-    /// The stored events that the base does not hold.
+    /// The stored events that are not in the compacted snapshot.
     pub(crate) tail: Tail,
     hand: Hand,
-    /// Feeds whose next events the next delivery tries.
+    /// The feeds that the next delivery will try to advance.
     // Invariant: sorted, without duplicates.
     pub(crate) waiting: Vec<FeedId>,
-    /// Feeds whose next events depend on events that are not reduced yet.
+    /// Feeds whose next events depend on events that are not applied yet.
     parked: Parked,
-    /// Feeds whose next events are held, each with the wall time in ms at which its event may be reduced.
+    /// Feeds that are delayed because their next event has a future timestamp. Each entry starts with the wall time in
+    /// ms at which the event may be applied.
     pub(crate) held: BTreeSet<(u64, FeedId)>,
-    /// The head was reset to the base, so the next delivery repeats events that were reported before.
+    /// Whether the current state (the head) was reset to the compacted snapshot. If so, the next delivery repeats
+    /// events that were reported before.
     is_rebuilt: bool,
-    /// Kept while a reset head is rebuilt, to find the differences. `None`: the head was not reset.
+    /// The state before the head was reset, kept during the rebuild to compute the differences. `None`: the head was
+    /// not reset.
     before: Option<Box<Before>>,
     reduced_again: u64,
-    /// Void events of heads that were replaced, until [`Reducer::take_void`] returns them.
+    /// Invalid events that were found before `head` was last rebuilt. Kept until [`Reducer::take_void`] returns them.
     void: Vec<(Event, EventId)>,
     told: SmallVec<[(NodeId, Told); 1]>,
     pub(crate) head: World,
     pub(crate) control: Control,
-    /// How far each feed is exempt from being held: its events up to there were reduced before, or are our own.
+    /// For each feed, the sequence number up to which events are applied even if their timestamps are in the future.
+    /// These events were already applied once, or were written locally.
     pub(crate) released: VersionVector<FeedId>,
-    /// What bag nodes show, by id. Empty until the first call of [`Reducer::node`].
+    /// The visible state of bag nodes, by id. Empty until the first call of [`Reducer::node`].
     pub(crate) views: OnceLock<IdMap<Arc<NodeView>>>,
     pub(crate) merged: MergedValues,
     pub(crate) sum: Sum,
 }
 
 impl Reducer {
-    /// A reducer of a store with a root: feeds are opened and closed, and history is compacted, by control records.
+    /// Creates a reducer for a store with a root key. Control records open and close its feeds and compact its history.
     #[must_use]
     pub fn with_root() -> Self {
         Self::of(true, World::new(), Control::default())
     }
 
-    /// A reducer of a store without a root: every feed is open, and nothing is compacted.
+    /// Creates a reducer for a store without a root key. Every feed is open, and nothing is compacted.
     #[must_use]
     pub fn without_root() -> Self {
         Self::of(false, World::new(), Control::default())
     }
 
-    /// Keeps all history: Marks compact nothing.
+    /// Disables compaction, so that all history is kept even across compaction points.
     #[must_use]
     pub fn retaining_all(mut self) -> Self {
         self.retains_all = true;
         self
     }
 
-    /// Plants a fault, so that tests can show that they detect it.
+    /// Injects a fault, so that tests can show that they detect it.
     #[cfg(feature = "_planted-faults")]
     #[must_use]
     pub fn planting(mut self, fault: Fault) -> Self {
@@ -104,9 +109,7 @@ impl Reducer {
     }
 
     pub(crate) fn of(is_rooted: bool, base: World, base_control: Control) -> Self {
-        let released = (base.feeds.iter())
-            .map(|(feed, progress)| Dot::new(*feed, progress.seq))
-            .collect();
+        let released = base.reduced();
         Self {
             is_rooted,
             retains_all: false,
@@ -134,14 +137,14 @@ impl Reducer {
         }
     }
 
-    /// Stores events and control records, reduces those that are ready at the wall time `now_ms`, and returns the changes of
-    /// the view.
+    /// Stores events and control records, applies those that are ready at the wall time `now_ms`, and returns the
+    /// changes of the view.
     ///
-    /// Each event comes with its id. An event is ignored if its feed already has one of that number, also if that one is on
-    /// another branch: after a fork, first drop the branch that lost with [`Reducer::retract`]. An event whose stamp is
-    /// ahead of `now_ms` by more than [`STAMP_AHEAD_MS_MAX`] is held until it no longer is, unless a Mark lists it. Costs
-    /// O(log n) per event, plus the bag nodes that a Remove, Clear or Move reaches and the events that a Close or Mark
-    /// reduces again.
+    /// Each event comes with its id. An event is ignored if its feed already has an event with that sequence number,
+    /// even on another branch. So after a fork, first drop the branch that lost with [`Reducer::retract`]. An event
+    /// whose timestamp is ahead of `now_ms` by more than [`STAMP_AHEAD_MS_MAX`] is held back until the clock catches
+    /// up, unless a compaction point covers the event. Costs O(log n) per event, plus the bag nodes that a Remove,
+    /// Clear or Move reaches and the events that a Close or compaction point applies again.
     pub fn reduce(
         &mut self,
         events: impl IntoIterator<Item = (Event, EventId)>,
@@ -152,7 +155,7 @@ impl Reducer {
         let unseen = |(number, _): &(u64, ControlRecord)| *number > self.control.number;
         let records: Vec<_> = records.into_iter().filter(unseen).collect();
         if !records.is_empty() {
-            // An event that one of the new Marks lists is no longer held.
+            // Retry delayed events: a future timestamp no longer delays an event that a new compaction point covers.
             self.try_all_again();
             self.records.extend(records);
         }
@@ -174,22 +177,24 @@ impl Reducer {
         self.reduce(events, records, now_ms)
     }
 
-    /// Stores events and reduces those that are ready, but no control record. The next call of [`Reducer::reduce`] returns
-    /// their changes; until then, do not read the view. Thousands of events that come in parts stay in the processor's cache.
+    /// Stores events and applies those that are ready, but applies no control records. The next call of
+    /// [`Reducer::reduce`] returns their changes; until then, do not read the view. Passing a large batch in parts
+    /// keeps each part in the CPU cache.
     pub fn take_in(&mut self, events: impl IntoIterator<Item = (Event, EventId)>, now_ms: u64) {
         let came = self.store(events, now_ms);
         self.deliver(now_ms);
         self.pack(&came);
     }
 
-    /// Like [`Reducer::take_in`], for a caller that has the run too: `events` must be those that it unpacks to. The reducer
-    /// keeps the run in their place, which saves time and memory if it is long.
+    /// Like [`Reducer::take_in`], for a caller that also has the encoded batch: `events` must be the unpacked content
+    /// of `run`. The reducer keeps the batch instead of the events, which saves time and memory for long batches.
     pub fn take_in_run(&mut self, run: PackedRun, events: Vec<(Event, EventId)>, now_ms: u64) {
         let (feed, first) = (*run.feed(), run.numbers().start);
         let after = self.base.seq(&feed);
         let branch = self.tail.get(&feed);
         let is_next = branch.map_or(first == after + 1, |branch| branch.ends_before(first));
-        // Each start reads the stamps of these events, and would have to unpack their runs.
+        // Do not keep a batch packed if it contains a Remove or Clear. Their timestamps are read at every startup,
+        // which would require unpacking the batch.
         let removes = |(event, _): &(Event, EventId)| {
             matches!(
                 event.payload,
@@ -220,12 +225,13 @@ impl Reducer {
         if self.told.is_empty() {
             self.head.tree.nodes.age();
         }
-        // Fast path: usually no feed waits, and the next event can be reduced at once.
+        // Fast path: usually no feed waits, and the next event can be applied immediately.
         let is_due =
             |held: &BTreeSet<(u64, FeedId)>| held.first().is_some_and(|(at, _)| *at <= now_ms);
         let mut is_calm = !self.is_rooted && self.waiting.is_empty() && !is_due(&self.held);
         let visible = Stamp::new(now_ms.saturating_add(STAMP_AHEAD_MS_MAX), u16::MAX);
-        // The feed of the previous event, its last number in the base, and its branch in the tail.
+        // Cached from the previous event: the feed id, the feed's last compacted sequence number, and the feed's
+        // uncompacted events.
         let mut into: Option<(FeedId, u64, &mut Branch)> = None;
         let mut came: SmallVec<[FeedId; 1]> = SmallVec::new();
         for stored in events {
@@ -261,7 +267,7 @@ impl Reducer {
         came
     }
 
-    /// Packs the reduced events of these feeds.
+    /// Packs the applied events of these feeds.
     fn pack(&mut self, feeds: &[FeedId]) {
         for feed in feeds {
             let progress = self.head.feeds.get_mut(feed);
@@ -271,8 +277,8 @@ impl Reducer {
         }
     }
 
-    /// Drops the stored events of a feed above `seq`, because another branch of the feed counts. Returns the changes of the
-    /// view.
+    /// Drops the stored events of a feed above `seq`, because another branch of the feed has won. Returns the changes
+    /// of the view.
     pub fn retract(&mut self, feed: &FeedId, seq: u64, now_ms: u64) -> ViewChanges {
         self.take_back(feed, seq, now_ms);
         self.reduce([], [], now_ms)
@@ -284,7 +290,7 @@ impl Reducer {
         if let Some(events) = self.tail.get_mut(feed) {
             events.drop_above(seq);
         }
-        // The events that replace them were never reduced.
+        // The events that replace the dropped events have never been applied.
         self.released.truncate(feed, seq);
         if self.head.seq(feed) > seq {
             self.rebuild(Reset::Withdrawal);
@@ -292,10 +298,10 @@ impl Reducer {
         self.deliver(now_ms);
     }
 
-    /// In a store without a root: ends feeds permanently, each at the given number. If a feed has several ends, the lowest
-    /// counts.
+    /// Permanently closes feeds in a store without a root key, each at the given sequence number. If a feed is closed
+    /// more than once, the lowest number applies.
     ///
-    /// If an event above an end was already reduced, all stored events are reduced again, once.
+    /// If an event after a feed's closing position was already applied, all stored events are applied again, once.
     pub fn close(
         &mut self,
         ends: impl IntoIterator<Item = (FeedId, u64)>,
@@ -307,15 +313,15 @@ impl Reducer {
             let seq = opened.closed.map_or(seq, |closed| closed.seq.min(seq));
             opened.closed = Some(Closed { seq, fork: None });
             is_cut |= self.head.seq(&feed) > seq;
-            // This feed gets no more events, so the feeds that wait for one are tried again.
+            // This feed gets no more events, so the feeds that wait for its events are retried.
             let woken = self.parked.wake(feed, u64::MAX);
             woken.into_iter().for_each(|feed| self.try_again(feed));
         }
         self.reduce_again(is_cut, now_ms)
     }
 
-    /// Exempts own events up to this one from being held: the clock of this replica stays close to the present. Call it
-    /// before the event is reduced.
+    /// Lets locally written events up to `dot` be applied even if their timestamps are in the future. This is safe
+    /// because this replica's clock stays close to the current time. Call this before the event is applied.
     pub fn release(&mut self, dot: EventDot) {
         self.released.advance(dot);
     }
@@ -349,7 +355,8 @@ impl Reducer {
         let visible = Stamp::new(now_ms.saturating_add(STAMP_AHEAD_MS_MAX), u16::MAX);
         let (released, records) = (&self.released, &self.records);
         let (control, is_rooted) = (&self.control, self.is_rooted);
-        // The root had reduced every event that a Mark lists.
+        // An event covered by a compaction point is applied even if its timestamp is in the future, because the
+        // root-key node has already applied that event.
         let is_listed = |feed: &FeedId, last: u64| {
             records.values().any(|record| match record {
                 ControlRecord::Mark { ends, .. } => {
@@ -389,7 +396,8 @@ impl Reducer {
         for feed in &taken {
             self.released.advance(Dot::new(*feed, self.head.seq(feed)));
         }
-        // The feeds that are left are parked, held or closed, or need events or control records that are not stored yet.
+        // The remaining feeds cannot advance. Each is closed, or waits for a dependency, a future timestamp, or missing
+        // events or control records.
         from.clear();
         self.waiting = from;
     }
@@ -402,8 +410,8 @@ impl Reducer {
         }
     }
 
-    /// Reduces the next control record and returns `true`, if the record is stored and, for a Mark, all listed events are
-    /// reduced.
+    /// Applies the next control record, if it is stored, and returns whether it was applied. A compaction point must
+    /// wait until all events that it covers are applied.
     fn follow_next_record(&mut self) -> bool {
         let number = self.control.number + 1;
         let Some(record) = self.records.get(&number) else {
@@ -428,7 +436,7 @@ impl Reducer {
 
     pub(crate) fn rebuild(&mut self, reset: Reset) {
         let again = self.tail.keys();
-        // After `begin_at`, the base may be ahead of the head.
+        // After `begin_at`, the compacted snapshot may be ahead of the current state.
         let again = again.map(|feed| self.head.seq(feed).saturating_sub(self.base.seq(feed)));
         self.reduced_again += again.sum::<u64>();
         self.void.append(&mut self.head.void);
@@ -446,7 +454,8 @@ impl Reducer {
         self.sum.outdate(head.tree.changed.iter().copied());
         self.sum.outdate(written.iter().copied());
         if self.before.is_some() {
-            // A rebuilt head takes the bag nodes that do not show in the base for new ones, but readers may know them.
+            // After a rebuild, every bag node that is not visible in the compacted snapshot counts as new. Readers may
+            // already have seen such a node, so treat its content as changed too.
             written.extend_from_slice(&head.tree.changed);
         }
         let mut causes =
@@ -463,11 +472,12 @@ impl Reducer {
                 .is_some_and(|merged| merged.is_in_conflict())
         });
         if let Some(before) = self.before.take() {
-            // A call of `node` between `take_back` and `reduce` may have cached views of an unfinished head.
+            // A call of `node` between `take_back` and `reduce` may have cached views of a partly rebuilt tree.
             self.views.take();
             self.sum.outdate_all();
             nodes = head.tree.differences(&before.tree);
-            // A void event may have counted before the reset.
+            // An event that is now invalid may have been valid before the rebuild. In that case, any bag node may have
+            // changed.
             match before.written.filter(|_| head.void.is_empty()) {
                 Some(earlier) => written.extend(earlier),
                 None => written.extend(head.tree.nodes.ids()),
@@ -501,9 +511,9 @@ impl Reducer {
         changes
     }
 
-    /// Frees the memory of stored events that an image has packed since: packed they take a fourth of it, and are unpacked
-    /// again when they are read. Each call examines about 16,000 events and continues where the last call stopped, so call
-    /// it periodically.
+    /// Frees the unpacked copies of stored events that were packed for an image. Packed events use a quarter of the
+    /// memory, and are unpacked again on demand. Each call examines about 16,000 events and continues where the last
+    /// call stopped, so call it periodically.
     pub fn shrink(&mut self) {
         self.head.tree.nodes.age();
         let feeds = &mut self.head.feeds;
@@ -521,20 +531,20 @@ impl Reducer {
         self.head.tree.nodes.has_many_young()
     }
 
-    /// The last reduced event of each feed.
+    /// The last applied event of each feed.
     #[must_use]
     pub fn frontier(&self) -> BTreeMap<FeedId, FeedEnd> {
         self.head.frontier()
     }
 
-    /// The number of the last control record that was reduced; 0 before the first one.
+    /// The sequence number of the last control record that was applied; 0 before the first one.
     #[must_use]
     pub fn control_number(&self) -> u64 {
         self.control.number
     }
 
-    /// Whether the feed takes events. With a root, a reduced record must have opened it. In every store, it must not be
-    /// closed.
+    /// Whether the feed accepts events. The feed must not be closed. In a store with a root key, an applied control
+    /// record must also have opened the feed.
     #[must_use]
     pub fn is_open(&self, feed: &FeedId) -> bool {
         match self.control.feeds.get(feed) {
@@ -543,8 +553,8 @@ impl Reducer {
         }
     }
 
-    /// Whether the next event of a feed depends on events of other feeds that are missing here, or that are on another
-    /// branch here. For an own feed this means that events which its author had seen were lost or withdrawn.
+    /// Whether a feed's next event has a dependency that is missing from this replica or is on another branch of a
+    /// forked feed. For a local feed, this means that events the author had seen were lost or withdrawn.
     #[must_use]
     pub fn is_on_lost_branch(&self, feed: &FeedId) -> bool {
         let next = self.head.seq(feed) + 1;
@@ -565,52 +575,56 @@ impl Reducer {
         self.is_on_lost_branch(feed)
     }
 
-    /// How far each feed was ever reduced. Events up to there are not held again, so keep this across restarts.
+    /// Returns the highest sequence number ever applied for each feed. Events up to these numbers are never again
+    /// delayed by a future timestamp, so persist the vector across restarts.
     #[must_use]
     pub const fn reduced_once(&self) -> &VersionVector<FeedId> {
         &self.released
     }
 
-    /// The wall time in ms at which the first held event may be reduced; `None` while no event is held. Call
-    /// [`Reducer::reduce`] at that time, with or without events.
+    /// The wall time in ms at which the first event with a future timestamp may be applied; `None` if no such event is
+    /// waiting. Call [`Reducer::reduce`] at that time, with or without events.
     #[must_use]
     pub fn held_until_ms(&self) -> Option<u64> {
         self.held.first().map(|(until_ms, _)| *until_ms)
     }
 
-    /// How many reductions repeated an earlier one, because a feed had ended below a reduced event or because of a Mark.
+    /// Returns how many times events were applied again, because of a compaction point or because a feed was cut off
+    /// before an already applied event.
     #[must_use]
     pub const fn reduced_again(&self) -> u64 {
         self.reduced_again
     }
 
-    /// The greatest stamp of the reduced events that are not void.
+    /// The greatest timestamp of the valid events applied so far.
     #[must_use]
     pub fn greatest_stamp(&self) -> Stamp {
         self.head.greatest
     }
 
-    /// Whether the event that a dependency names is on the reduced branch of its feed. Also `true` if the ids of that part
+    /// Whether the event that `dep` refers to is on the applied branch of its feed. Also `true` if the ids of that part
     /// of the feed are no longer known.
     #[must_use]
     pub fn is_on_chain(&self, dep: &Dep) -> bool {
         self.head.is_on_chain(dep)
     }
 
-    /// Whether a reduced event is void; `None` if it was not reduced, or a Mark has settled it.
+    /// Whether an event was found invalid and ignored. `None` if the event has not been processed, or compaction has
+    /// dropped the result.
     #[must_use]
     pub fn is_void(&self, dot: &EventDot) -> Option<bool> {
         self.head.feeds.get(&dot.feed)?.recent.is_void(dot.seq)
     }
 
-    /// The events that were found void since the last call. An event may be listed more than once.
+    /// Returns the events that were found invalid since the last call. An event may be listed more than once.
     #[must_use]
     pub fn take_void(&mut self) -> Vec<(Event, EventId)> {
         self.void.append(&mut self.head.void);
         std::mem::take(&mut self.void)
     }
 
-    /// A hash of the reduced state. Replicas that have reduced the same events have equal hashes, regardless of compaction.
+    /// Returns a hash of the current state. Replicas that have applied the same events have equal hashes, regardless of
+    /// compaction.
     ///
     /// Costs O(feeds), plus some microseconds for each bag node that has changed since the last call.
     #[must_use]
@@ -623,9 +637,9 @@ impl Reducer {
     }
 }
 
-/// Adds a feed to those that the next delivery tries.
+/// Queues a feed for the next delivery.
 fn wait(waiting: &mut Vec<FeedId>, feed: FeedId) {
-    // Events come in long rows of one feed.
+    // Consecutive events usually belong to the same feed.
     if waiting.last() != Some(&feed)
         && let Err(at) = waiting.binary_search(&feed)
     {

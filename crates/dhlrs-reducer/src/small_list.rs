@@ -4,7 +4,8 @@ use std::ops::Deref;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A list that takes no more memory than one element, if that has a pointer. Each change of a longer list allocates.
+/// A list that takes no more inline space than one element, provided that the element contains a pointer. Every change
+/// to a longer list allocates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Few<T> {
     One(T),

@@ -6,14 +6,15 @@ use crate::tree::world::World;
 
 #[doc(hidden)]
 impl Reducer {
-    /// The number of known bag nodes and stored events. The cost of a read is at most proportional to it. O(feeds).
+    /// Returns the number of known bag nodes and stored events. The cost of a read is at most proportional to this
+    /// number. O(feeds).
     #[must_use]
     pub fn size(&self) -> u64 {
         self.head.tree.nodes.len() as u64 + self.tail.values().map(Branch::len).sum::<u64>()
     }
 
-    /// A copy with the events and their verdicts, the checkpoints and the past, but without the present tree. Costs a pointer
-    /// for each block of events, and for each page of the base.
+    /// Returns a copy with the events, their validation results, the checkpoints and the causal history, but without
+    /// the current tree. Costs one pointer per block of events and per page of the compacted snapshot.
     #[must_use]
     pub fn snapshot_of_history(&self) -> Self {
         let mut copy = Self::of(self.is_rooted, World::new(), self.base_control.clone());
@@ -28,7 +29,7 @@ impl Reducer {
         copy
     }
 
-    /// A copy with the present tree, but without events. Costs a pointer for each page of bag nodes.
+    /// Returns a copy with the current tree, but without events. Costs a pointer for each page of bag nodes.
     #[must_use]
     pub fn snapshot_of_tree(&self) -> Self {
         let mut copy = Self::of(self.is_rooted, World::new(), self.control.clone());
@@ -37,7 +38,8 @@ impl Reducer {
         copy
     }
 
-    /// Makes the events that this copy unpacks its own. Otherwise they outlast it in the original. O(blocks).
+    /// Makes this copy unpack events privately. Otherwise the unpacked events would stay in the original reducer's
+    /// memory after the copy is dropped. O(blocks).
     #[must_use]
     pub fn detached(mut self) -> Self {
         self.tail.values_mut().for_each(Branch::detach);

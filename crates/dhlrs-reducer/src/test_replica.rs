@@ -15,8 +15,9 @@ type Edited = Result<(), Box<dyn Error + Send + Sync>>;
 
 /// A [`Reducer`] with a tree and a feed of its own. It merges like a store without a root key, and needs no keys, clock or links.
 ///
-/// Each event is stamped just after all that its replica has seen. A refused edit changes nothing. A clone is the same author,
-/// so edit only one of the two. The trait `dhlrs::TestDocuments` adds the calls for serde types and lists.
+/// Each event gets a timestamp just above every timestamp that its replica has seen. A refused edit changes nothing. A
+/// clone writes as the same author as the original, so edit only one of the two. The trait `dhlrs::TestDocuments` adds
+/// the calls for serde types and lists.
 #[derive(Clone, Debug)]
 pub struct TestReplica {
     reducer: Reducer,
@@ -31,7 +32,7 @@ pub struct TestReplica {
     reason = "each edit fails for a bad path, or as in a store"
 )]
 impl TestReplica {
-    /// An empty replica. Replicas that merge need different numbers.
+    /// Creates an empty replica. Replicas that will be merged must each have a different `number`.
     #[must_use]
     pub fn new(number: u8) -> Self {
         Self {
@@ -48,7 +49,7 @@ impl TestReplica {
         self.edit(Edit::set(path.parse()?, value.into()))
     }
 
-    /// Adds to a counter. The adds of all replicas count.
+    /// Adds to a counter. The adds of all replicas are summed.
     pub fn add(&mut self, path: &str, amount: impl Into<Value>) -> Edited {
         let amount = amount.into();
         let path: Path<'static> = path.parse()?;
@@ -58,14 +59,14 @@ impl TestReplica {
         self.attempt(|attempt| Ok(attempt.take_add(&ops, &amount, false).map(drop)?))
     }
 
-    /// Removes a bag node with all below it. Concurrent writes there stay.
+    /// Removes a bag node and its subtree. Concurrent writes in the subtree survive.
     pub fn remove(&mut self, path: &str) -> Edited {
         self.edit(Edit::Remove {
             path: path.parse()?,
         })
     }
 
-    /// Moves a bag node to another path, whose parent exists.
+    /// Moves a bag node to another path. The destination's parent must exist.
     pub fn move_to(&mut self, path: &str, to: &str) -> Edited {
         self.edit(Edit::Move {
             path: path.parse()?,
@@ -79,12 +80,12 @@ impl TestReplica {
         self.transaction(&[edit.into()])
     }
 
-    /// Applies several edits, all or nothing, each to the result of those before it.
+    /// Applies several edits atomically. Each edit sees the result of the earlier edits.
     pub fn transaction(&mut self, edits: &[GuardedEdit]) -> Edited {
         self.write_edits(edits, false)
     }
 
-    /// With `is_update`, the writer has read the lists that it changes.
+    /// `is_update` means that the writer read the lists before changing them.
     #[doc(hidden)]
     pub fn write_edits(&mut self, edits: &[GuardedEdit], is_update: bool) -> Edited {
         self.attempt(|attempt| {
@@ -98,11 +99,11 @@ impl TestReplica {
         })
     }
 
-    /// Takes all events that `other` has, and this replica lacks.
+    /// Merges in all events of `other` that this replica lacks.
     ///
     /// # Panics
     ///
-    /// Two replicas with the same number have written.
+    /// If two replicas with the same number have both written events.
     pub fn merge(&mut self, other: &Self) {
         let mut news = Vec::new();
         for (feed, theirs) in &other.events {
@@ -135,7 +136,7 @@ impl TestReplica {
         &self.reducer
     }
 
-    /// The number that [`new`](Self::new) was given.
+    /// Returns the replica number that was passed to [`new`](Self::new).
     #[must_use]
     pub fn number(&self) -> u8 {
         self.feed.author.as_bytes()[0]
@@ -181,7 +182,7 @@ impl TestReplica {
         let (mut stamp, mut events) = (self.reducer.greatest_stamp(), Vec::new());
         let places = (last + 1..).zip((0..u16::try_from(ops.len())?).rev());
         for (op, (seq, following)) in ops.into_iter().zip(places) {
-            stamp = stamp.next().ok_or("the stamps are used up")?;
+            stamp = stamp.next().ok_or("the timestamps are exhausted")?;
             let event = Event {
                 dot: EventDot::new(self.feed, seq),
                 stamp,

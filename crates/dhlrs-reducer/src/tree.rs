@@ -3,6 +3,7 @@
 pub(crate) mod cells;
 pub(crate) mod child_order;
 pub(crate) mod claims;
+pub(crate) mod kept_conflicts;
 pub(crate) mod move_log;
 pub(crate) mod new_slots;
 pub(crate) mod node;
@@ -31,6 +32,7 @@ use crate::tree::node::{Node, Placed};
 use crate::tree::node_map::NodeMap;
 use crate::tree::shares::possible_holder;
 use crate::tree::sweep::Sweep;
+use crate::view::conflicts::FILE_ATTRIBUTES;
 use crate::view::{NodeView, Told};
 
 /// The tree. Ops are applied in causal order, and every such order gives the same tree. `settle` then updates the derived
@@ -45,30 +47,35 @@ pub(crate) struct Tree {
     /// Bag nodes whose own events have changed; may contain duplicates.
     #[serde(skip)]
     pub(crate) touched: Vec<NodeId>,
-    /// Bag nodes that a Move has put elsewhere: in their subtrees, Removes may reach more or fewer events than before.
+    /// Moved bag nodes. Their subtrees must be rechecked, because a move can change which Removes apply.
     #[serde(skip)]
     pub(crate) unsettled: BTreeSet<NodeId>,
-    /// Bag nodes with a new Remove or Clear: in their subtrees, Removes may reach more events than before.
+    /// Bag nodes with a new Remove or Clear. Their subtrees must be rechecked for newly deleted events.
     #[serde(skip)]
     pub(crate) swept: BTreeSet<NodeId>,
-    /// The last views of bag nodes that an event has changed since, or may have changed.
+    /// The previous views of the bag nodes that an event may have changed since the last `look`.
     #[serde(skip)]
     pub(crate) noted: BTreeMap<NodeId, std::sync::Arc<NodeView>>,
     /// The bag node and the kind of each op since the last report.
     #[serde(skip)]
     pub(crate) told: SmallVec<[(NodeId, Told); 1]>,
-    /// Bag nodes whose place or label may have changed since the last `look`; may contain duplicates.
+    /// Bag nodes whose position or label may have changed since the last `look`; may contain duplicates.
     #[serde(skip)]
     pub(crate) changed: Vec<NodeId>,
     /// Bag nodes whose content may have changed since the last report; may contain duplicates.
     #[serde(skip)]
     pub(crate) written: SmallVec<[NodeId; 1]>,
-    /// Whether a bag node with a label like that of a share was ever alive. Other trees spend no time on shares.
+    /// Whether the tree has ever had a live bag node labelled like a share (one writer's part of a merged value). If
+    /// not, all share handling is skipped.
     #[serde(skip)]
     pub(crate) may_have_shares: bool,
+    /// The sum of the timestamps of the attachments written concurrently with another attachment. Used only to detect a
+    /// new conflict.
+    #[serde(skip)]
+    pub(crate) concurrent_files: u64,
 }
 
-/// Drops all but the first mention of each bag node.
+/// Removes duplicate ids, keeping the first occurrence of each.
 pub(crate) fn keep_first(ids: &mut Vec<NodeId>) {
     if ids.len() > 1 {
         let mut known = IdSet::with_capacity_and_hasher(ids.len(), Default::default());
@@ -76,16 +83,22 @@ pub(crate) fn keep_first(ids: &mut Vec<NodeId>) {
     }
 }
 
-/// Writes a value to a cell, in place of the writes that its author had seen.
+/// Writes a value to a cell, replacing the writes that the new write's author had seen.
 fn write(
     node: &mut Node,
     planted: Planted,
     past: &Past<'_>,
     rank: Rank,
     (cell, value): (&Cell, &Value),
+    concurrent_files: &mut u64,
 ) {
     let writes = node.cells.open(cell);
     writes.retain(|(other, _)| !past.holds(&other.dot()));
+    if !writes.is_empty()
+        && matches!(cell, Cell::Attribute(name) if name.as_str() == FILE_ATTRIBUTES[0])
+    {
+        *concurrent_files = concurrent_files.wrapping_add(rank.stamp.to_bits());
+    }
     let is_before = |(other, _): &(Rank, Value)| match planted.fault() {
         Some(Fault::ArrivalOrderWins) => true,
         Some(Fault::NoTieBreak) => other.stamp <= rank.stamp,
@@ -100,10 +113,11 @@ pub(crate) struct Remove {
     pub(crate) node: NodeId,
     pub(crate) is_clear: bool,
     pub(crate) unseen: OnConcurrentWrite,
-    /// It kills events only where its author may write: at bag nodes whose home paths begin with these labels.
+    /// The author's write scope. The Remove deletes events only at bag nodes whose creation paths begin with these
+    /// labels.
     #[serde(deserialize_with = "dhlrs_codec::bounded_vec::<_, _, DEPTH_MAX>")]
     pub(crate) prefix: Vec<Label>,
-    /// Its stamp; the greatest possible one if the stamp is no longer known.
+    /// The Remove's timestamp, or the maximum timestamp if the real one is no longer known.
     #[serde(skip, default = "last_stamp")]
     pub(crate) stamp: Stamp,
 }
@@ -113,12 +127,12 @@ pub(crate) fn last_stamp() -> Stamp {
 }
 
 impl Remove {
-    /// Whether it makes an earlier one of the same feed, on the same bag node, redundant.
+    /// Whether this Remove makes an earlier Remove by the same feed on the same bag node redundant.
     fn covers(&self, other: &Self) -> bool {
         (self.is_clear, self.unseen) == (other.is_clear, other.unseen)
     }
 
-    /// It can kill only events with a stamp below this one.
+    /// Returns the exclusive upper bound on the timestamps of the events that this Remove can delete.
     fn reaches_below(&self) -> Stamp {
         match self.unseen {
             OnConcurrentWrite::Keep => self.stamp,
@@ -145,6 +159,7 @@ impl Tree {
             changed: Vec::new(),
             written: SmallVec::new(),
             may_have_shares: false,
+            concurrent_files: 0,
         }
     }
 
@@ -177,7 +192,7 @@ impl Tree {
             self.touch(parent);
         }
         let (id, slot) = (op.node().id(), self.touch(op.node()));
-        // A Write changes only the content of a bag node. The other ops may change where and how it shows.
+        // A Write changes only the content of a bag node. The other ops may change its position, label or visibility.
         let is_shown = self.nodes.at(slot).is_some_and(|node| node.shows.is_shown);
         if is_shown && !matches!(op, TreeOp::Write { .. }) {
             self.note_view(id);
@@ -190,7 +205,14 @@ impl Tree {
                 let key = node.home_parent().map(|_| order.clone());
                 node.add_assertion(rank, key, has_seen);
             }
-            TreeOp::Write { cell, value, .. } => write(node, planted, &past, rank, (cell, value)),
+            TreeOp::Write { cell, value, .. } => write(
+                node,
+                planted,
+                &past,
+                rank,
+                (cell, value),
+                &mut self.concurrent_files,
+            ),
             TreeOp::Move { parent, order, .. } => {
                 node.add_assertion(rank, None, has_seen);
                 node.give_order(parent.id(), rank, order.clone(), has_seen);
@@ -223,8 +245,8 @@ impl Tree {
         }
     }
 
-    /// Fast path for a Write, in a tree without Removes, to a bag node that an event of its own keeps alive. Returns `false`
-    /// and changes nothing if these conditions do not hold.
+    /// Fast path for a Write. The tree must have no Removes, and the bag node must be kept alive by one of its own
+    /// events. Returns `false` and changes nothing if these conditions do not hold.
     pub(crate) fn write_over(
         &mut self,
         causality: &Causality,
@@ -244,13 +266,20 @@ impl Tree {
             return false;
         }
         let past = causality.past_of(&rank.dot());
-        write(known, self.planted, &past, rank, (cell, value));
+        write(
+            known,
+            self.planted,
+            &past,
+            rank,
+            (cell, value),
+            &mut self.concurrent_files,
+        );
         self.told.push((id, Told::Other));
         self.written.push(id);
         true
     }
 
-    /// Adds a Remove or Clear to `last_placed` of its bag node, in place of an earlier one that it makes redundant.
+    /// Adds a Remove or Clear to the target bag node's `last_placed`. Replaces an older entry that becomes redundant.
     fn note_last_placed(&mut self, dot: EventDot, remove: &Remove) {
         let Some(node) = self.nodes.get_mut(&remove.node) else {
             return;
@@ -262,7 +291,7 @@ impl Tree {
                 && other.seq < dot.seq
                 && (self.removes.get(other)).is_some_and(|other| remove.covers(other))
         };
-        // It is nearly always the last entry.
+        // The redundant entry is nearly always the last.
         if let Some(at) = last_placed.iter().rposition(is_redundant) {
             last_placed.remove(at);
         }
@@ -283,7 +312,7 @@ impl Tree {
         }
     }
 
-    /// Returns the slot of the bag node, after creating it and the bags on its home path where they are missing.
+    /// Returns the storage slot of the bag node, first creating the node and any missing bags on its creation path.
     fn touch(&mut self, home: &HomePath) -> u32 {
         let id = home.id();
         if self.touched.last() != Some(&id) {
@@ -292,7 +321,7 @@ impl Tree {
         self.nodes.slot_or_create(home)
     }
 
-    /// Updates where bag nodes stand and which of them are alive.
+    /// Updates the positions of bag nodes, and which of them are alive.
     pub(crate) fn settle(&mut self, causality: &Causality) {
         let is_calm = self.touched.is_empty() && self.unsettled.is_empty() && self.swept.is_empty();
         if is_calm && self.moves.are_settled() {
@@ -302,7 +331,7 @@ impl Tree {
         if self.planted.has(Fault::EagerRemove) {
             self.forget_removes(causality);
         }
-        // Without Removes, a second visit of a bag node costs less than to prevent it.
+        // Without Removes, visiting a bag node twice is cheaper than deduplicating.
         if !self.removes.is_empty() {
             keep_first(&mut self.touched);
         }
@@ -334,7 +363,7 @@ impl Tree {
                     });
                 (own_life, !own_life && covering.kills_all(node))
             };
-            // A bag node that did not show is reported as new, or not at all.
+            // A bag node that was not visible is reported as new, or not at all.
             if node.shows.is_shown || *id == NodeId::ROOT {
                 self.written.push(*id);
             }
@@ -366,8 +395,8 @@ impl Tree {
             .chain(unsettled.map(|id| (id, false)));
         let tops = tops.filter_map(|(id, is_swept)| Some((self.nodes.get(&id)?, is_swept)));
         let mut open: Vec<(&Node, bool)> = tops.collect();
-        // Unsettled subtrees are visited first: Removes may have lost their effect there, so spent bag nodes are examined
-        // too.
+        // Visit moved subtrees first. A Remove may no longer apply after a move, so fully deleted bag nodes
+        // (`is_spent`) are examined too.
         let mut reached = IdSet::default();
         while let Some((node, is_swept)) = open.pop() {
             let id = node.home.id();
@@ -381,8 +410,8 @@ impl Tree {
         }
     }
 
-    /// Updates the count of living children of `parent`, after one of them became alive or dead, and that of the bags above
-    /// as far as it changes whether they are alive.
+    /// Updates the live-child count of `parent` after a child became alive or dead. Propagates upwards for as long as
+    /// an ancestor's liveness changes.
     pub(crate) fn tell_parents(&mut self, mut parent: Option<NodeId>, lives: bool) {
         while let Some(id) = parent {
             if self.changed.last() != Some(&id) {
@@ -404,17 +433,17 @@ impl Tree {
     }
 }
 
-/// The Removes and Clears that reach one bag node.
+/// The Removes and Clears that apply to one bag node.
 pub(crate) struct Covering<'a> {
     tree: &'a Tree,
     causality: &'a Causality,
     all: Vec<EventDot>,
-    // Clears of the bag node itself, which kill only writes of its scalar.
+    // Clears of the bag node itself, which delete only writes of its scalar.
     inside: Vec<EventDot>,
 }
 
 impl<'a> Covering<'a> {
-    /// For a bag node that no Remove or Clear reaches.
+    /// Returns the empty set, for a bag node to which no Remove or Clear applies.
     pub(crate) const fn none(tree: &'a Tree, causality: &'a Causality) -> Self {
         Self {
             tree,
@@ -435,7 +464,7 @@ impl<'a> Covering<'a> {
         }
     }
 
-    /// Like `of`, but with the Removes that later ones make redundant, so that `restrict` can select some of them.
+    /// Like `of`, but includes redundant Removes, so that `restrict` can select some of them.
     pub(crate) fn whole(tree: &'a Tree, causality: &'a Causality, id: NodeId) -> Self {
         Self::by(tree, causality, id, Placed::All)
     }
@@ -455,7 +484,7 @@ impl<'a> Covering<'a> {
         covering
     }
 
-    /// Whether a Remove or Clear kills an event about the bag node that is not a Write.
+    /// Whether a Remove or Clear deletes `event`, which must concern this bag node and must not be a Write.
     pub(crate) fn kills(&self, event: &EventDot) -> bool {
         self.killers(None, event).next().is_some()
     }
@@ -471,7 +500,8 @@ impl<'a> Covering<'a> {
         events.all(|(cell, rank)| self.killers(cell, &rank.dot()).next().is_some())
     }
 
-    /// The Removes and Clears that kill the event. `cell` is the cell that the event writes; `None` if it is not a Write.
+    /// The Removes and Clears that delete the event. `cell` is the cell that the event writes; `None` if it is not a
+    /// Write.
     pub(crate) fn killers(
         &self,
         cell: Option<&Cell>,
@@ -498,7 +528,7 @@ impl<'a> Covering<'a> {
 }
 
 impl Tree {
-    /// Whether the Remove kills the event, if it reaches the bag node of the event.
+    /// Whether the Remove would delete the event, assuming that the Remove applies to the event's bag node.
     pub(crate) fn would_kill(
         &self,
         causality: &Causality,
@@ -522,7 +552,7 @@ impl Tree {
             || (self.nodes.get(&id)).is_some_and(|node| node.home.begins_with(&remove.prefix))
     }
 
-    /// The bags around a home path, from the nearest one that exists, and the bag node itself if it exists.
+    /// Returns the bag node at `home` if it exists, then its ancestors, starting with the nearest that exists.
     pub(crate) fn way_up_from(&self, home: &HomePath) -> impl Iterator<Item = NodeId> {
         let mut known = home;
         while let (false, Some((bag, _))) = (self.nodes.contains_key(&known.id()), known.home()) {
@@ -531,15 +561,15 @@ impl Tree {
         self.way_up(known.id())
     }
 
-    /// The bag node itself, then the bags around it, up to the root.
+    /// Returns the bag node itself, then its ancestors up to the root.
     pub(crate) fn way_up(&self, id: NodeId) -> impl Iterator<Item = NodeId> {
         let above = |id: &NodeId| self.nodes.get(id).and_then(Node::parent);
         // There are no cycles. If a defect made one, this limit would end the loop.
         std::iter::successors(Some(id), above).take(self.nodes.len() + 1)
     }
 
-    /// The Removes and Clears that reach the bag node. Each was placed on it or on a bag around it, or came with a Move, and
-    /// crosses no Move that its author had not seen.
+    /// Returns the Removes and Clears that apply to the bag node. Each one targets the node or an ancestor, or was
+    /// carried along by a Move. A Remove or Clear does not apply across a Move that its author had not seen.
     pub(crate) fn reaching(
         &self,
         causality: &Causality,
@@ -599,8 +629,8 @@ impl Tree {
         ids.into_iter().for_each(|id| self.find_last_placed(id));
     }
 
-    /// Derives the state that is not serialized: the children of each bag, which bag nodes are alive, and the views. `None`
-    /// if a bag node stands outside the tree or within itself.
+    /// Derives the state that is not serialized: the children of each bag, which bag nodes are alive, and the views.
+    /// Returns `None` if a bag node is outside the tree or is its own ancestor.
     pub(crate) fn restore(&mut self, causality: &Causality) -> Option<()> {
         let places: Vec<(NodeId, NodeId)> = (self.nodes.nodes())
             .filter_map(|node| Some((node.home.id(), node.parent()?)))
@@ -616,7 +646,7 @@ impl Tree {
         }
         self.settle(causality);
         self.forget_changes();
-        // In the order of the children, so that each is appended to its bag.
+        // Process the bag nodes in sibling order, so that every insertion is an append.
         let mut places: Vec<_> = (self.nodes.nodes())
             .map(|node| {
                 let parent = node.parent();

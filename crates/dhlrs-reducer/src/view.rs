@@ -1,7 +1,7 @@
-//! The view: what bag nodes show, and in which order.
+//! The view: the visible content and order of bag nodes.
 //!
-//! A bag node stores a few bytes of its last view ([`Shows`]); the rest is derived from its events. So the view has to be
-//! saved before an event changes these.
+//! A bag node stores a few bytes of its last view ([`Shows`]); the rest is derived from its events. So the view has to
+//! be saved before an event modifies the bag node.
 
 pub(crate) mod bag_ops;
 pub(crate) mod conflicts;
@@ -25,65 +25,67 @@ use crate::tree::claims::{Claim, Claims};
 use crate::tree::node::{Node, Shows};
 use crate::tree::{Covering, Tree, keep_first};
 
-/// Where and under which label one bag node shows. Its content is in [`Reducer::value`](crate::Reducer::value) and
+/// The visible position and label of a bag node. Its content is in [`Reducer::value`](crate::Reducer::value) and
 /// [`Reducer::attributes`](crate::Reducer::attributes).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeView {
-    /// The bag that it shows in.
+    /// The bag in which the node appears.
     pub parent: NodeId,
-    /// Its own label, also if it is displaced.
+    /// The bag node's own label, even if the node is displaced.
     pub label: Label,
-    /// Another child keeps this label, so this one shows as `label~ID`.
+    /// Whether a sibling has won the label, so that this bag node appears as `label~ID`.
     pub is_displaced: bool,
-    /// The scalar that its children hide; `None` if they hide nothing.
+    /// The bag node's scalar, if it is hidden because the node also has children.
     pub hidden: Option<Value>,
-    /// It has living children, so it shows as a bag, whatever is written to it.
+    /// Whether the bag node has live children. If so, it appears as a bag regardless of any value written to it.
     pub(crate) has_children: bool,
     pub(crate) place: Place,
 }
 
 impl NodeView {
-    /// Whether concurrent events left a conflict that a person should look at: a displaced label or a hidden scalar.
+    /// Whether concurrent events left a conflict that a person should look at: a label lost to a sibling, or a scalar
+    /// hidden by children.
     #[must_use]
     pub fn is_in_conflict(&self) -> bool {
         self.is_displaced || self.hidden.is_some()
     }
 
-    /// Its order key in its bag.
+    /// Returns the bag node's order key within its parent.
     #[must_use]
     pub const fn order(&self) -> &OrderKey {
         &self.place.key
     }
 }
 
-/// Where a child stands among its siblings.
+/// The position of a child among its siblings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
     pub(crate) key: OrderKey,
-    /// The event that gave the key; `None` if there is none, and the key is 0.
+    /// The event that assigned the key. `None`: no event did, and the key is 0.
     pub(crate) by: Option<Rank>,
 }
 
-/// The views of a bag node before and after a reduction; `None` where it is not alive.
+/// The views of a bag node before and after applying events. A view is `None` if the node was not alive at that time.
 pub type BeforeAndNow = (Option<Arc<NodeView>>, Option<Arc<NodeView>>);
 
 /// The differences between the view before a reduction and the view after it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ViewChanges {
-    /// The bag nodes that appeared, disappeared, or changed their place or label, with both views. Sorted by id.
+    /// The bag nodes that appeared, disappeared, or changed their position or label, with their old and new views.
+    /// Sorted by id.
     pub nodes: Vec<(NodeId, BeforeAndNow)>,
-    /// The bag nodes that kept their place but may have changed content, the root included. Sorted by id.
+    /// The bag nodes that kept their position but may have changed content, the root included. Sorted by id.
     pub(crate) written: SmallVec<[NodeId; 1]>,
-    /// The bag node and the kind of each op of the batch, in the order of reduction.
+    /// The bag node and the kind of each op of the batch, in the order in which the ops were applied.
     pub(crate) told: SmallVec<[(NodeId, Told); 1]>,
     /// The bag nodes whose merged values have changed, and are in conflict now. Sorted by id.
     pub(crate) merged_conflicts: Vec<NodeId>,
-    /// The bags whose changes are reported as one write, although no Clear names them.
+    /// The bags whose changes are reported as one write, although no Clear targets them.
     #[doc(hidden)]
     pub replaced: Vec<NodeId>,
 }
 
-/// The kind of an op, as far as the report of a change depends on it.
+/// The kind of an op, in only as much detail as change reports need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Told {
     Create,
@@ -92,7 +94,7 @@ pub(crate) enum Told {
 }
 
 impl ViewChanges {
-    /// The views of one bag node before and after; `None` if they are equal.
+    /// Returns the old and new views of a bag node, or `None` if they are equal.
     #[must_use]
     pub fn of(&self, id: NodeId) -> Option<&BeforeAndNow> {
         let at = self.nodes.binary_search_by_key(&id, |(id, _)| *id).ok()?;
@@ -108,7 +110,7 @@ impl ViewChanges {
             || self.told.iter().any(|(_, told)| *told == Told::Clear)
     }
 
-    /// Whether more than one bag node appeared, disappeared, or changed its place or label.
+    /// Whether more than one bag node appeared, disappeared, or changed its position or label.
     #[must_use]
     pub fn has_several(&self) -> bool {
         self.nodes.len() > 1
@@ -122,7 +124,7 @@ impl ViewChanges {
 }
 
 impl Node {
-    /// The view at the last `look`, if no event has changed the bag node since; `None` if it did not show.
+    /// The view at the last `look`, if no event has changed the bag node since; `None` if it was not visible.
     pub(crate) fn view(&self) -> Option<NodeView> {
         if !self.shows.is_shown {
             return None;
@@ -141,7 +143,7 @@ impl Node {
         })
     }
 
-    /// The order key at the last `look`, and the event that gave it.
+    /// Returns the order key at the last `look`, and the event that assigned it.
     pub(crate) fn place(&self) -> (Option<&OrderKey>, Option<Rank>) {
         let at = (self.shows.place as usize).checked_sub(1);
         let given = at.and_then(|at| self.present_orders().get(at));
@@ -149,7 +151,7 @@ impl Node {
     }
 }
 
-/// What a living bag node shows, except whether it is displaced: that depends on its siblings.
+/// The visible state of a live bag node. Excludes whether the node has lost its label to a sibling.
 struct Found {
     shows: Shows,
     hidden: Option<Value>,
@@ -160,8 +162,7 @@ struct Found {
 #[derive(Default)]
 struct Look {
     changes: Vec<(NodeId, BeforeAndNow)>,
-    /// The children that kept their labels before this `look`, for the labels that several children claimed then or claim
-    /// now.
+    /// For each label that is or was contested, the child that held the label before this `look`.
     keepers: BTreeMap<(NodeId, Label), Option<NodeId>>,
 }
 
@@ -174,7 +175,7 @@ impl Tree {
         }
     }
 
-    /// Saves the view of a bag node, before an event changes the data from which it is derived.
+    /// Saves the view of a bag node. Call this before an event modifies the node.
     pub(crate) fn note_view(&mut self, id: NodeId) {
         let is_shown = (self.nodes.get(&id)).is_some_and(|node| node.shows.is_shown);
         if is_shown
@@ -185,18 +186,19 @@ impl Tree {
         }
     }
 
-    /// Updates the views of the bag nodes that have changed, in a settled tree, and returns those that differ, sorted by id.
+    /// Updates the views of the changed bag nodes, and returns the views that differ, sorted by id. The tree must be
+    /// settled.
     pub(crate) fn look(&mut self, causality: &Causality) -> Vec<(NodeId, BeforeAndNow)> {
         let mut nodes = std::mem::take(&mut self.changed);
         self.list_shares(&mut nodes);
         keep_first(&mut nodes);
         let mut look = Look::default();
         look.changes.reserve(nodes.len());
-        // Indexes in `changes`, in the order of their events: nearly always, each is the last child of its bag so far.
+        // Indexes into `changes`, in event order. In this order, nearly every bag node can be appended to its parent.
         let mut came: Vec<usize> = Vec::with_capacity(nodes.len());
         let mut slot = None;
         for id in nodes.iter().copied() {
-            // The root stands in no bag.
+            // The tree's root has no parent bag.
             if id == NodeId::ROOT {
                 continue;
             }
@@ -258,12 +260,12 @@ impl Tree {
         look.changes
     }
 
-    /// Takes a bag node out of the order of the bag in which it showed.
+    /// Removes a bag node from the child order of its previous parent.
     fn take_from_order(&mut self, id: NodeId, old: &NodeView) {
         let Some(bag) = self.nodes.get_mut(&old.parent) else {
             return;
         };
-        // All children leave in this `look`, so none has to be searched.
+        // This `look` removes all children, so there is no need to search for each.
         if bag.living_children == 0 {
             bag.inside_mut().order = Order::default();
             return;
@@ -274,7 +276,7 @@ impl Tree {
         }
     }
 
-    /// Adds children of one bag, whose places rise, to its order.
+    /// Inserts children of one bag into the bag's child order. `row` must be sorted by position.
     fn put_in_order(&mut self, mut row: &[(NodeId, &NodeView)]) {
         while let [(id, view), rest @ ..] = row {
             let at = self.at(view.parent, &view.place, *id);
@@ -290,7 +292,7 @@ impl Tree {
         }
     }
 
-    /// The position of a place among the children of a bag.
+    /// Returns the index at which `place` sorts among the children of a bag.
     fn at(&self, bag: NodeId, place: &Place, id: NodeId) -> At {
         let sort_key = (
             Some(&place.key).filter(|_| place.by.is_some()),
@@ -298,7 +300,7 @@ impl Tree {
             id,
         );
         let is_before = |other: &NodeId| match self.noted.get(other) {
-            // The bag node itself may have its new place already.
+            // The bag node itself may have its new position already.
             _ if *other == id => false,
             Some(view) => {
                 let key = Some(&view.place.key).filter(|_| view.place.by.is_some());
@@ -314,7 +316,7 @@ impl Tree {
         inside.map_or((0, 0), |inside| inside.order.behind(is_before))
     }
 
-    /// Notes what a bag node shows, and returns its view.
+    /// Records the visible state of a bag node, and returns its view.
     fn show(&mut self, slot: u32, found: Option<Found>, is_displaced: bool) -> Option<NodeView> {
         let (mut shows, hidden) = match found {
             Some(found) => (found.shows, found.hidden),
@@ -338,7 +340,7 @@ impl Tree {
         node.view()
     }
 
-    /// The child that shows under a label in a bag.
+    /// The child that appears under a label in a bag.
     pub(crate) fn keeper(&self, bag: NodeId, label: &Label) -> Option<NodeId> {
         let node = self.nodes.get(&bag)?;
         match node.inside()?.labels.get(label) {
@@ -347,7 +349,7 @@ impl Tree {
         }
     }
 
-    /// The bag node whose home is the first slot of this label, if it shows there under this label.
+    /// Returns the first bag node created under `label` in `bag`, if the node is still visible there under that label.
     fn in_slot(&self, bag: &Node, label: &Label) -> Option<NodeId> {
         let slot = bag.home.child(label.clone(), 0).ok()?.id();
         let node = self.nodes.get(&slot)?;
@@ -387,8 +389,8 @@ impl Tree {
         inside.is_some_and(|inside| inside.labels.contains_key(label))
     }
 
-    /// Adds a claim to a label. A label has a list of claims only if a bag node claims it that is not at home in its first
-    /// slot.
+    /// Records that a child claims a label. No claim list is kept if the only claimant is the first bag node created
+    /// under that label.
     fn put_claim(
         &mut self,
         causality: &Causality,
@@ -413,14 +415,15 @@ impl Tree {
         }
     }
 
-    /// Updates which children are displaced, for each label that several claim. `nodes` and the changes are sorted.
+    /// For each label that several children claim, updates which children lose the label. `nodes` and the changes are
+    /// sorted.
     fn displace(&mut self, look: &mut Look, nodes: &[NodeId]) {
         let mut more = Vec::new();
         for ((bag, label), old) in std::mem::take(&mut look.keepers) {
             let now = self.keeper(bag, &label);
             let inside = self.nodes.get(&bag).and_then(Node::inside);
             let claims = inside.and_then(|inside| inside.labels.get(&label));
-            // Of the children that have not changed, only the previous and the new keeper of the label can show differently.
+            // Among unchanged children, only the previous and the new winner of the label can have a different view.
             let came = claims.into_iter().flat_map(Claims::ids);
             let came = came.filter(|id| nodes.binary_search(id).is_ok());
             let told: BTreeSet<NodeId> = came.chain(old).chain(now).collect();
@@ -442,7 +445,7 @@ impl Tree {
                             .into_iter()
                             .for_each(|(_, views)| views.1 = now.clone());
                     }
-                    // A bag node has one label, so it comes here once.
+                    // A bag node has only one label, so it is pushed at most once.
                     Err(_) => more.push((id, (Some(view), now))),
                 }
             }
@@ -452,7 +455,8 @@ impl Tree {
         look.changes.sort_unstable_by_key(|(id, _)| *id);
     }
 
-    /// The bag nodes whose views differ from those in the tree `before`, with both views, sorted by id. Call it after `look`.
+    /// Returns the bag nodes whose views differ from those in the tree `before`, with their old and new views, sorted
+    /// by id. Call it after `look`.
     pub(crate) fn differences(&self, before: &Self) -> Vec<(NodeId, BeforeAndNow)> {
         let mut ids =
             (self.nodes).differing(&before.nodes, |node, other| node.view() == other.view());
@@ -466,19 +470,19 @@ impl Tree {
         changes.collect()
     }
 
-    /// Whether a bag node shows anywhere.
+    /// Whether a bag node is visible anywhere.
     pub(crate) fn shows(&self, id: NodeId) -> bool {
         self.nodes.get(&id).is_some_and(|node| node.shows.is_shown)
     }
 
-    /// The children of a bag that show, in their order.
+    /// The visible children of a bag, in order.
     pub(crate) fn children(&self, bag: NodeId) -> impl DoubleEndedIterator<Item = NodeId> + '_ {
         let inside = self.nodes.get(&bag).and_then(Node::inside).into_iter();
         inside.flat_map(|inside| inside.order.iter())
     }
 
-    /// The position of a bag node that shows, among the children of this bag. It is found at once if it follows `last`, the
-    /// position of another one.
+    /// Returns the position of a visible bag node among the children of `bag`. `last` is a hint: no search is needed if
+    /// the node directly follows that position.
     pub(crate) fn position(&self, bag: NodeId, id: NodeId, last: Option<At>) -> Option<At> {
         let order = &self.nodes.get(&bag)?.inside()?.order;
         let next = last.map(|last| order.following(last));
@@ -506,10 +510,10 @@ impl Tree {
             .max_by_key(|(given, _)| given.rank);
         let claims = node.origin.assertions().iter().chain(&node.rare().renames);
         let has_children = node.has_children();
-        // Beside shares, the plain value is part of the merged one.
+        // If the bag node has shares, its plain value is part of the merged value.
         let hides = has_children && node.shares().is_none();
         let scalar = hides.then(|| self.read(&covering, node, &Cell::Scalar));
-        // `overwrite` writes Null to the scalars on its way, so a Null is not reported as hidden.
+        // `overwrite` writes Null to the scalars along its path, so a Null is not reported as hidden.
         let hidden = scalar.flatten().filter(|value| !value.is_null());
         Some(Found {
             claim: claims
@@ -526,7 +530,7 @@ impl Tree {
         })
     }
 
-    /// The scalar that a bag node without shares shows.
+    /// The visible scalar of a bag node without shares.
     pub(crate) fn value_of<'a>(&self, causality: &Causality, node: &'a Node) -> Option<&'a Value> {
         if node.living_children > 0 {
             return None;
@@ -535,7 +539,7 @@ impl Tree {
         self.read(&covering, node, &Cell::Scalar)
     }
 
-    /// The attributes that were written to a bag node, and show.
+    /// The attributes that were written to a bag node, and are visible.
     pub(crate) fn attributes_of(&self, causality: &Causality, node: &Node) -> Attributes {
         let mut cells = node.cells.attributes().peekable();
         if cells.peek().is_none() {
@@ -553,12 +557,12 @@ impl Tree {
             .collect()
     }
 
-    /// The value of the greatest live write of a cell.
+    /// Returns the value of the highest-ranked live write of a cell.
     fn read<'a>(&self, covering: &Covering<'_>, node: &'a Node, cell: &Cell) -> Option<&'a Value> {
         self.greatest(covering, node, cell).map(|(_, value)| value)
     }
 
-    /// The greatest live write of a cell.
+    /// Returns the highest-ranked live write of a cell.
     pub(crate) fn greatest<'a>(
         &self,
         covering: &Covering<'_>,
@@ -569,7 +573,7 @@ impl Tree {
         writes.find(|(rank, _)| !covering.kills_in(cell, &rank.dot()))
     }
 
-    /// The live writes of a cell, the greatest last. None of them has seen another.
+    /// Returns the live writes of a cell in ascending rank. The writes are all mutually concurrent.
     pub(crate) fn live_writes(
         &self,
         causality: &Causality,

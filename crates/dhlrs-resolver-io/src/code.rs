@@ -1,4 +1,4 @@
-//! What every resolver here comes to: code that a node can be given.
+//! Converts the resolvers of this crate into code that can be registered with a node.
 
 use std::future::Future;
 use std::sync::Arc;

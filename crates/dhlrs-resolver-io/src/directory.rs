@@ -1,4 +1,4 @@
-//! What is in a directory.
+//! The resolver that lists a directory.
 
 use std::io::{Error, ErrorKind};
 use std::path::PathBuf;
@@ -20,16 +20,16 @@ pub const DIRECTORY_ENTRIES_MAX: usize = 10_000;
 /// Which directories may be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirectoryConfig {
-    /// The directory that nothing leads out of.
+    /// The root directory. Paths cannot escape it.
     pub root: PathBuf,
     /// Whether names that begin with a dot are listed.
     pub hidden: bool,
-    /// The most entries of one directory.
+    /// The maximum number of entries in one directory.
     pub entries_max: usize,
 }
 
 impl DirectoryConfig {
-    /// Directories at and below `root`, without hidden names, up to [`DIRECTORY_ENTRIES_MAX`]
+    /// Allows listing `root` and its subdirectories, excluding hidden names, with up to [`DIRECTORY_ENTRIES_MAX`]
     /// entries each.
     pub fn new(root: impl Into<PathBuf>) -> Self {
         Self {
@@ -40,11 +40,11 @@ impl DirectoryConfig {
     }
 }
 
-/// Lists a directory: the root, or the one below it that the parameter `directory` names.
+/// Lists the subdirectory specified by the parameter `directory`, or the root by default.
 ///
-/// Gives a branch with a Null for each entry, by name, in the order of the names. Its attributes are
-/// `kind` (`file`, `directory`, `link`, `other`), and of a file `bytes` and `modified`. Links are
-/// listed and not followed. It lists one directory and not those in it.
+/// The result is a branch with one Null node per entry, labelled and sorted by name. Each node has the attribute `kind`
+/// (`file`, `directory`, `link` or `other`); files also have `bytes` and `modified`. Symlinks are listed but not
+/// followed. The listing is not recursive.
 #[derive(Clone, Debug)]
 pub struct DirectoryResolver {
     root: Rooted,
@@ -56,7 +56,7 @@ impl DirectoryResolver {
     ///
     /// # Errors
     ///
-    /// [`Config`](IoErrorKind::Config) if the root is no directory that can be opened.
+    /// [`Config`](IoErrorKind::Config) if the root is not a directory that can be opened.
     pub fn new(config: DirectoryConfig) -> Result<Self, IoError> {
         Ok(Self {
             root: Rooted::open(&config.root)?,
@@ -64,7 +64,7 @@ impl DirectoryResolver {
         })
     }
 
-    /// Lists a directory. The work is done on a thread of the runtime where blocking is allowed.
+    /// Lists a directory, on the runtime's blocking thread pool.
     ///
     /// # Errors
     ///
@@ -87,7 +87,7 @@ impl DirectoryResolver {
         Ok(Content::Branch(branch))
     }
 
-    /// The code, for a node.
+    /// Converts this resolver into a callback that can be registered with a node.
     pub fn into_code(
         self,
     ) -> impl Fn(Call) -> BoxFuture<'static, Result<Content, ResolveError>> + Send + Sync + 'static
@@ -119,7 +119,7 @@ fn list(dir: &Dir, hidden: bool, entries_max: usize) -> std::io::Result<Vec<Entr
         }
         let metadata = match entry.metadata() {
             Ok(metadata) => metadata,
-            // It went while the others were listed.
+            // The entry was deleted during the listing.
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             Err(error) => return Err(error),
         };
@@ -151,7 +151,7 @@ fn row(entry: Entry) -> Result<Row, IoError> {
     let label = Label::new(&entry.name).map_err(|error| unfit(error.into()))?;
     let mut attributes = Attributes::new();
     let mut set = |name: &str, value: Value| {
-        // These names are valid.
+        // The attribute names are constants, so this cannot fail.
         if let Ok(name) = Name::new(name) {
             attributes.insert(name, value);
         }

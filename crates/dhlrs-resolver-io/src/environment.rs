@@ -14,12 +14,13 @@ use crate::parameter;
 /// Which variables may be read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EnvironmentConfig {
-    /// The names. Environments hold secrets, so there is no way to allow all.
+    /// The names of the allowed variables. There is no option to allow all variables, because environments contain
+    /// secrets.
     pub variables: BTreeSet<String>,
 }
 
 impl EnvironmentConfig {
-    /// These variables.
+    /// Allows reading the given variables.
     pub fn new(variables: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self {
             variables: variables.into_iter().map(Into::into).collect(),
@@ -27,15 +28,15 @@ impl EnvironmentConfig {
     }
 }
 
-/// Reads the variable that the parameter `variable` names, as Text; without that parameter the only
-/// one that is allowed. Null if it is not set.
+/// Reads the environment variable specified by the parameter `variable`. The parameter may be omitted if exactly one
+/// variable is allowed. The result is a Text, or Null if the variable is not set.
 #[derive(Clone, Debug)]
 pub struct EnvironmentResolver {
     config: EnvironmentConfig,
 }
 
 impl EnvironmentResolver {
-    /// A resolver of these variables.
+    /// Creates a resolver for the variables that `config` allows.
     #[must_use]
     pub fn new(config: EnvironmentConfig) -> Self {
         Self { config }
@@ -45,9 +46,8 @@ impl EnvironmentResolver {
     ///
     /// # Errors
     ///
-    /// [`NotAllowed`](IoErrorKind::NotAllowed) for one that is not listed,
-    /// [`Parameter`](IoErrorKind::Parameter) if none is named, [`BadContent`](IoErrorKind::BadContent)
-    /// if it is no UTF-8.
+    /// [`NotAllowed`](IoErrorKind::NotAllowed) if the variable is not allowed, [`Parameter`](IoErrorKind::Parameter) if
+    /// no variable is specified, [`BadContent`](IoErrorKind::BadContent) if the value is not UTF-8.
     pub fn resolve(&self, call: &Call) -> Result<Content, IoError> {
         let allowed = &self.config.variables;
         let variable = match parameter::text(call, "variable")? {
@@ -69,7 +69,7 @@ impl EnvironmentResolver {
         }
     }
 
-    /// The code, for a node.
+    /// Converts this resolver into a callback that can be registered with a node.
     pub fn into_code(
         self,
     ) -> impl Fn(Call) -> BoxFuture<'static, Result<Content, ResolveError>> + Send + Sync + 'static

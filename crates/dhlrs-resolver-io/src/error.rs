@@ -1,11 +1,11 @@
-//! Why something could not be read.
+//! The errors of the IO resolvers.
 
 use std::error::Error;
 use std::fmt;
 
 use dhlrs_resolver::{ResolveError, ResolveErrorKind};
 
-/// Why something could not be read, or a configuration is refused.
+/// A resolver failed to read its source, or its configuration is invalid.
 #[derive(Debug)]
 pub struct IoError {
     kind: IoErrorKind,
@@ -13,30 +13,29 @@ pub struct IoError {
     source: Option<Box<dyn Error + Send + Sync>>,
 }
 
-/// The kind of an [`IoError`], by the remedy that the caller has.
+/// The kind of an [`IoError`], which indicates how the caller can respond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum IoErrorKind {
-    /// The configuration cannot work.
+    /// The configuration is invalid.
     Config,
-    /// A parameter is missing or is no text.
+    /// A parameter is missing or is not a string.
     Parameter,
-    /// The configuration does not allow it: a variable, a path that leaves the root, a host, an
-    /// address.
+    /// The configuration does not allow access to this variable, host or address, or the path escapes the root.
     NotAllowed,
-    /// It is not there.
+    /// The requested resource does not exist.
     NotFound,
-    /// It is over a limit.
+    /// The data exceeds a size limit.
     TooLarge,
-    /// It took longer than it may.
+    /// The operation timed out.
     Timeout,
-    /// The other side could not be reached, or broke off. It may help to try again.
+    /// The server is unreachable, or closed the connection early. A retry may succeed.
     Unavailable,
-    /// The server answered, but not with success.
+    /// The server responded with an unsuccessful status.
     Status,
     /// The content does not have the requested format.
     BadContent,
-    /// The operating system refused.
+    /// The operating system reported an error.
     Io,
 }
 

@@ -1,4 +1,4 @@
-//! Files below a root.
+//! The resolver that reads files below a root directory.
 
 use std::io::{Error, ErrorKind, Read};
 use std::path::PathBuf;
@@ -19,18 +19,18 @@ pub const FILE_BYTES_MAX: u64 = 4 << 20;
 /// The files that may be read, and their format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileConfig {
-    /// The directory that nothing leads out of.
+    /// The root directory. Paths cannot escape it.
     pub root: PathBuf,
-    /// The file, below the root. Without it the parameter `file` names one.
+    /// The path of the file, relative to the root. If `None`, the parameter `file` specifies the path.
     pub file: Option<String>,
     /// The format of the file.
     pub format: Format,
-    /// The largest file.
+    /// The maximum file size in bytes.
     pub bytes_max: u64,
 }
 
 impl FileConfig {
-    /// Files below `root`, each in the format that its name suggests, up to [`FILE_BYTES_MAX`].
+    /// Allows reading files of up to [`FILE_BYTES_MAX`] below `root`. The format is inferred from the file name.
     pub fn new(root: impl Into<PathBuf>) -> Self {
         Self {
             root: root.into(),
@@ -41,7 +41,7 @@ impl FileConfig {
     }
 }
 
-/// Reads a file: the one of its configuration, or the one that the parameter `file` names, a path below the root. Links are
+/// Reads a file below the root. The path comes from the configuration, or else from the parameter `file`. Symlinks are
 /// followed as long as they stay below the root. Anything but a regular file is refused.
 #[derive(Clone, Debug)]
 pub struct FileResolver {
@@ -55,7 +55,7 @@ impl FileResolver {
     ///
     /// # Errors
     ///
-    /// [`Config`](crate::IoErrorKind::Config) if the root is no directory that can be opened.
+    /// [`Config`](crate::IoErrorKind::Config) if the root is not a directory that can be opened.
     pub fn new(config: FileConfig) -> Result<Self, IoError> {
         Ok(Self {
             root: Rooted::open(&config.root)?,
@@ -64,12 +64,12 @@ impl FileResolver {
         })
     }
 
-    /// Reads a file. The work is done on a thread of the runtime where blocking is allowed.
+    /// Reads a file, on the runtime's blocking thread pool.
     ///
     /// # Errors
     ///
-    /// [`NotAllowed`](crate::IoErrorKind::NotAllowed) for a path that leads out of the root, and
-    /// [`IoErrorKind`](crate::IoErrorKind) for the rest.
+    /// [`NotAllowed`](crate::IoErrorKind::NotAllowed) for a path that escapes the root. See
+    /// [`IoErrorKind`](crate::IoErrorKind) for the other errors.
     pub async fn resolve(&self, call: &Call) -> Result<Content, IoError> {
         let file = match &self.config.file {
             Some(file) => file.clone(),
@@ -81,7 +81,7 @@ impl FileResolver {
                 let message = format!("{bytes} bytes or more, limit {bytes_max}");
                 Error::new(ErrorKind::FileTooLarge, message)
             };
-            // Looked at before it is opened: opening a pipe would wait for somebody to write to it.
+            // Check the file type first: opening a pipe would block until it has a writer.
             let metadata = dir.metadata(file)?;
             if !metadata.is_file() {
                 return Err(Error::new(ErrorKind::InvalidInput, "not a regular file"));
@@ -90,7 +90,7 @@ impl FileResolver {
                 return Err(too_large(metadata.len()));
             }
             let mut bytes = Vec::new();
-            // It may grow while it is read.
+            // The file may grow while it is being read, so limit the read too.
             let opened = dir.open(file)?;
             opened
                 .take(bytes_max.saturating_add(1))
@@ -105,7 +105,7 @@ impl FileResolver {
         format.read(&bytes, &file, self.settings)
     }
 
-    /// Reads texts without a byte order mark in this encoding.
+    /// Sets the encoding for text that has no byte order mark.
     #[must_use]
     pub fn encoded_in(mut self, encoding: TextEncoding) -> Self {
         self.settings.encoding = Some(encoding);
@@ -119,7 +119,7 @@ impl FileResolver {
         self
     }
 
-    /// The code, for a node.
+    /// Converts this resolver into a callback that can be registered with a node.
     pub fn into_code(
         self,
     ) -> impl Fn(Call) -> BoxFuture<'static, Result<Content, ResolveError>> + Send + Sync + 'static

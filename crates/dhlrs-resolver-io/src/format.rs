@@ -1,4 +1,4 @@
-//! What bytes from outside become.
+//! Converts external bytes into values and branches.
 
 use std::{fmt, io::Read};
 
@@ -11,53 +11,54 @@ use tracing::warn;
 
 use crate::error::{IoError, IoErrorKind};
 
-/// The most cells of a table, its rows counted too.
+/// The maximum number of cells in a table. Each row counts as one additional cell.
 pub const CSV_CELLS_MAX: usize = 1_000_000;
 
-// The bytes are in memory already.
+// The parser's limits. No byte limit is needed, because the input is already in memory.
 const LIMITS: ReadLimits = ReadLimits {
     nodes_max: BRANCH_NODES_MAX as u64,
     ..ReadLimits::STREAM
 };
 
-/// What bytes do not say clearly by themselves.
+/// Settings that cannot be detected reliably from the bytes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ReadSettings {
-    /// Counts where there is no byte order mark.
+    /// The encoding to use if there is no byte order mark.
     pub(crate) encoding: Option<TextEncoding>,
-    /// What separates the columns of a table.
+    /// The column separator of a table.
     pub(crate) separator: Option<u8>,
 }
 
 /// The format in which a file or a response is read.
 ///
-/// Texts and documents are in the encoding that their byte order mark or XML declaration says, over
-/// HTTP the one that the content type says, or else in UTF-8.
+/// The encoding of text and documents comes from the byte order mark or XML declaration, or over HTTP from the content
+/// type. The default is UTF-8.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Format {
-    /// The extension of the name decides: `.json`, `.xml`, `.csv`; anything else is Text. Over HTTP, the content type
-    /// decides.
+    /// The file extension determines the format: `.json`, `.xml`, `.csv`; anything else is Text. Over HTTP, the content
+    /// type decides.
     #[default]
     ByName,
-    /// Like [`ByName`](Self::ByName), but for other names the first bytes decide: also `.tsv`, `.jsonl`, and XML and JSON
-    /// under any name. Anything else is Text.
+    /// Like [`ByName`](Self::ByName), but also recognises `.tsv` and `.jsonl`. With an unknown extension, XML and JSON
+    /// are detected from the first bytes. Anything else is Text.
     ByContent,
     /// Text. A byte order mark is left out.
     Text,
     /// The bytes as they are.
     Bytes,
-    /// A table: the header names the columns and shows their separator, as for [`CsvReader`]. Each row is a bag of Texts,
-    /// with the labels `0`, `1`, ….
+    /// A table. The column names and the separator are taken from the header, as for [`CsvReader`]. Each row is a bag
+    /// of Texts, with the labels `0`, `1`, ….
     Csv,
     /// A table whose columns are separated by tabs.
     Tsv,
-    /// Plain JSON, as [`Bag::from_json`](dhlrs_bag::Bag::from_json) reads it; a document that is one value is that value.
+    /// Plain JSON, as [`Bag::from_json`](dhlrs_bag::Bag::from_json) reads it. A document that consists of a single
+    /// value yields that value.
     Json,
-    /// JSON Lines: a list of the values on its lines.
+    /// JSON Lines, read as a list with one item per line.
     JsonLines,
-    /// XML, as [`Bag::from_xml`](dhlrs_bag::Bag::from_xml) reads it. Document types and entities are refused, and resolvers
-    /// that a document names are left out.
+    /// XML, as [`Bag::from_xml`](dhlrs_bag::Bag::from_xml) reads it. Document types and entities are refused, and
+    /// resolvers specified in a document are dropped.
     Xml,
 }
 
@@ -99,7 +100,7 @@ impl Format {
         }
     }
 
-    /// What `bytes` say. A node that no tree takes is left out and logged, and `from` names them there.
+    /// Parses `bytes`. Invalid nodes are skipped and logged, with `from` as the name of the source.
     pub(crate) fn read(
         self,
         bytes: &[u8],
@@ -118,7 +119,7 @@ impl Format {
                     Ok(beginning) => DocumentForm::of_beginning(beginning),
                     Err(_) => None,
                 };
-                // Any text can have a comma in its first line.
+                // Do not infer CSV from the content: any text can have a comma in its first line.
                 let found = found.filter(|form| *form != DocumentForm::Csv);
                 (found.map_or(Self::Text, Self::from)).read(bytes, from, settings)
             }
@@ -137,7 +138,7 @@ impl Format {
                 if let Some(separator) = separator.or(tab) {
                     reader = reader.separated_by(separator);
                 }
-                // Counts the rows, too, as their cells need not be there.
+                // Count rows as well as cells, because a row may have no cells.
                 let cells = reader.enumerate().map(|(cells, item)| match cells {
                     CSV_CELLS_MAX => Err(FormatError::new(
                         FormatErrorKind::TooLarge,
@@ -179,10 +180,10 @@ impl From<DocumentForm> for Format {
     }
 }
 
-/// The encoding that a content type names, if it is one that can be read.
+/// Returns the encoding that a content type specifies, if it is supported.
 ///
-/// Servers add a charset to files that they do not know. What is valid UTF-8 is hardly ever something
-/// else, unless the encoding has other uses for the bytes of ASCII.
+/// Servers add a default charset to files whose encoding they do not know. Valid UTF-8 is hardly ever another encoding,
+/// unless that encoding is not ASCII-compatible.
 pub(crate) fn charset(content_type: &str, bytes: &[u8]) -> Option<TextEncoding> {
     let mut parameters = content_type.split(';').skip(1);
     let named = parameters.find_map(|parameter| {
@@ -214,23 +215,24 @@ fn unreadable(what: &str, error: FormatError) -> IoError {
     IoError::new(kind, what).because(error)
 }
 
-/// What a document says, without the resolvers that it names: it may not choose what runs here.
+/// Returns the content of a document, without its resolvers: a document must not choose the code that this process
+/// runs.
 fn content(
     items: impl Iterator<Item = Result<Item, FormatError>>,
     what: &str,
     from: &str,
 ) -> Result<Content, IoError> {
     let mut builder = BranchBuilder::new();
-    // Of a document that is one value.
+    // The content of a document that is a single value.
     let mut whole = None;
     let mut skipped = 0;
     let mut skip = |nodes: u64, why: &dyn fmt::Display| {
         if skipped == 0 {
-            warn!("{from}: a node is left out: {why}");
+            warn!("{from}: a node was skipped: {why}");
         }
         skipped += nodes;
     };
-    // The depth of a row that was left out, while those in it come.
+    // The depth of the skipped row whose descendants are being skipped.
     let mut leaving_out = None;
     for item in items {
         let row = match item {
@@ -264,7 +266,7 @@ fn content(
         (builder.push(row)).map_err(|error| bad("a document").because(error))?;
     }
     if skipped > 1 {
-        warn!("{from}: {skipped} nodes are left out in all");
+        warn!("{from}: {skipped} nodes were skipped in total");
     }
     Ok(match whole {
         Some(value) => Content::Value(value),

@@ -1,4 +1,4 @@
-//! URLs of hosts that the configuration allows.
+//! The resolver that fetches URLs from the hosts that the configuration allows.
 
 mod address;
 mod connect;
@@ -35,47 +35,48 @@ use template::UrlTemplate;
 
 /// Default of [`HttpConfig::body_bytes_max`]: 4 MiB.
 pub const HTTP_BODY_BYTES_MAX: usize = 4 << 20;
-/// The most bytes of a response's head.
+/// The maximum size of a response's status line and headers, in bytes.
 pub const HTTP_HEADER_BYTES_MAX: usize = 64 << 10;
 /// Default of [`HttpConfig::redirects_max`].
 pub const HTTP_REDIRECTS_MAX: usize = 5;
 /// Default of [`HttpConfig::timeout`].
 pub const HTTP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Asks for the addresses of a host and port.
+/// A function that resolves a host and port to socket addresses.
 pub type Lookup =
     Arc<dyn Fn(String, u16) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync>;
 
-/// Which URL is read, and how far that may go.
+/// The URL to fetch, and the restrictions on the request.
 #[derive(Clone)]
 pub struct HttpConfig {
-    /// The URL. `{name}` in its path or query is a parameter of the call, put in as one segment or value, regardless of its
-    /// content; `{{` and `}}` are braces.
+    /// The URL template. `{name}` in the path or query is replaced by a call parameter, which is escaped so that it
+    /// stays a single segment or value. `{{` and `}}` are literal braces.
     pub url: String,
-    /// Hosts that a redirect may lead to, besides the URL's own: `cdn.example.com`, for another port
-    /// than the scheme's `cdn.example.com:8443`. To the same host behind TLS it always may, between
-    /// the schemes' own ports; from `https` nothing leads to `http`.
+    /// Additional hosts that a redirect may lead to, such as `cdn.example.com`, or `cdn.example.com:8443` for a
+    /// non-default port. A redirect from `http` to `https` on the URL's own host is always allowed if both use the
+    /// default port. A redirect from `https` to `http` is never allowed.
     pub hosts: BTreeSet<String>,
-    /// Addresses that may be reached though they are not public.
+    /// Non-public IP addresses to which connections are allowed.
     pub addresses: BTreeSet<IpAddr>,
     /// The format of the response.
     pub format: Format,
-    /// The most bytes of a response.
+    /// The maximum size of a response body in bytes.
     pub body_bytes_max: usize,
-    /// How long all of it may take: names, connections, redirects, the last byte.
+    /// The timeout for the whole request, including name resolution, connecting, redirects and reading the body.
     pub timeout: Duration,
-    /// The most redirects.
+    /// The maximum number of redirects.
     pub redirects_max: usize,
-    /// Headers that are sent to the URL's own host, and to no other that a redirect leads to.
+    /// Headers that are sent only to the URL's own host. They are omitted after a redirect to another host.
     pub headers: Vec<(String, String)>,
-    /// Whose certificates are trusted; the system's if there are none.
+    /// The trusted root certificates. If empty, the system's roots are used.
     pub roots: Vec<CertificateDer<'static>>,
-    /// Where addresses come from; the system if there is none.
+    /// A custom function for resolving host names. `None` uses the system resolver.
     pub lookup: Option<Lookup>,
 }
 
 impl HttpConfig {
-    /// This URL, with the limits above, no redirects to other hosts and no private addresses.
+    /// Creates a configuration for this URL with the default limits. Redirects to other hosts and private addresses are
+    /// not allowed.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             url: url.into(),
@@ -106,15 +107,13 @@ impl fmt::Debug for HttpConfig {
 
 /// Reads a URL with GET, over HTTP/1.1.
 ///
-/// - Only the URL's own host and those of the configuration are asked, also when a redirect says
-///   otherwise.
-/// - A name is looked up once for each request; if any of its addresses is not public and not
-///   allowed, none is used, and the connection goes to one of those that were looked at.
-/// - No proxy, no cookies, no authentication of its own, no decompression: a compressed response is
-///   refused.
-/// - Anything but 200 is an error, which has the status and not the body.
+/// - Requests, including redirects, go only to the URL's own host and to the configured hosts.
+/// - A host name is resolved once per request. If any of its addresses is neither public nor allowed, the request
+///   fails. The connection uses one of the checked addresses.
+/// - Proxies, cookies, built-in authentication and decompression are not supported. A compressed response is rejected.
+/// - Any status other than 200 is an error. The error includes the status, but not the body.
 ///
-/// Each call makes its own connection. Dropping the future ends it.
+/// Each call makes its own connection. Dropping the future closes the connection.
 #[derive(Debug)]
 pub struct HttpResolver {
     config: HttpConfig,
@@ -129,19 +128,19 @@ impl HttpResolver {
     ///
     /// # Errors
     ///
-    /// [`Config`](IoErrorKind::Config): no `http` or `https` URL, one with a user or a fragment,
-    /// braces in the wrong place, a bad host, header or certificate.
+    /// [`Config`](IoErrorKind::Config): the URL is not `http` or `https`, or has a user, a fragment or misplaced
+    /// braces; or a host, header or certificate is invalid.
     pub fn new(config: HttpConfig) -> Result<Self, IoError> {
         let template = UrlTemplate::parse(&config.url)?;
         for host in &config.hosts {
             let url = Url::parse(&format!("http://{host}/")).ok();
             if url.is_none_or(|url| url.path() != "/" || !url.username().is_empty()) {
-                let message = format!("{host:?} is not a host name");
+                let message = format!("{host:?} is not a valid host name");
                 return Err(IoError::new(IoErrorKind::Config, message));
             }
         }
         let header = |(name, value): &(String, String)| {
-            let bad = || IoError::new(IoErrorKind::Config, format!("bad header {name:?}"));
+            let bad = || IoError::new(IoErrorKind::Config, format!("invalid header {name:?}"));
             let own_name = name.parse::<HeaderName>().map_err(|e| bad().because(e))?;
             let mut value = HeaderValue::from_str(value).map_err(|e| bad().because(e))?;
             value.set_sensitive(true);
@@ -163,8 +162,8 @@ impl HttpResolver {
     ///
     /// # Errors
     ///
-    /// [`NotAllowed`](IoErrorKind::NotAllowed) for a host or an address that may not be reached;
-    /// [`IoErrorKind`] for the rest.
+    /// [`NotAllowed`](IoErrorKind::NotAllowed) for a host or an address that may not be reached. See [`IoErrorKind`]
+    /// for the other errors.
     pub async fn resolve(&self, call: &Call) -> Result<Content, IoError> {
         let url = self.template.render(call)?;
         let received = self.receive(url).await?;
@@ -220,11 +219,11 @@ impl HttpResolver {
         match url.scheme() {
             "https" => {}
             "http" if !needs_tls => {}
-            "http" => return refuse("redirect from https to http"),
-            _ => return refuse("neither http nor https"),
+            "http" => return refuse("redirect from https to http is not allowed"),
+            _ => return refuse("the scheme must be http or https"),
         }
         if !url.username().is_empty() || url.password().is_some() {
-            return refuse("a URL with a user");
+            return refuse("the URL must not contain a user");
         }
         if url.origin() == *self.template.origin() || is_upgrade(self.template.origin(), url) {
             return Ok(());
@@ -235,7 +234,7 @@ impl HttpResolver {
         refuse("this host is not allowed")
     }
 
-    /// Reads texts without a byte order mark in this encoding.
+    /// Sets the encoding for text that has no byte order mark.
     #[must_use]
     pub fn encoded_in(mut self, encoding: TextEncoding) -> Self {
         self.settings.encoding = Some(encoding);
@@ -249,7 +248,7 @@ impl HttpResolver {
         self
     }
 
-    /// The code, for a node.
+    /// Converts this resolver into a callback that can be registered with a node.
     pub fn into_code(
         self,
     ) -> impl Fn(Call) -> BoxFuture<'static, Result<Content, ResolveError>> + Send + Sync + 'static
@@ -258,7 +257,7 @@ impl HttpResolver {
     }
 }
 
-/// Whether this is the same host behind TLS, each at its scheme's own port.
+/// Returns whether `to` is the HTTPS equivalent of `from`: the same host, with both on their scheme's default port.
 fn is_upgrade(from: &Origin, to: &Url) -> bool {
     let Origin::Tuple(scheme, host, 80) = from else {
         return false;
@@ -267,9 +266,10 @@ fn is_upgrade(from: &Origin, to: &Url) -> bool {
     scheme == "http" && to.scheme() == "https" && to.port().is_none() && is_same_host
 }
 
-/// Whether an entry of the configuration means this host at this port.
+/// Returns whether a configured host entry matches the URL's host and port.
 fn is_host(entry: &str, url: &Url) -> bool {
-    // URLs spell hosts in one way, and leave out the scheme's own port: it is looked for under two.
+    // Parsing as a URL normalises the host, but drops the scheme's default port. So parse the entry under two schemes
+    // to find an explicit port.
     let plain = Url::parse(&format!("http://{entry}/"));
     let secure = Url::parse(&format!("https://{entry}/"));
     let (Ok(plain), Ok(secure)) = (plain, secure) else {

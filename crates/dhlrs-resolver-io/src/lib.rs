@@ -7,8 +7,8 @@
 //! let dir = tempfile::tempdir()?;
 //! std::fs::write(dir.path().join("motd.txt"), "closed on Sunday")?;
 //!
-//! // The code of a resolver, and how it is registered: bound by configuration only, so that nobody
-//! // who writes to a tree can make this process read files.
+//! // Register the resolver so that only the configuration can bind it. Write access to the tree is then not enough to
+//! // make this process read files.
 //! let files = FileResolver::new(FileConfig::new(dir.path()))?;
 //! let options = ResolverOptions { bindings_only: true, ..ResolverOptions::default() };
 //! # let _ = options;
@@ -28,17 +28,17 @@
 //!
 //! | resolver | reads | cannot |
 //! |---|---|---|
-//! | [`EnvironmentResolver`] | variables that its configuration lists | read another one |
-//! | [`DirectoryResolver`] | the entries of a directory below a root | leave the root, by `..` or by link |
-//! | [`FileResolver`] | a file below a root, as Text, Bytes or a branch | leave the root; read without end |
-//! | [`HttpResolver`] | a URL of hosts that are allowed | reach private addresses; read without end |
+//! | [`EnvironmentResolver`] | variables that its configuration lists | read other variables |
+//! | [`DirectoryResolver`] | the entries of a directory below a root | leave the root, by `..` or by symlink |
+//! | [`FileResolver`] | a file below a root, as Text, Bytes or a branch | leave the root; read unlimited data |
+//! | [`HttpResolver`] | a URL on an allowed host | reach private addresses; read unlimited data |
 //! | [`UuidResolver`] | nothing: a new UUID each time | |
 //!
-//! [`HttpPost`] is no resolver: it sends the calls of a store's rules to a function.
+//! [`HttpPost`] is not a resolver: a store's rules use it to call an external function over HTTP.
 //!
 //! Other processes can write the attributes of a bag node, so attributes only choose among the sources that the
-//! configuration allows. A callback is a resolver by itself, and the one that reads another process's tree is part of the
-//! engine: neither is here.
+//! configuration allows. Two kinds of resolver are not in this crate: a callback can be used as a resolver directly,
+//! and the resolver that reads another process's tree is part of the engine.
 
 mod code;
 mod directory;

@@ -5,12 +5,12 @@ use dhlrs_resolver::Call;
 
 use crate::error::{IoError, IoErrorKind};
 
-/// A parameter as the text that it prints as; `None` where it is missing or Null.
+/// Returns a parameter formatted as a string; `None` if the parameter is missing or Null.
 pub(crate) fn text(call: &Call, name: &str) -> Result<Option<String>, IoError> {
     match call.parameters.get(name) {
         None | Some(Value::Null) => Ok(None),
         Some(Value::List(_)) => {
-            let message = format!("parameter {name:?} is a list");
+            let message = format!("parameter {name:?} must not be a list");
             Err(IoError::new(IoErrorKind::Parameter, message))
         }
         Some(scalar) => Ok(Some(scalar.to_string())),

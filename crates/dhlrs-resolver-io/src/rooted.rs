@@ -1,4 +1,4 @@
-//! A directory that nothing below it leads out of.
+//! A root directory that paths cannot escape.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -9,11 +9,11 @@ use cap_std::fs::Dir;
 
 use crate::error::{IoError, IoErrorKind};
 
-/// The longest path below a root.
+/// The maximum length in bytes of a path relative to the root.
 const FILE_PATH_BYTES_MAX: usize = 4_096;
 
-/// A directory as a capability: `..`, absolute paths and links that lead out of it are refused by
-/// the operating system while it follows the path, so nobody can change a link in between.
+/// A directory as a capability. The operating system rejects `..`, absolute paths and symlinks that escape it while
+/// resolving the path, so a symlink cannot be swapped between check and use.
 #[derive(Clone, Debug)]
 pub(crate) struct Rooted {
     dir: Arc<Dir>,
@@ -28,7 +28,7 @@ impl Rooted {
         Ok(Self { dir: Arc::new(dir) })
     }
 
-    /// Runs something on the directory, where blocking is allowed.
+    /// Runs a closure with the directory on the blocking thread pool.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         path: &str,
@@ -36,7 +36,7 @@ impl Rooted {
     ) -> Result<T, IoError> {
         if path.len() > FILE_PATH_BYTES_MAX || path.contains('\0') {
             let message = format!(
-                "a path of {} bytes, limit {FILE_PATH_BYTES_MAX}",
+                "path too long: {} bytes, limit {FILE_PATH_BYTES_MAX}",
                 path.len()
             );
             return Err(IoError::new(IoErrorKind::Parameter, message));

@@ -1,4 +1,4 @@
-//! Resolvers that local configuration puts on the nodes of a pattern.
+//! Bindings: resolvers that the local configuration attaches to all nodes matching a pattern.
 
 use dhlrs_path::{Path, Pattern};
 
@@ -7,11 +7,11 @@ use crate::options::ResolverOptions;
 use crate::registry::check_name;
 use crate::template::Template;
 
-/// The most bindings of one store. Finding one costs a pass over them.
+/// The maximum number of bindings of one store. A lookup scans the bindings linearly.
 pub const BINDINGS_MAX: usize = 256;
 
-/// A resolver put on the nodes of a pattern by local configuration. It is not part of the tree: it
-/// is never logged, sent or exported.
+/// Attaches a resolver to all nodes that match a pattern. A binding is local configuration, and is not part of the
+/// tree: it is never logged, sent or exported.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Binding {
     // Invariant: `pattern` has no query, `resolver` is a valid name, `options` are within their
@@ -23,12 +23,12 @@ pub struct Binding {
 }
 
 impl Binding {
-    /// Binds the registered resolver of that name to the nodes that match.
+    /// Binds the resolver registered as `resolver` to the nodes that match `pattern`.
     ///
     /// # Errors
     ///
-    /// A bad name, or a pattern that asks for attributes. Whether the name is registered shows when
-    /// it is read.
+    /// Fails if the name is invalid, or if the pattern has an attribute query. Whether the name is registered is
+    /// checked only when a node is read.
     pub fn new(pattern: Pattern, resolver: &str) -> Result<Self, ConfigError> {
         check_name(resolver)?;
         if pattern.query().is_some() {
@@ -47,26 +47,26 @@ impl Binding {
         })
     }
 
-    /// Uses these options instead of the registered ones. Parameters are merged; those given here
-    /// win.
+    /// Overrides the resolver's registered options. Parameters are merged, and the parameters in `options` take
+    /// precedence.
     ///
     /// # Errors
     ///
-    /// An option is outside its limits.
+    /// Fails if an option is outside its limits.
     pub fn with_options(mut self, options: ResolverOptions) -> Result<Self, ConfigError> {
         options.check()?;
         self.options = Some(options);
         Ok(self)
     }
 
-    /// The address that the resolver asks, filled in from the attributes of the node at each read.
+    /// Sets the address that the resolver reads. At each read, the template is filled in from the node's attributes.
     #[must_use]
     pub fn with_address(mut self, address: Template) -> Self {
         self.address = Some(address);
         self
     }
 
-    /// Which nodes it covers.
+    /// Returns the pattern that selects the bound nodes.
     #[must_use]
     pub fn pattern(&self) -> &Pattern {
         &self.pattern
@@ -78,19 +78,20 @@ impl Binding {
         &self.resolver
     }
 
-    /// The options that replace the registered ones.
+    /// Returns the options that override the resolver's registered options.
     #[must_use]
     pub fn options(&self) -> Option<&ResolverOptions> {
         self.options.as_ref()
     }
 
-    /// The address that the resolver asks.
+    /// Returns the template of the address that the resolver reads.
     #[must_use]
     pub fn address(&self) -> Option<&Template> {
         self.address.as_ref()
     }
 
-    /// Whether it covers its node even while that is missing: it has no wildcard.
+    /// Returns whether the binding applies even if its node does not exist. This is true if the pattern has no
+    /// wildcards.
     #[must_use]
     pub fn covers_missing(&self) -> bool {
         self.pattern.as_path().is_some()
@@ -104,17 +105,17 @@ pub struct Bindings {
 }
 
 impl Bindings {
-    /// No bindings.
+    /// Creates an empty list of bindings.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds a binding after those that are there.
+    /// Appends a binding to the list.
     ///
     /// # Errors
     ///
-    /// [`BINDINGS_MAX`] is reached.
+    /// Fails if the list already contains [`BINDINGS_MAX`] bindings.
     pub fn add(&mut self, binding: Binding) -> Result<(), ConfigError> {
         if self.list.len() >= BINDINGS_MAX {
             let count = self.list.len() as u64 + 1;
@@ -129,8 +130,8 @@ impl Bindings {
         Ok(())
     }
 
-    /// The binding of the node at that path, given as labels: the first that matches. One without
-    /// wildcards covers a node that does not exist, too.
+    /// Returns the first binding that matches `path`, which must consist of labels. A binding without wildcards also
+    /// applies if the node does not exist.
     #[must_use]
     pub fn of(&self, path: &Path<'_>, exists: bool) -> Option<&Binding> {
         let mut list = self.list.iter();
@@ -139,12 +140,12 @@ impl Bindings {
         })
     }
 
-    /// All of them, in their order.
+    /// Iterates over the bindings in order.
     pub fn iter(&self) -> impl Iterator<Item = &Binding> {
         self.list.iter()
     }
 
-    /// Whether there is none.
+    /// Returns whether there are no bindings.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()

@@ -1,4 +1,4 @@
-//! What is known about each node, within a limit on bytes.
+//! The per-node cache, limited by size in bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,11 +7,11 @@ use crate::call::{Key, Slot};
 use crate::entry::Entry;
 use crate::output::{FlightId, Output};
 
-/// What is known about each slot, by last use.
+/// The cache entry of each slot, ordered by last use.
 #[derive(Debug, Default)]
 pub(crate) struct Cache {
-    // Invariant: an entry has a flight or something evictable; `by_use` and `bytes` tell of the
-    // evictable ones, `dues` of those with `due_ms`.
+    // Invariant: each entry has an in-flight call or evictable data. `by_use` and `bytes` cover the evictable entries,
+    // and `dues` the entries with `due_ms`.
     entries: BTreeMap<Slot, Entry>,
     by_use: BTreeMap<u64, Slot>,
     dues: BTreeSet<(u64, Slot)>,
@@ -24,7 +24,7 @@ impl Cache {
         self.entries.get(slot)
     }
 
-    /// The entry of a slot, made if there is none. The invariant holds again after
+    /// Returns the entry of a slot, creating the entry if needed. The invariant holds again after
     /// [`settle`](Self::settle).
     pub(crate) fn enter(&mut self, slot: &Slot, key: &Arc<Key>) -> &mut Entry {
         self.entries
@@ -48,7 +48,7 @@ impl Cache {
         self.dues.first().map(|(at_ms, _)| *at_ms)
     }
 
-    /// Takes the slot whose refresh is due by then.
+    /// Dequeues a slot whose refresh is due by `now_ms`.
     pub(crate) fn pop_due(&mut self, now_ms: u64) -> Option<Slot> {
         if self.next_due_ms()? > now_ms {
             return None;
@@ -73,7 +73,7 @@ impl Cache {
         }
     }
 
-    /// Forgets what earlier flights brought. The refresh stays due.
+    /// Discards the results of earlier calls. The refresh stays scheduled.
     pub(crate) fn reset(&mut self, slot: &Slot, outputs: &mut Vec<Output>) {
         let Some(entry) = self.entries.get_mut(slot) else {
             return;
@@ -95,7 +95,7 @@ impl Cache {
         }
     }
 
-    /// Makes the slot the last one to be evicted.
+    /// Marks the slot as most recently used, so that it is evicted last.
     pub(crate) fn touch(&mut self, slot: &Slot) {
         let Some(entry) = self.entries.get_mut(slot) else {
             return;
@@ -109,7 +109,7 @@ impl Cache {
         self.by_use.insert(self.uses, slot.clone());
     }
 
-    /// Counts the entry again, and drops it if nothing is left of it.
+    /// Recomputes the size of the entry, and drops the entry if it is empty.
     pub(crate) fn settle(&mut self, slot: &Slot) {
         let Some(entry) = self.entries.get_mut(slot) else {
             return;
@@ -135,7 +135,7 @@ impl Cache {
         }
     }
 
-    /// Evicts what was not used for longest, until the rest is within the limit.
+    /// Evicts the least recently used entries until the cache is within the limit.
     pub(crate) fn evict(&mut self, cached_bytes_max: u64, outputs: &mut Vec<Output>) {
         while self.bytes > cached_bytes_max {
             let Some((_, slot)) = self.by_use.first_key_value() else {
@@ -148,7 +148,7 @@ impl Cache {
         }
     }
 
-    /// The same entry under another slot, which must have none.
+    /// Moves an entry to another slot, which must be empty.
     pub(crate) fn rename(&mut self, from: &Slot, to: &Slot) {
         let Some(entry) = self.entries.remove(from) else {
             return;

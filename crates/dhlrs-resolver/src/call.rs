@@ -1,4 +1,4 @@
-//! What the tree says about a node that is read, and the call that comes of it.
+//! The description of a node being read, and the resulting resolver call.
 
 use dhlrs_bag::{ATTRIBUTES_MAX, Attributes, NodeId, ResolverRef};
 use dhlrs_path::{Address, Path};
@@ -8,7 +8,7 @@ use crate::error::{ResolveError, ResolveErrorKind};
 use crate::options::{ResolverOptions, Retry};
 use crate::registry::Registry;
 
-/// Whose value is resolved.
+/// Identifies the node whose value is resolved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Slot {
     /// A node of the tree.
@@ -27,18 +27,18 @@ impl From<NodeId> for Slot {
 /// The origin of a bag node's resolver.
 #[derive(Clone, Copy, Debug)]
 pub enum Source<'a> {
-    /// The node itself names it. Cache time and read_only of the reference are used.
+    /// The node stores a reference to the resolver. The reference's cache time and `read_only` flag apply.
     Node(&'a ResolverRef),
-    /// The local configuration does.
+    /// A binding in the local configuration specifies the resolver.
     Binding(&'a Binding),
 }
 
-/// All that the tree says about a node when it is read.
+/// The data about a node that the tree supplies for a read.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
-    /// Whose value.
+    /// The node whose value is resolved.
     pub slot: &'a Slot,
-    /// Where the node is now. A resolver sees it; a cached result does not depend on it.
+    /// The node's current path. It is passed to the resolver, but is not part of the cache key.
     pub path: &'a Path<'a>,
     /// The resolver.
     pub source: Source<'a>,
@@ -53,17 +53,17 @@ pub struct Request<'a> {
 pub struct Call {
     /// The registered name.
     pub resolver: String,
-    /// Where the node was when the flight began.
+    /// The path of the node when the call began.
     pub path: Path<'static>,
-    /// Defaults, attributes of the node and arguments, merged.
+    /// The merged parameters: the defaults, the node's attributes and the read's arguments.
     pub parameters: Attributes,
-    /// The address to read, if the binding names one.
+    /// The address to read, if the binding specifies an address.
     pub address: Option<Address>,
-    /// When the flight ends, on the monotonic clock. A result that comes later is ignored.
+    /// The deadline of the call, on the monotonic clock. A later result is ignored.
     pub deadline_ms: u64,
 }
 
-/// What a result depends on. Results of equal keys are interchangeable.
+/// The cache key: all inputs that a result depends on. Results with equal keys are interchangeable.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Key {
     pub(crate) resolver: String,
@@ -110,7 +110,7 @@ impl Rules {
                 let options = registry.options(reference.name.as_str())?;
                 if options.bindings_only {
                     let message = format!(
-                        "resolver {:?} runs for bindings only, and a node of the tree named it",
+                        "resolver {:?} is for bindings only, but a bag node refers to it",
                         reference.name.as_str()
                     );
                     return Err(ResolveError::new(ResolveErrorKind::Denied, &message));
@@ -129,7 +129,7 @@ impl Rules {
         }
     }
 
-    /// Whether a result is needed after the moment it arrives.
+    /// Returns whether a result must be kept after it has been delivered.
     pub(crate) fn keeps_content(&self) -> bool {
         self.cache_time_ms != 0 || self.stale_while_revalidate_ms > 0
     }
@@ -142,7 +142,7 @@ impl Rules {
     }
 
     pub(crate) fn is_servable(&self, resolved_ms: u64, now_ms: u64) -> bool {
-        // Below 0 it is fresh, and this is not asked.
+        // A result with a negative cache time never expires, so the cache time cannot be negative here.
         let cache_ms = u64::try_from(self.cache_time_ms).unwrap_or(0);
         let end_ms = resolved_ms
             .saturating_add(cache_ms)

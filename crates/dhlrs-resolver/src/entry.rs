@@ -1,4 +1,4 @@
-//! What is known about one node.
+//! The cache entry of one node.
 
 use std::sync::Arc;
 
@@ -8,22 +8,22 @@ use crate::call::Key;
 use crate::error::ResolveError;
 use crate::output::FlightId;
 
-/// What an entry costs besides its content, as a round figure.
+/// The approximate overhead of an entry, excluding its content.
 pub(crate) const ENTRY_BYTES: u64 = 256;
-/// What a row of a branch costs besides what it encodes to, as a round figure.
+/// The approximate overhead of a row of a branch, excluding its encoded size.
 const ROW_BYTES: usize = 32;
 
-/// What is known about one slot.
+/// The cached state of one slot.
 #[derive(Debug)]
 pub(crate) struct Entry {
-    // The parameters of the last read. All that is kept below belongs to them.
+    // The parameters of the last read. The fields below are valid only for these parameters.
     pub(crate) key: Arc<Key>,
     pub(crate) kept: Option<Kept>,
     pub(crate) negative: Option<Negative>,
     pub(crate) due_ms: Option<u64>,
-    // All flights of the slot, the overtaken ones too, oldest first.
+    // All in-flight calls of the slot, including invalidated calls, oldest first.
     pub(crate) flights: Vec<FlightId>,
-    // Invariant: what `Cache` counted for this entry, and where it stands there.
+    // Invariant: the size and position that `Cache` has recorded for this entry.
     pub(crate) counted_bytes: u64,
     pub(crate) used: u64,
 }
@@ -32,7 +32,7 @@ pub(crate) struct Entry {
 pub(crate) struct Kept {
     pub(crate) resolved_ms: u64,
     pub(crate) bytes: u64,
-    // None: the tree has it, and no read will be answered from here.
+    // `None`: the content is in the tree, and reads are not served from this entry.
     pub(crate) content: Option<Arc<Content>>,
     pub(crate) stored: bool,
 }
@@ -56,7 +56,7 @@ impl Entry {
         }
     }
 
-    /// What an eviction would free; 0 if nothing.
+    /// Returns the bytes that an eviction would free, possibly 0.
     pub(crate) fn evictable_bytes(&self) -> u64 {
         if self.kept.is_none() && self.negative.is_none() && self.due_ms.is_none() {
             return 0;

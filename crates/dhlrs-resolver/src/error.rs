@@ -5,13 +5,13 @@ use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
 
-/// The longest message of a [`ResolveError`]; more is cut off.
+/// The maximum length of a [`ResolveError`] message in bytes. Longer messages are truncated.
 pub const MESSAGE_BYTES_MAX: usize = 512;
 
 /// Why a read could not be resolved.
 ///
-/// Cloning is cheap: all readers of a flight get the same error. Two errors are equal if kind and
-/// message are; the source is not compared.
+/// Cloning is cheap: all readers that share a call get the same error. Two errors are equal if their kinds and messages
+/// are equal; the source is not compared.
 #[derive(Clone)]
 pub struct ResolveError {
     kind: ResolveErrorKind,
@@ -20,36 +20,34 @@ pub struct ResolveError {
     source: Option<Arc<dyn Error + Send + Sync>>,
 }
 
-/// The kind of a [`ResolveError`], by the remedy that the caller has.
+/// The kind of a [`ResolveError`], which indicates how the caller can respond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum ResolveErrorKind {
-    /// The resolver ran and failed. Retried if its options say so.
+    /// The resolver ran and failed. The call is retried if the resolver's options enable retries.
     Failed,
-    /// The source of the resolver could not be reached. The call is retried if the resolver's options say so.
+    /// The source of the resolver could not be reached. The call is retried if the resolver's options enable retries.
     Unavailable,
-    /// The flight's own timeout or the reader's deadline passed. Whether the resolver had an effect
-    /// is unknown.
+    /// The call's timeout or the reader's deadline passed. Whether the resolver had an effect is unknown.
     Timeout,
-    /// No resolver of that name is registered here. Configuration has to change.
+    /// No resolver with this name is registered in this process. Fix the configuration.
     NotRegistered,
-    /// The resolver is registered for bindings only, and a node of the tree named it.
+    /// A node in the tree refers to a resolver that only bindings may use.
     Denied,
-    /// The address of the binding names an attribute that the node does not have.
+    /// The binding's address template uses an attribute that the node lacks.
     MissingAttribute,
-    /// An attribute cannot stand in the address of the binding: a list, or no valid label.
+    /// An attribute cannot be substituted into the binding's address: it is a list, or not a valid label.
     BadAttribute,
-    /// A limit on readers or flights is reached. Nothing was called; try again later.
+    /// A limit on readers or in-flight calls is reached. Nothing was called; try again later.
     Overloaded,
     /// The result, or the parameters, are over a limit. Retrying cannot help.
     TooLarge,
-    /// The node was removed, or its resolver changed, while it was resolved. Read again.
+    /// The node was removed, or its resolver changed, during the call. Retry the read.
     Gone,
 }
 
 impl ResolveErrorKind {
-    /// Whether the retry option applies. An error that only configuration or another write can mend
-    /// is final.
+    /// Whether the retry option applies. An error that only configuration or another write can fix is final.
     #[must_use]
     pub fn is_retryable(self) -> bool {
         matches!(self, Self::Failed | Self::Unavailable | Self::Timeout)
@@ -57,8 +55,7 @@ impl ResolveErrorKind {
 }
 
 impl ResolveError {
-    /// An error of that kind. A message above [`MESSAGE_BYTES_MAX`] bytes is cut off, and ends in
-    /// `…`.
+    /// Creates an error. A message longer than [`MESSAGE_BYTES_MAX`] bytes is truncated, and ends in `…`.
     #[must_use]
     pub fn new(kind: ResolveErrorKind, message: &str) -> Self {
         Self {
@@ -68,7 +65,7 @@ impl ResolveError {
         }
     }
 
-    /// The same error with its cause.
+    /// Attaches the cause of the error.
     #[must_use]
     pub fn with_source(mut self, source: impl Error + Send + Sync + 'static) -> Self {
         self.source = Some(Arc::new(source));
@@ -81,7 +78,7 @@ impl ResolveError {
         self.kind
     }
 
-    /// The failure, its place, and the limit if one was exceeded.
+    /// Returns the message, which describes the failure, its location and any exceeded limit.
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message
@@ -133,7 +130,7 @@ impl Error for ResolveError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
     kind: ConfigErrorKind,
-    // The name or the option it is about.
+    // The name or the option that caused the error.
     what: String,
     is: u64,
     limit: u64,
@@ -147,13 +144,13 @@ pub enum ConfigErrorKind {
     BadName,
     /// A resolver of that name is registered already.
     Exists,
-    /// There are as many resolvers or bindings as there may be.
+    /// The limit on resolvers or bindings has been reached.
     TooMany,
-    /// An option is below its least value.
+    /// An option is below its minimum.
     TooSmall,
-    /// An option is above its greatest value.
+    /// An option is above its maximum.
     TooLarge,
-    /// The pattern of a binding asks for attributes; a resolver stands in for a value.
+    /// The pattern of a binding selects attributes, but a resolver can only supply a value.
     AttributeQuery,
 }
 
@@ -185,12 +182,12 @@ impl fmt::Display for ConfigError {
         match kind {
             ConfigErrorKind::BadName => write!(
                 f,
-                "bad resolver name {what:?}: {is} bytes, allowed 1 to {limit}, no control character"
+                "invalid resolver name {what:?}: {is} bytes, allowed 1 to {limit}, no control character"
             ),
             ConfigErrorKind::Exists => write!(f, "resolver {what:?} is registered already"),
             ConfigErrorKind::TooMany => write!(f, "too many {what}: {is}, limit {limit}"),
             ConfigErrorKind::TooSmall => {
-                write!(f, "option {what} is too small: {is}, least {limit}")
+                write!(f, "option {what} is too small: {is}, minimum {limit}")
             }
             ConfigErrorKind::TooLarge => {
                 write!(f, "option {what} is too large: {is}, limit {limit}")
@@ -198,7 +195,7 @@ impl fmt::Display for ConfigError {
             ConfigErrorKind::AttributeQuery => {
                 write!(
                     f,
-                    "pattern {what:?} of a binding asks for attributes: leave out the query"
+                    "pattern {what:?} of a binding must not select attributes: remove the `?` part"
                 )
             }
         }

@@ -1,4 +1,4 @@
-//! One resolution under way.
+//! The state of one in-flight resolver call.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use dhlrs_path::Path;
 
 use crate::call::{Key, Rules, Slot};
 
-/// One resolution under way.
+/// An in-flight resolver call, shared by all readers that wait for it.
 #[derive(Debug)]
 pub(crate) struct Flight {
     pub(crate) slot: Slot,
@@ -17,19 +17,18 @@ pub(crate) struct Flight {
     pub(crate) deadline_ms: u64,
     pub(crate) state: State,
     pub(crate) failures: u32,
-    // An invalidate came after its start: its result answers those who asked before, and nobody
-    // else.
+    // The slot was invalidated after the call started. Only readers from before the invalidation get the result.
     pub(crate) overtaken: bool,
-    // It was started for the cache, so it needs no reader.
+    // Whether the call refreshes the cache, and so needs no reader.
     pub(crate) background: bool,
-    // In the order in which they came.
+    // The waiting readers, in arrival order.
     pub(crate) readers: BTreeMap<u64, Reader>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     Calling,
-    // Until the next attempt.
+    // The call is backing off until the next attempt.
     Waiting { retry_ms: u64 },
 }
 

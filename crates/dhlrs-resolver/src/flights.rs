@@ -1,24 +1,24 @@
-//! All resolutions under way, who waits for them, and when they are due.
+//! All in-flight calls, with their waiting readers and deadlines.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::flight::{Flight, Reader, State};
 use crate::output::FlightId;
 
-/// What becomes due for a flight. At one moment the flights that end come first.
+/// A timer of an in-flight call. At the same instant, timers that end a call fire first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Wake {
     End(FlightId),
     Retry(FlightId),
-    // The reader of that place in the queue.
+    // The deadline of the reader at this position in the queue.
     Reader(FlightId, u64),
 }
 
-/// The flights of a store, who waits for them, and when they want to be looked at.
+/// The in-flight calls of a store, with their waiting readers and their timers.
 #[derive(Debug, Default)]
 pub(crate) struct Flights {
-    // Invariant: `places` holds the readers of all flights; `wakes` their deadlines, those of the
-    // flights, and one retry for each flight that waits.
+    // Invariant: `places` holds the readers of all calls. `wakes` holds the deadlines of readers and calls, and one
+    // retry for each call that is backing off.
     map: BTreeMap<FlightId, Flight>,
     places: BTreeMap<(u64, FlightId), u64>,
     wakes: BTreeSet<(u64, Wake)>,
@@ -62,7 +62,7 @@ impl Flights {
         id
     }
 
-    /// Takes a flight out with all that belongs to it.
+    /// Removes an in-flight call with its readers and timers.
     pub(crate) fn remove(&mut self, id: FlightId) -> Option<Flight> {
         let flight = self.map.remove(&id)?;
         self.wakes.remove(&(flight.deadline_ms, Wake::End(id)));
@@ -88,7 +88,7 @@ impl Flights {
         self.places.contains_key(&(reader, id))
     }
 
-    /// Adds a reader, or gives it another deadline.
+    /// Adds a reader to a call, or updates the reader's deadline if it is already waiting.
     pub(crate) fn join(&mut self, id: FlightId, reader: Reader) {
         let Some(flight) = self.map.get_mut(&id) else {
             return;
@@ -105,7 +105,7 @@ impl Flights {
             .insert((reader.deadline_ms, Wake::Reader(id, place)));
     }
 
-    /// Takes a reader off a flight. Returns whether nobody needs the flight any more.
+    /// Removes a reader from an in-flight call. Returns whether the call is no longer needed.
     pub(crate) fn leave(&mut self, id: FlightId, place: u64) -> bool {
         let Some(flight) = self.map.get_mut(&id) else {
             return false;
@@ -118,7 +118,7 @@ impl Flights {
         flight.readers.is_empty() && !flight.background
     }
 
-    /// Where a reader waits.
+    /// Returns the calls that a reader waits for, with the reader's queue position in each.
     pub(crate) fn places_of(&self, reader: u64) -> Vec<(FlightId, u64)> {
         let all = (reader, FlightId(0))..=(reader, FlightId(u64::MAX));
         self.places

@@ -1,4 +1,4 @@
-//! How a flight ends, or goes on after a failure.
+//! Completes an in-flight call, or retries it after a failure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::output::{FlightId, Output, Resolution};
 use crate::resolvers::{Resolvers, deadline_passed};
 
 impl Resolvers {
-    /// Answers the readers of a flight, and keeps the result if it is still what the node asks for.
+    /// Answers the readers of a call, and caches the result if it is still valid for the node.
     pub(crate) fn finish(
         &mut self,
         now_ms: u64,
@@ -81,7 +81,7 @@ impl Resolvers {
         outputs: &mut Vec<Output>,
     ) {
         if rules.read_only {
-            // An overlay from before the resolver became read_only is taken out.
+            // Remove any overlay that was stored before the resolver became `read_only`.
             self.cache.reset(slot, outputs);
         } else {
             outputs.push(Output::Store {
@@ -128,7 +128,7 @@ impl Resolvers {
         let Some(flight) = self.flights.get_mut(id) else {
             return;
         };
-        // After a long sleep the end is due too, and comes next: no call is made for it.
+        // After a long sleep the deadline may have passed too. The timeout is handled next, so no call is started.
         if now_ms < flight.deadline_ms {
             flight.state = State::Calling;
             outputs.push(Output::Start {
@@ -154,7 +154,7 @@ impl Resolvers {
         }
     }
 
-    /// The flight no longer serves the cache, only those who wait.
+    /// Marks the call as serving only its waiting readers, rather than refreshing the cache.
     pub(crate) fn needs_readers(&mut self, id: FlightId, outputs: &mut Vec<Output>) {
         let Some(flight) = self.flights.get_mut(id) else {
             return;
@@ -165,7 +165,7 @@ impl Resolvers {
         }
     }
 
-    /// Ends a flight that nobody waits for.
+    /// Cancels an in-flight call that has no waiting readers.
     pub(crate) fn abandon(&mut self, id: FlightId, outputs: &mut Vec<Output>) {
         let Some(flight) = self.flights.remove(id) else {
             return;

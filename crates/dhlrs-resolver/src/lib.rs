@@ -1,8 +1,8 @@
 //! Resolvers: values that are fetched when they are read.
 //!
-//! A bag node may name a resolver, or the local configuration may bind one to it. [`Resolvers`] answers a read from the
-//! cache, or with one call that all waiting readers share. It is a state machine without resolver code, clock or threads: it
-//! names the resolver to call, and its owner reports the result.
+//! A resolver is set on a bag node, or bound to it by the local configuration. [`Resolvers`] serves a read from the
+//! cache, or with one call that all waiting readers share (single-flight). It is a state machine without resolver code,
+//! clock or threads: it returns the call to make, and the caller reports the result.
 //!
 //! ```
 //! use dhlrs_bag::{Attributes, Content, Name, NodeId, ResolverRef, Value};
@@ -26,7 +26,7 @@
 //!     arguments: &Attributes::default(),
 //! };
 //!
-//! // Two readers, one call.
+//! // Two readers share one call.
 //! let now = Time { wall_ms: 0, monotonic_ms: 1_000 };
 //! let mut outputs = Vec::new();
 //! assert_eq!(resolvers.read(now, &request, 1, 5_000, &mut outputs), Read::Pending);
@@ -34,7 +34,7 @@
 //! let [Output::Start { flight, call }] = outputs.as_slice() else { panic!("{outputs:?}") };
 //! assert_eq!((call.resolver.as_str(), &call.parameters), ("weather", &attributes));
 //!
-//! // The result answers both, enters the tree, and is fresh for a minute.
+//! // The result goes to both readers and into the tree, and stays fresh for a minute.
 //! let flight = *flight;
 //! outputs.clear();
 //! resolvers.resolved(now, flight, Ok(Content::Value("rain".into())), &mut outputs);
@@ -47,9 +47,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! No IO. The code of a resolver is the driver's; those that read files or ask servers are
-//! elsewhere, and so is the tree that a result enters. The example `reactive_tree` joins this crate with `dhlrs-bag` and
-//! `dhlrs-trigger`.
+//! No IO. The caller runs the resolver code and owns the tree. Resolvers for files and HTTP are in `dhlrs-resolver-io`.
+//! The example `reactive_tree` joins this crate with `dhlrs-bag` and `dhlrs-trigger`.
 
 mod binding;
 mod cache;

@@ -1,21 +1,22 @@
-//! What the resolvers of one store may hold.
+//! Resource limits for the resolvers of one store.
 
 /// The limits of the resolvers of one store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Flights of the store at a time. A read beyond is answered
+    /// The maximum number of in-flight calls per store. A read beyond the limit fails with
     /// [`Overloaded`](crate::ResolveErrorKind::Overloaded).
     pub flights_max: usize,
-    /// Flights of one node at a time: those with other parameters, and those that an invalidate
-    /// overtook.
+    /// The maximum number of in-flight calls per node, including calls with other parameters and invalidated calls.
     pub flights_per_node_max: usize,
-    /// Readers waiting for one node.
+    /// The maximum number of readers that may wait for one node.
     pub readers_per_node_max: usize,
-    /// Readers waiting in the store.
+    /// The maximum number of waiting readers per store.
     pub readers_max: usize,
-    /// The most bytes that are cached for later reads. Above it, the least recently used value is evicted.
+    /// The maximum number of bytes that are cached for later reads. Above this limit, the least recently used value is
+    /// evicted.
     pub cached_bytes_max: u64,
-    /// One result. A larger one is answered [`TooLarge`](crate::ResolveErrorKind::TooLarge).
+    /// The maximum size of one result in bytes. A larger result fails with
+    /// [`TooLarge`](crate::ResolveErrorKind::TooLarge).
     pub result_bytes_max: u64,
 }
 

@@ -1,53 +1,52 @@
-//! How a resolver is cached, retried and kept in time.
+//! Caching, retry and timing options for a resolver.
 
 use dhlrs_bag::Attributes;
 
 use crate::error::{ConfigError, ConfigErrorKind};
 
-/// The longest time an option may ask for: 366 days.
+/// The maximum value of any duration option: 366 days.
 pub const OPTION_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1000;
 /// The shortest refresh interval, so that an idle node does not keep the process busy.
 pub const REFRESH_INTERVAL_MS_MIN: u64 = 100;
-/// The most calls that one flight may make.
+/// The maximum number of attempts of one call.
 pub const ATTEMPTS_MAX: u32 = 64;
 
-/// How a resolver is cached, retried and kept in time. All durations are in milliseconds of the
-/// injected clock.
+/// Caching, retry and timing options for a resolver. All durations are in milliseconds of the injected clock.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ResolverOptions {
-    /// 0: every read resolves. Above: a result is fresh that long. Below: until it is reset. A node
-    /// that names the resolver brings its own cache time, which is used instead.
+    /// How long a result stays fresh. With 0, every read calls the resolver. With a negative value, the result is
+    /// cached until it is reset. A node that references the resolver overrides this with its own cache time.
     pub cache_time_ms: i64,
-    /// A flight, its retries included, ends after this time. 1 to [`OPTION_MS_MAX`].
+    /// The timeout of a call, including its retries. 1 to [`OPTION_MS_MAX`].
     pub timeout_ms: u64,
-    /// How often a failed call is made again.
+    /// The retry policy for failed calls.
     pub retry: Retry,
-    /// For this long after its end of freshness a result is still served, while one flight fetches
-    /// the next.
+    /// How long a stale result is still served while one background call refreshes it.
     pub stale_while_revalidate_ms: u64,
-    /// For this long an error is the answer, without a call.
+    /// How long an error is cached and returned without another call.
     pub negative_cache_ms: u64,
-    /// The time from the end of one flight to the next that starts without a reader; 0 switches it
-    /// off, otherwise at least [`REFRESH_INTERVAL_MS_MIN`]. It begins with the first read.
+    /// The delay between the end of one call and the next background refresh: at least [`REFRESH_INTERVAL_MS_MIN`], or
+    /// 0 to disable refreshing. Refreshing begins with the first read.
     pub refresh_interval_ms: u64,
-    /// The result is not stored on the node. It is still cached here.
+    /// If set, the result is not stored on the node as an overlay. The result is still cached.
     pub read_only: bool,
-    /// Only a binding of the local configuration may use this resolver; a node that names it is answered
-    /// [`Denied`](crate::ResolveErrorKind::Denied). Set it for resolvers that writers of the tree must not control.
+    /// If set, only a binding in the local configuration may use this resolver. Reading a node that refers to the
+    /// resolver fails with [`Denied`](crate::ResolveErrorKind::Denied). Set this for resolvers that writers of the tree
+    /// must not control.
     pub bindings_only: bool,
-    /// Defaults of the parameters. Those of the node's reference or the binding override them, then
-    /// the attributes of the node, then the arguments of the call.
+    /// The default parameters. In increasing precedence, they are overridden by the node's resolver reference or the
+    /// binding, by the node's attributes, and by the arguments of the read.
     pub parameters: Attributes,
 }
 
-/// Calls of one flight: the first, and those after a failure.
+/// The retry policy of a resolver call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retry {
-    /// Calls in all, 1 to [`ATTEMPTS_MAX`]. 1: no retry.
+    /// The total number of attempts, from 1 (no retry) to [`ATTEMPTS_MAX`].
     pub attempts: u32,
-    /// The pause after the first failure. It doubles with each further one.
+    /// The delay after the first failure, in ms. The delay doubles with each further failure.
     pub backoff_first_ms: u64,
-    /// The longest pause.
+    /// The maximum delay between attempts, in ms.
     pub backoff_max_ms: u64,
 }
 
@@ -63,7 +62,7 @@ impl Default for Retry {
 }
 
 impl Retry {
-    /// The pause after that many failed calls of one flight.
+    /// Returns the delay after this many failed attempts.
     #[must_use]
     pub fn backoff_ms(&self, failures: u32) -> u64 {
         let doublings = failures.saturating_sub(1).min(63);
@@ -74,7 +73,7 @@ impl Retry {
 }
 
 impl Default for ResolverOptions {
-    /// Every read resolves, within 30 s, in one call; nothing else is on.
+    /// No caching, a timeout of 30 s and a single attempt. All other options are off.
     fn default() -> Self {
         Self {
             cache_time_ms: 0,
@@ -91,7 +90,7 @@ impl Default for ResolverOptions {
 }
 
 impl ResolverOptions {
-    /// Whether every option is within its limits.
+    /// Checks that every option is within its limits.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! What a read comes to, and what the owner has to carry out.
+//! The result of a read, and the actions that the caller must execute.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use dhlrs_bag::Content;
 use crate::call::{Call, Slot};
 use crate::error::ResolveError;
 
-/// One resolution, from its first call to its answer. Never used twice by one
+/// Identifies an in-flight call, including its retries. An id is never reused within one
 /// [`Resolvers`](crate::Resolvers).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FlightId(pub(crate) u64);
@@ -25,60 +25,60 @@ pub type Resolution = Result<Arc<Content>, ResolveError>;
 /// The immediate outcome of a read.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Read {
-    /// The answer: from the cache, or why there will be none.
+    /// A cached result, or an immediate error.
     Ready(Resolution),
     /// An [`Output::Answer`] will follow.
     Pending,
 }
 
-/// An action that the owner has to execute, in order.
+/// An action for the owner of the `Resolvers` to execute. Actions must be executed in order.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
-    /// Run the resolver. Its end comes back through
-    /// [`Resolvers::resolved`](crate::Resolvers::resolved). A retry starts the same flight again,
-    /// never while its last call is out.
+    /// Run the resolver. Report the result to [`Resolvers::resolved`](crate::Resolvers::resolved). A retry reuses the
+    /// id, and never starts while the previous attempt is running.
     Start {
-        /// The flight.
+        /// The id of the in-flight call.
         flight: FlightId,
         /// The call to run.
         call: Call,
     },
     /// No reader waits for the call any more. Its result will be ignored.
     Cancel {
-        /// The flight.
+        /// The id of the in-flight call.
         flight: FlightId,
     },
-    /// A pending read has its answer.
+    /// Deliver the result of a pending read.
     Answer {
         /// The reader that gets the answer.
         reader: u64,
         /// The answer.
         result: Resolution,
     },
-    /// The result enters the tree as an overlay on the node.
+    /// Store the result in the tree, as an overlay on the node.
     Store {
         /// The node.
         slot: Slot,
         /// The overlay.
         content: Arc<Content>,
     },
-    /// The overlay of the last `Store` is no longer the node's value: it was invalidated, its
-    /// parameters changed, it was evicted, or forgotten. It may be gone from the tree already.
+    /// Remove the overlay set by the last `Store`. The value was invalidated, evicted or forgotten, or its parameters
+    /// changed. The overlay may already be gone from the tree.
     Unstore {
         /// The node.
         slot: Slot,
     },
-    /// The refresh interval of the node is over. Call [`Resolvers::revalidate`](crate::Resolvers::revalidate) with the
-    /// present state of the node.
+    /// The refresh interval of the node has elapsed. Call [`Resolvers::revalidate`](crate::Resolvers::revalidate) with
+    /// the current state of the node.
     Due {
         /// The node.
         slot: Slot,
     },
-    /// A flight failed for good, with or without waiting readers. For logs and counters; the readers have been answered.
+    /// A call failed and will not be retried. This output is only for logs and metrics: any waiting readers have
+    /// already been answered.
     Failed {
         /// The node.
         slot: Slot,
-        /// Why.
+        /// The cause of the failure.
         error: ResolveError,
     },
 }

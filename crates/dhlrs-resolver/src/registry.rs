@@ -1,18 +1,18 @@
-//! The resolvers that can run here, by name.
+//! The resolvers that this process can run, keyed by name.
 
 use std::collections::BTreeMap;
 
 use crate::error::{ConfigError, ConfigErrorKind, ResolveError, ResolveErrorKind};
 use crate::options::ResolverOptions;
 
-/// The longest name of a resolver. The shortest has one byte.
+/// The maximum length of a resolver name in bytes. A name must not be empty.
 pub const RESOLVER_NAME_BYTES_MAX: usize = 255;
-/// The most resolvers of one registry.
+/// The maximum number of resolvers of one registry.
 pub const RESOLVERS_MAX: usize = 1024;
 
-/// The names and options of the resolvers of this process. The driver has their code.
+/// The names and options of the resolvers of this process. The resolvers' code is held by the caller.
 ///
-/// Bag nodes and bindings carry a name, and only a resolver that is registered here can run.
+/// Bag nodes and bindings refer to a resolver by name. Only resolvers in this registry can run.
 #[derive(Clone, Debug, Default)]
 pub struct Registry {
     // Invariant: every name and every option is within its limits.
@@ -30,8 +30,8 @@ impl Registry {
     ///
     /// # Errors
     ///
-    /// A bad name, an option outside its limits, a name that is taken, or [`RESOLVERS_MAX`]
-    /// reached.
+    /// Fails if the name is invalid or already registered, if an option is outside its limits, or if [`RESOLVERS_MAX`]
+    /// has been reached.
     pub fn register(&mut self, name: &str, options: ResolverOptions) -> Result<(), ConfigError> {
         check_name(name)?;
         options.check()?;
@@ -51,11 +51,12 @@ impl Registry {
         Ok(())
     }
 
-    /// The options of a resolver.
+    /// Returns the options of a resolver.
     ///
     /// # Errors
     ///
-    /// [`NotRegistered`](ResolveErrorKind::NotRegistered), naming those that are.
+    /// [`NotRegistered`](ResolveErrorKind::NotRegistered). The message lists the registered
+    /// resolvers.
     pub fn options(&self, name: &str) -> Result<&ResolverOptions, ResolveError> {
         self.resolvers
             .get(name)
@@ -68,15 +69,19 @@ impl Registry {
     }
 
     fn not_registered(&self, name: &str) -> ResolveError {
-        // A message is bounded; more names than this only push out the one that was asked for.
+        // Messages have a size limit, so listing more names could cut off the requested name.
         const NAMES_SHOWN_MAX: usize = 16;
         let mut message = format!("resolver {name:?} is not registered here");
         for (at, known) in self.names().take(NAMES_SHOWN_MAX).enumerate() {
-            message.push_str(if at == 0 { "; there are: " } else { ", " });
+            message.push_str(if at == 0 {
+                "; registered resolvers: "
+            } else {
+                ", "
+            });
             message.push_str(known);
         }
         match self.resolvers.len() {
-            0 => message.push_str("; there is none"),
+            0 => message.push_str("; no resolver is registered"),
             all if all > NAMES_SHOWN_MAX => message.push_str(", …"),
             _ => {}
         }

@@ -1,4 +1,4 @@
-//! The resolvers of one store, as one machine.
+//! The state machine for the resolvers of one store.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,20 +20,21 @@ use crate::registry::Registry;
 
 /// The resolvers of one store: their cache, their calls in flight, and the waiting readers.
 ///
-/// It never waits and never runs code. Each call takes the present time, and appends the owner's actions to `outputs`, in
-/// order. The same calls give the same outputs. Time is `now.monotonic_ms`; deadlines are on that clock.
+/// This state machine never blocks and never runs resolver code. Methods take the current time, and append the actions
+/// that the caller must execute to `outputs`, in order. The same calls give the same outputs. Time is
+/// `now.monotonic_ms`; deadlines are on that clock.
 ///
 /// The guarantees for one bag node:
 ///
-/// - Reads with equal parameters that wait at the same time make one call.
-/// - A cached result answers exactly the parameters it was made with. A read with others resets it.
+/// - Concurrent reads with equal parameters share one call.
+/// - A cached result is used only for exactly the same parameters. A read with different parameters discards the cached
+///   result.
 /// - A call that was in flight when the bag node was invalidated answers the earlier readers, and its result is not cached.
-/// - Each pending read gets exactly one [`Output::Answer`], unless
-///   [`reader_gone`](Self::reader_gone) came first.
-/// - Each value that [`Output::Store`] puts into the tree is later replaced by another, or removed by [`Output::Unstore`].
-///   Age alone does not remove it.
+/// - Each pending read gets exactly one [`Output::Answer`], unless [`reader_gone`](Self::reader_gone) is called first.
+/// - Each value that [`Output::Store`] puts into the tree is later replaced by another, or removed by
+///   [`Output::Unstore`]. Expiry of the cache time does not remove the value.
 ///
-/// A read costs O(log n) in the nodes with something cached, and a pass over the node's attributes.
+/// A read costs O(log n), where n is the number of cached nodes, plus one pass over the node's attributes.
 #[derive(Debug)]
 pub struct Resolvers {
     registry: Registry,
@@ -43,7 +44,7 @@ pub struct Resolvers {
 }
 
 impl Resolvers {
-    /// Resolvers with nothing cached.
+    /// Creates the state machine with an empty cache.
     #[must_use]
     pub fn new(registry: Registry, limits: Limits) -> Self {
         Self {
@@ -60,34 +61,33 @@ impl Resolvers {
         &self.registry
     }
 
-    /// The registered resolvers, to add more.
+    /// Returns the registry mutably, for registering more resolvers.
     pub fn registry_mut(&mut self) -> &mut Registry {
         &mut self.registry
     }
 
-    /// Bytes kept for later reads, a round figure for each node included.
+    /// The size of the cache in bytes, including an estimated overhead per node.
     #[must_use]
     pub fn cached_bytes(&self) -> u64 {
         self.cache.bytes()
     }
 
-    /// Flights under way.
+    /// The number of in-flight calls.
     #[must_use]
     pub fn flights(&self) -> usize {
         self.flights.len()
     }
 
-    /// Readers that wait.
+    /// Returns the number of waiting readers.
     #[must_use]
     pub fn readers(&self) -> usize {
         self.flights.readers()
     }
 
-    /// Reads the value of a node that has a resolver, for a reader that is answered until
-    /// `deadline_ms`.
+    /// Reads the value of a node that has a resolver. The reader gets an answer by `deadline_ms`.
     ///
-    /// The reader's number is the owner's; one reader may wait for several nodes. Asking twice for
-    /// the same while it waits moves its deadline.
+    /// The owner assigns reader numbers, and one reader may wait for several nodes. Repeating a pending read updates
+    /// its deadline.
     pub fn read(
         &mut self,
         now: Time,
@@ -125,8 +125,8 @@ impl Resolvers {
                     return Ok(Read::Ready(Ok(content)));
                 }
                 if rules.is_servable(resolved_ms, now_ms) {
-                    // Where no flight can start, the reader still has its answer; the next read
-                    // tries again.
+                    // If the refresh cannot start, the reader still gets the stale result, and the next read tries
+                    // again.
                     if self.negative(slot, now_ms).is_none() {
                         let _ = self.start_behind(now_ms, request, rules, &key, outputs);
                     }
@@ -152,10 +152,11 @@ impl Resolvers {
         Ok(Read::Pending)
     }
 
-    /// Starts a flight for the cache, without a reader, if none is under way. The cached value stays until the flight ends.
+    /// Starts a background call to refresh the cache, unless a call is already in flight. The cached value stays until
+    /// the call ends.
     ///
-    /// It is the answer to [`Output::Due`]; `request.arguments` are usually empty then. A flight that cannot start is
-    /// reported as [`Output::Failed`].
+    /// Call this in response to [`Output::Due`]; `request.arguments` are usually empty then. A call that cannot start
+    /// is reported as [`Output::Failed`].
     pub fn revalidate(&mut self, now: Time, request: &Request<'_>, outputs: &mut Vec<Output>) {
         self.tick(now, outputs);
         let now_ms = now.monotonic_ms;
@@ -180,7 +181,7 @@ impl Resolvers {
         self.cache.evict(self.limits.cached_bytes_max, outputs);
     }
 
-    /// The end of a call. Ignored for a flight that is over, and for one whose call is not out.
+    /// Reports the result of a call. The result is ignored if the call has ended, or has no running attempt.
     pub fn resolved(
         &mut self,
         now: Time,
@@ -221,7 +222,7 @@ impl Resolvers {
         self.finish(now_ms, flight, result, outputs);
     }
 
-    /// Ends all waits of a reader. A flight that has no other reader ends too.
+    /// Cancels all waits of a reader. An in-flight call with no other reader is cancelled too.
     pub fn reader_gone(&mut self, reader: u64, outputs: &mut Vec<Output>) {
         for (flight, place) in self.flights.places_of(reader) {
             if self.flights.leave(flight, place) {
@@ -230,7 +231,7 @@ impl Resolvers {
         }
     }
 
-    /// Drops the cached value of a bag node. The next read resolves.
+    /// Drops the cached value of a bag node. The next read calls the resolver.
     pub fn invalidate(&mut self, slot: &Slot, outputs: &mut Vec<Output>) {
         self.cache.reset(slot, outputs);
         for id in self.cache.flights(slot) {
@@ -242,8 +243,9 @@ impl Resolvers {
         self.cache.settle(slot);
     }
 
-    /// Calls [`invalidate`](Self::invalidate) for all bag nodes that the predicate selects. The owner decides by its tree,
-    /// for instance by the ancestors of a bag node. Costs one pass over the bag nodes with a cached value or a flight.
+    /// Calls [`invalidate`](Self::invalidate) for all bag nodes that the predicate selects. The predicate can consult
+    /// the caller's tree, for instance to test a node's ancestors. Costs one pass over the bag nodes with a cached
+    /// value or an in-flight call.
     pub fn invalidate_where(
         &mut self,
         mut is_meant: impl FnMut(&Slot) -> bool,
@@ -264,7 +266,7 @@ impl Resolvers {
                 continue;
             };
             let message = format!(
-                "{:?} was removed, or its resolver changed, while it was resolved: read it again",
+                "{:?} was removed, or its resolver changed, while it was being resolved: read it again",
                 flight.path.as_str()
             );
             let error = ResolveError::new(ResolveErrorKind::Gone, &message);
@@ -297,8 +299,8 @@ impl Resolvers {
             .collect()
     }
 
-    /// Reports that a missing bag node now exists with this id. It takes over the cached value and the waiting readers of
-    /// its path.
+    /// Reports that a missing bag node now exists with this id. The node inherits the cached value and the waiting
+    /// readers of its path.
     pub fn adopt(&mut self, path: &Path<'_>, node: NodeId, outputs: &mut Vec<Output>) {
         let from = Slot::Missing(path.clone().into_owned());
         let to = Slot::Node(node);
@@ -315,7 +317,8 @@ impl Resolvers {
         }
     }
 
-    /// Runs the work that is due: timeouts of flights and readers, retries, refreshes. Calling it early does nothing.
+    /// Runs the work that is due: timeouts of in-flight calls and readers, retries, refreshes. Calling it early does
+    /// nothing.
     pub fn tick(&mut self, now: Time, outputs: &mut Vec<Output>) {
         let now_ms = now.monotonic_ms;
         while let Some(wake) = self.flights.pop_wake(now_ms) {
@@ -330,7 +333,7 @@ impl Resolvers {
         }
     }
 
-    /// When [`tick`](Self::tick) has something to do next, on the monotonic clock.
+    /// Returns the monotonic time at which [`tick`](Self::tick) must next be called.
     #[must_use]
     pub fn next_wake(&self) -> Option<u64> {
         [self.flights.next_wake_ms(), self.cache.next_due_ms()]
@@ -339,7 +342,7 @@ impl Resolvers {
             .min()
     }
 
-    /// The entry of the request, reset if its parameters are others than before.
+    /// Returns the cache entry for the request. The entry is reset if the parameters have changed.
     fn enter(
         &mut self,
         request: &Request<'_>,
@@ -364,7 +367,7 @@ impl Resolvers {
         Ok(key)
     }
 
-    /// The flight whose result answers a read with that key.
+    /// Returns the in-flight call whose result answers a read with that key.
     fn joinable(&self, slot: &Slot, key: &Arc<Key>) -> Option<FlightId> {
         let flights = &self.cache.get(slot)?.flights;
         flights.iter().copied().find(|id| {
@@ -410,14 +413,14 @@ impl Resolvers {
         check(
             self.flights.len(),
             self.limits.flights_max,
-            "flights of the store",
+            "in-flight calls of the store",
             &path,
         )?;
         let entry = self.cache.enter(request.slot, &key);
         check(
             entry.flights.len(),
             self.limits.flights_per_node_max,
-            "flights of the node",
+            "in-flight calls of the node",
             &path,
         )?;
         let deadline_ms = now_ms.saturating_add(rules.timeout_ms);

@@ -1,4 +1,4 @@
-//! Addresses with attributes of a node in them.
+//! Address templates, whose placeholders are filled in from a node's attributes.
 
 use std::error::Error;
 use std::fmt;
@@ -9,14 +9,13 @@ use dhlrs_path::{Address, ParsePathError, Path, check_name};
 
 use crate::error::{ResolveError, ResolveErrorKind};
 
-/// The longest text of a [`Template`].
+/// The maximum length of a [`Template`] in bytes.
 pub const TEMPLATE_BYTES_MAX: usize = 4096;
 
-/// An address with attributes in it: `c/main/profiles/users.{user_id}.name`.
+/// An address with placeholders for attributes, such as `c/main/profiles/users.{user_id}.name`.
 ///
-/// `{name}` stands for a whole step of the path and is filled in with an attribute of the node, as
-/// one label: dots and slashes in its value are escaped, so a value cannot point anywhere else.
-/// `{{` and `}}` are braces.
+/// `{name}` represents a whole step of the path and is filled in with an attribute of the node, as one label: dots and
+/// slashes in its value are escaped, so a value cannot point anywhere else. `{{` and `}}` are literal braces.
 ///
 /// ```
 /// use dhlrs_resolver::Template;
@@ -29,8 +28,7 @@ pub const TEMPLATE_BYTES_MAX: usize = 4096;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Template {
-    // Invariant: with any valid label for each attribute the pieces make an address, unless a limit
-    // is passed.
+    // Invariant: substituting any valid label for each attribute yields a valid address, unless a limit is exceeded.
     pieces: Vec<Piece>,
 }
 
@@ -41,11 +39,11 @@ enum Piece {
 }
 
 impl Template {
-    /// Reads a template.
+    /// Parses a template.
     ///
     /// # Errors
     ///
-    /// If a brace is misplaced, or the text is no address. The error gives the cause and its byte offset.
+    /// Fails if a brace is misplaced, or the text is not an address. The error gives the cause and its byte offset.
     pub fn parse(text: &str) -> Result<Self, ParseTemplateError> {
         if text.len() > TEMPLATE_BYTES_MAX {
             return Err(ParseTemplateError::new(
@@ -56,7 +54,7 @@ impl Template {
         Scanner::new(text).scan()
     }
 
-    /// The attributes that it needs, in their order.
+    /// Returns the names of the attributes that the template uses, in order.
     pub fn attributes(&self) -> impl Iterator<Item = &str> {
         self.pieces.iter().filter_map(|piece| match piece {
             Piece::Attribute(name) => Some(name.as_str()),
@@ -64,13 +62,13 @@ impl Template {
         })
     }
 
-    /// The address for a node with these attributes.
+    /// Returns the address for a node with these attributes.
     ///
     /// # Errors
     ///
-    /// [`MissingAttribute`](ResolveErrorKind::MissingAttribute), or [`BadAttribute`](ResolveErrorKind::BadAttribute) for a
-    /// list and for a value that is no valid label: empty, above 255 bytes, with a control character, or too long for a
-    /// path.
+    /// [`MissingAttribute`](ResolveErrorKind::MissingAttribute), or [`BadAttribute`](ResolveErrorKind::BadAttribute)
+    /// for a list and for a value that is not a valid label: empty, above 255 bytes, with a control character, or too
+    /// long for a path.
     pub fn render(&self, attributes: &Attributes) -> Result<Address, ResolveError> {
         let mut text = String::new();
         for piece in &self.pieces {
@@ -80,7 +78,7 @@ impl Template {
             }
         }
         text.parse().map_err(|source: ParsePathError| {
-            let message = format!("address of the resolver, filled in as {text:?}: {source}");
+            let message = format!("invalid resolver address, expanded to {text:?}: {source}");
             ResolveError::new(ResolveErrorKind::BadAttribute, &message).with_source(source)
         })
     }
@@ -137,12 +135,12 @@ struct Scanner<'a> {
     text: &'a str,
     at: usize,
     slashes: u8,
-    // Whether a step begins here, so that an attribute may stand for it.
+    // Whether a step begins here, so that a placeholder is allowed.
     step_begins: bool,
     pieces: Vec<Piece>,
     literal: String,
-    // The address with `SAMPLE` for each attribute, and by how much the template is longer up to a
-    // byte of it.
+    // The address with `SAMPLE` substituted for each attribute, and the offsets that map its bytes back to the
+    // template.
     sample: String,
     shifts: Vec<(usize, usize)>,
 }
@@ -189,7 +187,7 @@ impl<'a> Scanner<'a> {
                     self.slashes += 1;
                     self.literal(char, self.slashes == 3);
                 }
-                // The end of `../`; what else a slash may be is for the address to judge.
+                // This slash may complete `../`. The address parser validates any other slash.
                 '/' => self.literal(char, self.literal.ends_with("..")),
                 _ => self.literal(char, false),
             }
@@ -262,7 +260,7 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// Why a text is no [`Template`].
+/// Why a string is not a valid [`Template`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParseTemplateError {
     kind: ParseTemplateErrorKind,
@@ -274,15 +272,15 @@ pub struct ParseTemplateError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ParseTemplateErrorKind {
-    /// The address around the attributes is none; the source says why.
+    /// The text around the placeholders is not a valid address. The source error has the reason.
     NotAnAddress,
-    /// A brace that opens or closes nothing. As a character it is doubled.
+    /// An unmatched brace. Double a brace to write it literally.
     StrayBrace,
-    /// No attribute has such a name.
+    /// The attribute name is invalid.
     BadName,
-    /// An attribute that is not a whole step of the path.
+    /// A placeholder is misplaced: it must form a whole step of the path.
     NotAStep,
-    /// The text is above [`TEMPLATE_BYTES_MAX`].
+    /// The template is longer than [`TEMPLATE_BYTES_MAX`].
     TooLong,
 }
 
@@ -301,7 +299,7 @@ impl ParseTemplateError {
         self.kind
     }
 
-    /// The byte where it is wrong.
+    /// The byte offset of the error.
     #[must_use]
     pub fn at(&self) -> usize {
         self.at
@@ -312,13 +310,13 @@ impl fmt::Display for ParseTemplateError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             ParseTemplateErrorKind::NotAnAddress => {
-                f.write_str("not an address: needs machine/process/store/path")?;
+                f.write_str("invalid address: expected machine/process/store/path")?;
             }
             ParseTemplateErrorKind::StrayBrace => {
                 f.write_str("stray brace: write {name} for an attribute, {{ or }} for a brace")?;
             }
             ParseTemplateErrorKind::BadName => {
-                f.write_str("bad name of an attribute between braces")?
+                f.write_str("invalid name of an attribute between braces")?
             }
             ParseTemplateErrorKind::NotAStep => {
                 f.write_str("{name} must be a whole step of the path")?

@@ -1,4 +1,4 @@
-//! Which match reacts next, and what is remembered of each.
+//! The agenda: chooses the next match to react, and tracks the reaction state of each match.
 
 mod calls;
 mod choice;
@@ -29,16 +29,16 @@ pub(crate) use outbox::{Call, Spelled};
 use pool::{Pool, Standing};
 use queue::Queue;
 
-/// The most rules that may lead to each other.
+/// The maximum length of a chain of rules that trigger each other.
 pub const CAUSES_MAX: usize = 16;
 
 const SECOND_NS: i64 = 1_000_000_000;
-/// The longest pause before a reaction is tried again.
+/// The maximum backoff, in ns, before a reaction is retried.
 const PAUSE_NS_MAX: i64 = 600 * SECOND_NS;
-/// A call that has failed for this long is given up.
+/// The time in ns after which a call that keeps failing is abandoned.
 const FAILING_NS_MAX: i64 = 86_400 * SECOND_NS;
 
-/// Matches of all rules that react.
+/// The matches of all rules that have a reaction.
 #[derive(Debug, Default)]
 pub(crate) struct Agenda {
     rules: Vec<Reacting>,
@@ -51,66 +51,73 @@ pub(crate) struct Agenda {
     /// Matches that may react later.
     timers: BTreeSet<(i64, Key)>,
     targets: BTreeMap<Target, Pause>,
-    /// Calls in flight.
+    /// The number of calls in flight.
     calls: usize,
     outbox: Outbox,
     failures: Failures,
-    /// Whether a rule logs its calls.
+    /// Whether any rule logs its calls.
     has_calls: bool,
-    /// Whether the caller carries out reactions. `None`: it has neither said so nor asked for one.
+    /// Whether the caller executes reactions. `None`: unknown, because the caller has neither stated its role nor
+    /// requested a reaction.
     pub(crate) reacts: Option<bool>,
     /// Whether the changes of this step are old history.
     pub(crate) is_history: bool,
-    /// Matches whose calls wait for a replica to catch up, each with the time in ns at which its `after` is over.
+    /// Whether new matches are treated as having already reacted.
+    pub(crate) is_restore: bool,
+    /// Matches whose calls wait for a replica to catch up. Each value is the time in ns at which the match's `after`
+    /// delay expires.
     held: BTreeMap<Key, i64>,
-    /// The greatest time in the key of a logged call or of a failure, in ns.
+    /// The latest timestamp used in the key of a logged or failed call, in ns. New calls use a later timestamp, so that
+    /// their keys are distinct.
     newest_from: i64,
     waits: Option<Wait>,
-    /// Records of an earlier process, until their matches are found.
+    /// Reaction records saved by an earlier process, kept until their matches are found again.
     restored: BTreeMap<Key, Record>,
-    /// The restored records of stopped and uncertain rules. Their matches may still be found.
+    /// Restored reaction records whose matches may still be found. Their rules were stopped by a resource limit, or are
+    /// listed in `uncertain`.
     unknown: BTreeMap<Key, Record>,
-    /// Rules whose facts may be older than their records.
+    /// Rules whose facts may be older than their reaction records.
     uncertain: BTreeSet<Text>,
-    /// Rules whose matches stay due, and do not react.
+    /// Rules that are on hold: their matches stay due but do not react.
     pub(crate) on_hold: BTreeSet<Text>,
-    /// Whether conclusions follow from answers, so that matches may return within a step.
+    /// Whether any conclusions depend on call answers. If so, a match may disappear and reappear within one step.
     has_answers: bool,
-    /// Keys of stopped rules. Another text shows whether their matches still exist.
+    /// Match keys of rules that a resource limit has stopped. The next rule set determines whether their matches still
+    /// exist.
     orphans: BTreeSet<Key>,
     suspects: BTreeSet<Key>,
     changes: BTreeMap<(Text, Key), Option<RecordState>>,
     halted: Vec<Halted>,
     pub(crate) warnings: Vec<Text>,
-    /// Answers that came or went, with the rule of each.
+    /// The call answers that were added or removed, each with its rule's name.
     pub(crate) answers: Vec<(Text, Key, Option<Text>)>,
     bytes: Vec<u8>,
 }
 
-/// A node that has the matches of a rule.
+/// A network node that produces the matches of a rule.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     pub(crate) rule: usize,
     pub(crate) parts: Arc<KeyParts>,
-    /// How many slots a match has.
+    /// How many facts (table slots) a match has.
     pub(crate) width: usize,
 }
 
-/// What the text says of a rule that reacts.
+/// The declared options of a rule that reacts.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Manner {
     pub(crate) name: Text,
-    /// The place in the text.
+    /// The position of the rule in the source.
     pub(crate) order: usize,
     pub(crate) salience: i64,
     pub(crate) after_ns: i64,
     pub(crate) again: bool,
     pub(crate) target: Target,
-    /// The store remembers its reactions.
+    /// Whether the store persists the rule's reaction state.
     pub(crate) has_records: bool,
-    /// Conclusions follow from the answers of its calls.
+    /// Whether the rule derives conclusions from the answers to its calls.
     pub(crate) keeps_answer: bool,
-    /// The rule as it is spelled.
+    /// The source text of the rule.
     pub(crate) text: Text,
 }
 
@@ -121,7 +128,7 @@ impl Manner {
     }
 }
 
-/// What a reaction depends on.
+/// A dependency of a reaction.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(crate) enum Target {
     /// A rule that only logs.
@@ -136,32 +143,33 @@ struct Reacting {
     manner: Manner,
     parts: Option<Arc<KeyParts>>,
     matches: Pool,
-    /// How many of them are [`Standing::Plain`].
+    /// The number of the rule's matches that are [`Standing::Plain`].
     plain: u64,
     queue: Queue,
     status: RuleStatus,
-    /// Matches that were due when the rule was allowed to go on.
+    /// The number of matches that were due when the rule was resumed.
     exempt: u64,
-    /// When the rule reacted within the last minute.
+    /// The times of the rule's reactions within the last minute.
     recent: VecDeque<i64>,
 }
 
-// Matches with one key.
+// The matches that share one key.
 #[derive(Debug)]
 struct Group {
     rule: usize,
     matches: SmallVec<[u32; 1]>,
     state: State,
-    /// From when on it may react.
+    /// The earliest time at which the match may react.
     from: i64,
-    /// The rules that led to it; `None`: none.
+    /// The chain of rules that caused the match. `None`: no rule caused it.
     causes: Option<Arc<Vec<Text>>>,
     tries: u32,
     failing_since: Option<i64>,
     has_record: bool,
-    /// Whether it counts as having reacted, because its own rule led to it.
+    /// Whether the match's reaction is suppressed to break a loop: the rule's own write caused the match. The match is
+    /// treated as having reacted.
     is_cut: bool,
-    /// The answer of its call, if conclusions follow from it.
+    /// The answer to the match's call, if the rule derives conclusions from answers.
     answer: Option<Text>,
 }
 
@@ -174,7 +182,7 @@ enum State {
     Failed,
 }
 
-// A store or a function that does not answer rests, each time longer.
+// The increasing backoff for a store or function that does not respond.
 #[derive(Clone, Copy, Debug, Default)]
 struct Pause {
     until: i64,
@@ -190,9 +198,9 @@ impl Pause {
 
 #[derive(Clone, Debug)]
 enum Wait {
-    /// For the outcome of a write.
+    /// Waiting for the outcome of a write.
     Outcome(Key),
-    /// For a revision of a store, but not for ever.
+    /// Waiting for a revision of a store, with a timeout.
     Revision {
         store: Text,
         revision: u64,
@@ -201,7 +209,7 @@ enum Wait {
 }
 
 impl Reacting {
-    // Counts a reaction for the brake.
+    // Counts a reaction towards the rate limit.
     fn count_reaction(&mut self, now: &Now<'_>) {
         if now.reactions_max < u64::MAX {
             self.recent.push_back(now.view.now.as_ns());
@@ -215,7 +223,7 @@ impl Reacting {
         while self.recent.pop_front_if(is_old).is_some() {}
     }
 
-    // Takes matches out of the counts of which nothing is remembered.
+    // Subtracts plain matches, which have no remembered state, from the counts.
     fn forget_plain(&mut self, count: u64) {
         self.plain = self.plain.saturating_sub(count);
         self.status.matches = self.status.matches.saturating_sub(count);
@@ -223,18 +231,17 @@ impl Reacting {
     }
 }
 
-/// A step, as the agenda needs it.
+/// The context of the current step that the agenda needs.
 pub(crate) struct Now<'a> {
     pub(crate) view: View<'a>,
     /// The rules that led to the changes.
     pub(crate) causes: &'a [Text],
-    /// The most matches of a rule that may be due, and reactions within a minute.
+    /// The per-rule limit on both the number of due matches and the reactions per minute.
     pub(crate) reactions_max: u64,
 }
 
 impl Agenda {
-    /// Takes on the rules of a text. Nodes of the former one are still known, until their matches
-    /// are taken back.
+    /// Loads a rule set. Nodes of the previous rule set remain known until their matches are retracted.
     pub(crate) fn plan(&mut self, rules: Vec<(Manner, NodeId, Source)>) {
         for (manner, node, mut source) in rules {
             let index = *self.by_name.entry(manner.name.clone()).or_insert_with(|| {
@@ -258,7 +265,7 @@ impl Agenda {
         self.restored.append(&mut self.unknown);
         self.has_answers = self.rules.iter().any(|rule| rule.manner.keeps_answer);
         self.has_calls = self.rules.iter().any(|rule| rule.manner.logs_calls());
-        // Another text may read other fields of the answers.
+        // A rule whose source text has changed may read different fields of the answers.
         let answers = self.groups.iter().filter_map(|(key, group)| {
             let name = self.rules[group.rule].manner.name.clone();
             Some((name, *key, Some(group.answer.clone()?)))
@@ -266,7 +273,7 @@ impl Agenda {
         self.answers.extend(answers);
     }
 
-    /// Names the rules whose restored records stay without a match.
+    /// Sets the rules whose restored reaction records are kept even if no match is found.
     pub(crate) fn set_uncertain(&mut self, rules: BTreeSet<Text>) {
         self.uncertain = rules;
         self.restored.append(&mut self.unknown);
@@ -276,7 +283,7 @@ impl Agenda {
         self.outbox.set_options(function, options);
     }
 
-    /// Forgets the nodes that are gone.
+    /// Forgets the network nodes that no longer exist.
     pub(crate) fn prune(&mut self, nodes: &BTreeSet<NodeId>) {
         self.by_node.retain(|node, _| nodes.contains(node));
         let kept: BTreeSet<usize> = self.by_node.values().map(|source| source.rule).collect();
@@ -287,14 +294,14 @@ impl Agenda {
         self.by_name.retain(|_, index| kept.contains(index));
     }
 
-    /// The rule was halted in an earlier process.
+    /// Restores the halted status of a rule that exceeded a limit in an earlier process.
     pub(crate) fn halt(&mut self, name: &str, why: HaltReason) {
         if let Some(index) = self.by_name.get(name) {
             self.rules[*index].status.halted = Some(why);
         }
     }
 
-    /// Stops a rule whose matches are no longer known. Its records stay.
+    /// Stops a rule whose matches are no longer known. Its reaction records are kept.
     pub(crate) fn stop(&mut self, name: &str, why: HaltReason) {
         self.halted.push(Halted {
             rule: Text::new(name),
@@ -342,7 +349,7 @@ impl Agenda {
         }
     }
 
-    /// The place of a rule in the text, and its first match with a key.
+    /// Returns the rule's position in the source, and the facts (as table slots) of the first match with this key.
     pub(crate) fn slots(&self, key: Key) -> Option<(usize, Vec<Slot>)> {
         let key = self.outbox.get(key).map_or(key, |call| call.of);
         let group = self.groups.get(&key)?;
@@ -351,7 +358,8 @@ impl Agenda {
         Some((rule.manner.order, rule.matches.slots(*found).to_vec()))
     }
 
-    /// The matches of rules with records: those that have begun their reaction, or those that have not.
+    /// Returns matches of the rules that persist reaction state. `has_reacted` selects between the matches whose
+    /// reaction has begun and the rest.
     pub(crate) fn recorded(&self, has_reacted: bool) -> impl Iterator<Item = Chosen> {
         let rules = self.rules.iter().filter(|rule| rule.manner.has_records);
         rules.flat_map(move |rule| {
@@ -376,7 +384,8 @@ impl Agenda {
         let changes = std::mem::take(&mut self.changes).into_iter();
         let changes = changes.map(|((rule, key), state)| RecordChange { rule, key, state });
         let mut changes: Vec<RecordChange> = changes.collect();
-        // A store may lose the end of a step in a crash. The record of a match then leads to its call again, with the same key.
+        // Write pending calls last, because a store may lose a step's last changes in a crash. If a pending call is
+        // lost, the match's record causes the call to be made again, with the same key.
         changes.sort_by_key(|change| matches!(change.state, Some(RecordState::Pending { .. })));
         changes
     }
@@ -389,7 +398,7 @@ impl Agenda {
         std::mem::take(&mut self.halted)
     }
 
-    /// Why a rule does not react. `None`: it does, or it is no rule that reacts.
+    /// Returns the limit that halted a rule's reactions, or `None` if the rule is not halted or has no reaction.
     pub(crate) fn halt_of(&self, rule: &str) -> Option<HaltReason> {
         self.rules[*self.by_name.get(rule)?].status.halted
     }

@@ -1,8 +1,8 @@
-//! What a step is told: facts that came, changed or went, in the order in which they did.
+//! The input of a step: facts that were added, changed or removed, in order.
 
 use dhlrs_bag::{Text, Value};
 
-/// Changed facts of one revision, or of several that count as one.
+/// The fact changes of one revision, or of several revisions that are evaluated together.
 ///
 /// ```
 /// use dhlrs_rules::Changes;
@@ -18,6 +18,7 @@ pub struct Changes {
     pub(crate) causes: Vec<Text>,
     pub(crate) list: Vec<Change>,
     pub(crate) is_history: bool,
+    pub(crate) is_restore: bool,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -28,59 +29,66 @@ pub(crate) struct Change {
 }
 
 impl Changes {
-    /// No change. A step with it only follows the time.
+    /// Creates an empty set of changes. A step without changes only advances the time.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The changes of a revision of a store.
+    /// Creates an empty set of changes for a revision of a store.
     pub fn of(store: &str, revision: u64) -> Self {
         Self::new().and(store, revision)
     }
 
-    /// Says that the changes lead to this revision of another store, too.
+    /// Declares that the changes also bring another store to the given revision.
     #[must_use]
     pub fn and(mut self, store: &str, revision: u64) -> Self {
         self.revisions.push((Text::new(store), revision));
         self
     }
 
-    /// Names the rules of this reasoner that led to the revision, so that they do not react to
-    /// themselves.
+    /// Declares which rules of this reasoner caused the revision, so that those rules do not react to their own writes.
     #[must_use]
     pub fn caused_by<'a>(mut self, rules: impl IntoIterator<Item = &'a str>) -> Self {
         self.causes.extend(rules.into_iter().map(Text::new));
         self
     }
 
-    /// Marks the changes as old history, which a replica receives while it catches up. A match that begins with them gets
-    /// its call only if it still holds at [`Reasoner::caught_up`](crate::Reasoner::caught_up), or after
-    /// [`CATCH_UP_MS_MAX`](crate::CATCH_UP_MS_MAX).
+    /// Marks the changes as old history, which a replica receives while it catches up. If these changes create a match,
+    /// its function call is deferred. The call is made only if the match still holds at
+    /// [`Reasoner::caught_up`](crate::Reasoner::caught_up), or after [`CATCH_UP_MS_MAX`](crate::CATCH_UP_MS_MAX).
     #[must_use]
     pub const fn catching_up(mut self) -> Self {
         self.is_history = true;
         self
     }
 
-    /// A fact that came or changed: its type, its id, and its values in the order of
-    /// [`FactType::fields`](crate::FactType::fields). Those that are missing are Null.
+    /// Marks the changes as a restore of an earlier state. Matches created by these changes are treated as having
+    /// already reacted.
+    #[must_use]
+    pub const fn restoring(mut self) -> Self {
+        self.is_restore = true;
+        self
+    }
+
+    /// Adds or updates a fact, given its type, its id, and its values in the order of
+    /// [`FactType::fields`](crate::FactType::fields). Missing values are Null.
     ///
-    /// The id distinguishes the fact from others of its type. It is the path of the fact's bag node in its store, so that
-    /// the caller can execute writes to it.
+    /// The id distinguishes the fact from others of its type. The id is the path of the fact's bag node in its store,
+    /// so that the caller can execute writes to that node.
     #[must_use]
     pub fn put(mut self, fact: &str, id: &str, values: impl IntoIterator<Item = Value>) -> Self {
         self.push(fact, id, Some(values.into_iter().collect()));
         self
     }
 
-    /// A fact that went.
+    /// Removes a fact.
     #[must_use]
     pub fn remove(mut self, fact: &str, id: &str) -> Self {
         self.push(fact, id, None);
         self
     }
 
-    /// Adds a change to a list that is kept elsewhere: `None` for a fact that went.
+    /// Appends a change without consuming `self`. If `values` is `None`, the fact is removed.
     pub fn push(&mut self, fact: &str, id: &str, values: Option<Vec<Value>>) {
         self.list.push(Change {
             fact: Text::new(fact),
@@ -89,15 +97,16 @@ impl Changes {
         });
     }
 
-    /// Adds changes of other stores, which count in the same step.
+    /// Appends the changes of other stores, to be evaluated in the same step.
     pub fn extend(&mut self, others: Self) {
         self.revisions.extend(others.revisions);
         self.causes.extend(others.causes);
         self.list.extend(others.list);
         self.is_history |= others.is_history;
+        self.is_restore |= others.is_restore;
     }
 
-    /// How many changes there are.
+    /// Returns the number of changes.
     pub fn len(&self) -> usize {
         self.list.len()
     }

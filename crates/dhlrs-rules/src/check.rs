@@ -1,4 +1,4 @@
-//! Turns a syntax tree into types and rules, or says what is wrong with it.
+//! Converts a syntax tree into types and rules, or reports its errors.
 
 mod actions;
 mod circles;
@@ -27,17 +27,17 @@ use crate::{
     value::Builtin,
 };
 
-/// Where the facts of a text come from.
+/// Where the facts of a rule set come from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Use {
-    /// From the stores of a process.
+    /// Facts are read from the stores of a process.
     Store,
-    /// From a program.
+    /// Facts are inserted by a program.
     Alone,
 }
 
 pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesError> {
-    // Some editors begin a file with it.
+    // Some editors start a file with a byte order mark.
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let file = Text::new(file);
     let refused = |mut mistakes: Vec<Mistake>| {
@@ -61,18 +61,18 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
     let mut checker = Checker::new(text, how);
     for fact in &tree.facts {
         checker.fact(fact);
-        // Each mistake looks for its line, so many would take long.
+        // Limit the number of errors, because finding each error's line number requires a search.
         if checker.mistakes.len() >= MISTAKES_MAX {
             break;
         }
     }
-    // Without all types, right rules would look wrong.
+    // If a type is missing, valid rules would produce spurious errors.
     if !checker.mistakes.is_empty() {
         return Err(refused(checker.mistakes));
     }
     if let Some(rule) = tree.rules.get(RULES_MAX) {
         let message = format_args!(
-            "this is rule {} of the text, limit {RULES_MAX}; spread them over several rule stores",
+            "this is rule {} of the text, limit {RULES_MAX}; spread the rules over several rule stores",
             RULES_MAX + 1
         );
         let mistake = checker.mistake(MistakeKind::Limit, rule.name.at, message);
@@ -92,7 +92,7 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
             break;
         }
     }
-    // Circles are looked for in whole texts only: a rule that is left out may be part of one.
+    // Look for cycles only if all rules are valid: an invalid rule is omitted, but may be part of a cycle.
     if checker.mistakes.is_empty() {
         checker.circles(&rules);
     }
@@ -133,7 +133,7 @@ struct Checker<'a> {
     how: Use,
     types: Vec<FactType>,
     by_name: BTreeMap<Text, usize>,
-    /// Types that rules emit, each with the fields that its first `emit` names.
+    /// Types that rules emit, each with the fields that its first `emit` sets.
     emitted: BTreeMap<usize, Vec<Text>>,
     calls: BTreeMap<Text, usize>,
     regexes: BTreeMap<Text, Regex>,
@@ -179,7 +179,7 @@ impl<'a> Checker<'a> {
         let message = match self.types.is_empty() {
             true => format!("there is no type \"{text}\"; add a line `fact {text}(…)`"),
             false => format!(
-                "there is no type \"{text}\"; there are {known}, or add a line `fact {text}(…)`"
+                "there is no type \"{text}\"; use one of {known}, or add a line `fact {text}(…)`"
             ),
         };
         self.wrong(MistakeKind::Name, name.at, message)
@@ -200,7 +200,7 @@ impl<'a> Checker<'a> {
 
     fn rule_name(&mut self, name: &Word, names: &mut BTreeMap<Box<str>, usize>) {
         let mistake = if let Err(cause) = check_label(&name.text) {
-            let message = format_args!("a rule's name is a label of the tree: {cause}");
+            let message = format_args!("a rule's name must be a valid label: {cause}");
             self.mistake(MistakeKind::Name, name.at, message)
         } else if names.insert(name.text.clone(), name.at).is_some() {
             let message = format_args!("two rules are named \"{}\"; rename one", name.text);
@@ -229,7 +229,7 @@ fn has<'a>(names: impl Iterator<Item = &'a str>) -> String {
     }
 }
 
-/// Names for a message; many are cut short.
+/// Formats a list of names for a message, truncating a long list.
 fn list<'a>(names: impl Iterator<Item = &'a str>) -> String {
     const NAMES_MAX: usize = 40;
     let mut names: Vec<&str> = names.take(NAMES_MAX + 1).collect();

@@ -1,4 +1,4 @@
-//! Mistakes in a rule text: where each one is, and its remedy.
+//! Errors in rule source, each with its position and a suggested fix.
 
 use std::{error, fmt};
 
@@ -6,15 +6,15 @@ use dhlrs_bag::Text;
 
 use crate::tokens::{LINE_ENDS, last_line};
 
-/// Why a text is refused. Prints one line for each mistake: `FILE:LINE:COLUMN: MESSAGE`.
+/// The errors in a rule set. Prints one line for each mistake: `FILE:LINE:COLUMN: MESSAGE`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RulesError {
     file: Text,
-    // Invariant: holds at least one, in the order of the text.
+    // Invariant: not empty, and in source order.
     mistakes: Vec<Mistake>,
 }
 
-/// One place of a rule text that is wrong, or that deserves a warning.
+/// An error or a warning at one position in the rule source.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Mistake {
     kind: MistakeKind,
@@ -29,15 +29,15 @@ pub struct Mistake {
 pub enum MistakeKind {
     /// The text does not follow the grammar.
     Syntax,
-    /// A name that nothing has, or that is taken.
+    /// A name is undefined or already in use.
     Name,
-    /// A value of this type cannot stand here, or never passes the test.
+    /// A value has a type that is not allowed in its context, or that can never pass the test.
     Type,
-    /// The part is known, but must not stand here.
+    /// The construct is valid, but not allowed in this context.
     Place,
     /// Types depend on each other in a way that has no defined result.
     Circle,
-    /// Something is larger than this crate allows.
+    /// The rule source exceeds one of this crate's limits.
     Limit,
     /// The text is valid, but probably wrong.
     Warning,
@@ -49,7 +49,7 @@ impl RulesError {
         Self { file, mistakes }
     }
 
-    /// Every mistake, in the order of the text; at most [`MISTAKES_MAX`](crate::MISTAKES_MAX).
+    /// Returns the mistakes in source order, at most [`MISTAKES_MAX`](crate::MISTAKES_MAX).
     pub fn mistakes(&self) -> &[Mistake] {
         &self.mistakes
     }
@@ -90,12 +90,12 @@ impl Mistake {
         self.line
     }
 
-    /// The character in the line, counted from 1.
+    /// Returns the column, in characters counted from 1.
     pub const fn column(&self) -> u32 {
         self.column
     }
 
-    /// The mistake, and its remedy.
+    /// Returns a description of the mistake, with a suggested fix.
     pub fn message(&self) -> &str {
         &self.message
     }

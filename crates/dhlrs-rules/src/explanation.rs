@@ -1,39 +1,40 @@
-//! Why something follows, and why something does not.
+//! Explanations of why a conclusion exists, or why a rule does not match.
 
 use dhlrs_bag::{Text, Value};
 
 use crate::Fields;
 
-/// The most reasons of one explanation.
+/// The maximum number of reasons of one explanation.
 pub const REASONS_MAX: usize = 100;
 
-/// Why a conclusion exists, or a match has a record.
+/// Why a conclusion exists, or why a match has a reaction record.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Reason {
     /// The path of the conclusion or record.
     pub path: Text,
-    /// The rule.
+    /// The name of the rule.
     pub rule: Text,
-    /// The line of the rule in its text, counted from 1.
+    /// The line of the rule in the source, counted from 1.
     pub line: u32,
-    /// The facts that meet its conditions. Those that are conclusions have reasons of their own.
+    /// The facts that satisfy the rule's conditions. A fact that is itself a conclusion has its own `Reason`.
     pub facts: Vec<Witness>,
 }
 
 /// A fact as an explanation shows it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Witness {
-    /// Its type; empty for a row of `from`.
+    /// The fact's type. Empty for a row produced by `from`.
     pub fact: Text,
-    /// The store that has its node. `None`: it is a conclusion, a row of `from`, or was inserted.
+    /// The store that contains the fact's bag node. `None` for a conclusion, a row produced by `from`, or a fact
+    /// inserted by a program.
     pub store: Option<Text>,
-    /// The path of its node, or its id. Empty for a row of `from`.
+    /// The path of the fact's bag node, or the fact's id. Empty for a row produced by `from`.
     pub path: Text,
-    /// Its fields.
+    /// The fact's fields.
     pub fields: Fields,
 }
 
-/// How far the facts meet the conditions of a rule.
+/// An explanation of which conditions of a rule the facts satisfy, and where matching stops.
 #[derive(Clone, PartialEq, Debug)]
 pub struct WhyNot {
     /// The matches that remain after each condition.
@@ -42,12 +43,12 @@ pub struct WhyNot {
     pub obstacle: Option<Obstacle>,
 }
 
-/// The matches that remain after a condition. Tests in an `if` count with the pattern before them.
+/// The matches that remain after a condition. Tests in an `if` are treated as part of the preceding pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Passed {
     /// The line of the condition, counted from 1.
     pub line: u32,
-    /// How many combinations of facts pass it and all before it.
+    /// The number of fact combinations that satisfy this condition and all earlier conditions.
     pub matches: u64,
 }
 
@@ -57,17 +58,17 @@ pub struct Passed {
 pub enum Obstacle {
     /// There is no fact of the type, or none with the wanted fields.
     NoFact {
-        /// The type.
+        /// The name of the fact type.
         fact: Text,
     },
-    /// The fact that fails the fewest tests; `None` if the tests are about facts of other conditions.
+    /// Facts exist, but fail the condition's tests.
     Nearest {
-        /// The fact.
+        /// The fact that fails the fewest tests. `None` if the tests concern facts of other conditions.
         witness: Option<Witness>,
-        /// The tests that it fails.
+        /// The tests that failed.
         failed: Vec<FailedTest>,
     },
-    /// A fact that a `not` excludes.
+    /// A `not` condition fails because a matching fact exists.
     InTheWay {
         /// The fact.
         witness: Witness,
@@ -77,8 +78,8 @@ pub enum Obstacle {
 /// A test that fails, and the values that it has compared.
 #[derive(Clone, PartialEq, Debug)]
 pub struct FailedTest {
-    /// The test: `level < 2`.
+    /// The source of the test, such as `level < 2`.
     pub test: Text,
-    /// The values of both sides, or of the test if it is no comparison.
+    /// The values of both sides, or of the test if it is not a comparison.
     pub values: Vec<Value>,
 }

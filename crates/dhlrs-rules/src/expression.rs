@@ -1,4 +1,4 @@
-//! Checked expressions, and their values.
+//! Type-checked expressions and their evaluation.
 
 use std::hash::{Hash, Hasher};
 
@@ -14,7 +14,8 @@ use crate::{
     value::{Builtin, Fault, calculate, equal, negative, order},
 };
 
-/// An expression whose names are places: of a fact in the match, of a field in the fact.
+/// An expression whose names are resolved to indices. A field reference consists of the fact's index in the match and
+/// the field's index in the fact.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Expression {
     Value(Value),
@@ -39,21 +40,22 @@ pub(crate) enum Expression {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
 pub(crate) struct Field {
-    /// Which fact of the match.
+    /// The position of the fact within the match.
     pub(crate) place: u32,
     /// The table that has the fact.
     pub(crate) table: u32,
     pub(crate) index: u32,
 }
 
-/// A number of the text with a fraction: a Float, or a Decimal beside a Decimal or a Timestamp.
+/// A fractional literal. It is a Decimal if the other operand is a Decimal or a Timestamp, and a Float
+/// otherwise.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fractional {
     pub(crate) float: f64,
     pub(crate) decimal: Option<Decimal>,
 }
 
-/// A compiled regular expression; equal if its text is.
+/// A compiled regular expression. Two patterns are equal if their source strings are equal.
 #[derive(Clone, Debug)]
 pub(crate) struct Pattern(pub(crate) Regex);
 
@@ -75,26 +77,26 @@ pub(crate) enum Operation<'a> {
     Absence(Operand<'a>, Operand<'a>),
 }
 
-/// Where an expression finds the values of its names.
+/// Supplies the values of the names in an expression.
 pub(crate) trait Scope {
     fn field(&self, field: Field) -> &Value;
     fn now(&self) -> Timestamp;
     fn functions(&self) -> &Functions;
-    /// An arithmetic fault was counted as Null.
+    /// Reports an arithmetic fault, whose result was replaced by Null.
     fn fault(&self);
-    /// Counts a value of the expression `source` that is of no use.
+    /// Counts an unusable value of the expression `source`.
     fn misfit(&self, _source: &Expression, _value: &Value, _problem: Problem) {}
-    /// Sees each operation that is executed.
+    /// Called for each operation that is executed.
     #[inline]
     fn observe(&self, _operation: Operation<'_>) {}
-    /// The key of a match; Null where there is none.
+    /// Returns the key of the current match, or Null if the scope has no match.
     fn key(&self, _parts: &KeyParts) -> Value {
         Value::Null
     }
 }
 
 impl Expression {
-    /// Whether the expression is true. Null and values of other types are not.
+    /// Whether the expression is true. Null and non-boolean values count as false.
     pub(crate) fn is_true(&self, scope: &impl Scope) -> bool {
         match self {
             Self::Compare(comparison, sides) => compare(*comparison, sides, scope),
@@ -109,7 +111,7 @@ impl Expression {
         }
     }
 
-    /// Counts a value of this expression that is a text, where only a number is of use.
+    /// Counts a type mismatch if this expression yields a string where a number is required.
     #[inline]
     pub(crate) fn note_if_text(&self, value: &Value, scope: &impl Scope) {
         if value.as_text().is_some() {
@@ -131,7 +133,8 @@ impl Expression {
             Self::Number(number) => Value::Float(number.float),
             Self::Now => Value::Timestamp(scope.now()),
             Self::Field(field) => scope.field(*field).clone(),
-            // Answers are facts of their own, which the network puts in place of this.
+            // The network stores the results of function calls as separate facts, and replaces this expression with a
+            // reference to such a fact.
             Self::Answer(_) => Value::Null,
             Self::Key(parts) => scope.key(parts),
             Self::Call(function, arguments) => {
@@ -187,7 +190,7 @@ impl Expression {
         }
     }
 
-    /// The value, with a number of the text as a Decimal if one holds it.
+    /// Evaluates the expression, treating a numeric literal as a Decimal if it fits.
     pub(crate) fn exact_value(&self, scope: &impl Scope) -> Value {
         match self {
             Self::Number(number) => number.exact(),
@@ -195,7 +198,7 @@ impl Expression {
         }
     }
 
-    // A number of the text is exact beside a Decimal or a Timestamp.
+    // Evaluates the expression, treating a numeric literal as exact if `other` is a Decimal or a Timestamp.
     fn as_type_of(&self, other: &Value, scope: &impl Scope) -> Value {
         match other {
             Value::Decimal(_) | Value::Timestamp(_) => self.exact_value(scope),
@@ -212,7 +215,7 @@ impl Expression {
 }
 
 impl Expression {
-    /// Calls `see` with the expression and all parts of it. They nest as deep as the parser allows.
+    /// Calls `see` for the expression and every subexpression. The parser's nesting limit bounds the recursion.
     pub(crate) fn visit<'a>(&'a self, see: &mut impl FnMut(&'a Self)) {
         see(self);
         self.parts(&mut |part| part.visit(see));
@@ -240,7 +243,7 @@ impl Expression {
         }
     }
 
-    /// The expression with other leaves. `change` gives `None` for those that stay.
+    /// Returns the expression with its leaves replaced. `change` returns `None` to keep a leaf.
     pub(crate) fn map(&self, change: &impl Fn(&Self) -> Option<Self>) -> Self {
         let all = |items: &[Self]| items.iter().map(|item| item.map(change)).collect();
         let one = |inner: &Self| Box::new(inner.map(change));
@@ -270,7 +273,7 @@ impl Expression {
         }
     }
 
-    /// Whether the expression or a part of it is such.
+    /// Whether the expression or any subexpression satisfies `is_such`.
     pub(crate) fn any(&self, is_such: &impl Fn(&Self) -> bool) -> bool {
         let mut found = false;
         self.visit(&mut |part| found |= is_such(part));
@@ -303,7 +306,7 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
         }
         return is_found;
     }
-    // Without a copy where both sides are fields, as in most joins.
+    // Avoid copying the values when both sides are fields, as in most joins.
     let (left, right);
     let a = match a {
         Expression::Field(field) => scope.field(*field),
@@ -335,12 +338,12 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
     }
 }
 
-// Counts a comparison of a text with a number or a timestamp.
+// Counts a type mismatch if a string is compared with a number or a timestamp.
 #[inline]
 fn note_if_mixed(sides: [(&Expression, &Value); 2], scope: &impl Scope) {
     #[cold]
     fn note(mut sides: [(&Expression, &Value); 2], scope: &impl Scope) {
-        // The side that is named is a field, and of two fields the text.
+        // Report the side that is a field. If both are fields, report the one that holds a string.
         sides.sort_by_key(|(side, value)| {
             (
                 !matches!(side, Expression::Field(_)),
@@ -359,7 +362,7 @@ fn note_if_mixed(sides: [(&Expression, &Value); 2], scope: &impl Scope) {
     }
 }
 
-// `x == null` is the test for Null.
+// Evaluates `==`. As a special case, `x == null` tests whether `x` is Null.
 fn is_equal(a: &Value, b: &Value, sides: &[Expression; 2]) -> bool {
     match sides {
         [Expression::Value(Value::Null), _] | [_, Expression::Value(Value::Null)] => {

@@ -1,4 +1,4 @@
-//! What a `fact` line describes: a type, its fields, and the nodes that are its facts.
+//! A `fact` declaration: the type's name, its fields, and the bag nodes from which its facts are read.
 
 use dhlrs_bag::{Text, Value};
 use dhlrs_path::{Path, Pattern, StoreName};
@@ -7,7 +7,7 @@ use dhlrs_path::{Path, Pattern, StoreName};
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct FactType {
     pub(crate) name: Text,
-    // Those of the parentheses, then those that only the pattern names.
+    // The fields in parentheses, then the fields that appear only in the pattern.
     pub(crate) fields: Vec<FactField>,
     pub(crate) source: Option<Source>,
     pub(crate) key: Vec<usize>,
@@ -26,11 +26,11 @@ pub struct FactField {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum Origin {
-    /// The type has no nodes: rules or a program give the value.
+    /// The type is not backed by bag nodes. Rules or a program supply the value.
     Given,
-    /// The value of a node, or an attribute, by its path from the fact's node.
+    /// A value or an attribute, at a path relative to the fact's bag node.
     Path(Path<'static>),
-    /// The label that stands at this step of the pattern, counted from 0.
+    /// The label that is at this step of the pattern, counted from 0.
     Step(usize),
 }
 
@@ -41,11 +41,11 @@ pub struct Source {
     pub(crate) pattern: Pattern,
 }
 
-/// The values that a field holds.
+/// The declared type of a field.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum FieldKind {
-    /// Every value, as it is stored.
+    /// Any value, without conversion.
     Any,
     /// `bool`
     Bool,
@@ -66,7 +66,7 @@ pub enum FieldKind {
 }
 
 impl FactType {
-    /// The name, which begins with a capital.
+    /// Returns the type's name, which begins with a capital letter.
     pub fn name(&self) -> &str {
         &self.name
     }
@@ -76,17 +76,17 @@ impl FactType {
         &self.fields
     }
 
-    /// The nodes that are its facts; `None` if rules or a program make them.
+    /// Returns which bag nodes are facts of this type, or `None` if rules or a program create the facts.
     pub const fn source(&self) -> Option<&Source> {
         self.source.as_ref()
     }
 
-    /// The fields of the key, by their places in [`fields`](Self::fields).
+    /// Returns the key fields, as indexes into [`fields`](Self::fields).
     pub fn key(&self) -> &[usize] {
         &self.key
     }
 
-    /// How old the source may be, in ns. `None`: the `fact` line sets no limit.
+    /// Returns the maximum allowed age of the source data, in ns. `None`: the `fact` line sets no limit.
     pub const fn fresh_ns(&self) -> Option<i64> {
         self.fresh_ns
     }
@@ -97,17 +97,17 @@ impl FactType {
 }
 
 impl FactField {
-    /// The name.
+    /// Returns the field's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The values that it holds.
+    /// Returns the field's declared type.
     pub const fn kind(&self) -> FieldKind {
         self.kind
     }
 
-    /// Where its value is read.
+    /// Returns where the field's value is read from.
     pub const fn origin(&self) -> &Origin {
         &self.origin
     }
@@ -119,7 +119,7 @@ impl Source {
         &self.store
     }
 
-    /// The places of the nodes. `{name}` of the text is a `*` here.
+    /// Returns the pattern that matches the facts' bag nodes. Each `{name}` in the declaration becomes a `*`.
     pub const fn pattern(&self) -> &Pattern {
         &self.pattern
     }
@@ -141,7 +141,7 @@ impl FieldKind {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
-    /// How a `fact` line spells it.
+    /// Returns the keyword for this kind in a `fact` declaration.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Any => "any",

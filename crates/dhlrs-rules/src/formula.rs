@@ -16,39 +16,39 @@ use crate::expression::{Expression, Field, Operation, Scope};
 use crate::parser::formulas::{LABEL, parse};
 use crate::{Functions, Mistake, MistakeKind, check};
 
-/// The most bytes of a formula's text.
+/// The maximum size in bytes of a formula's text.
 const FORMULA_BYTES_MAX: usize = 8 << 10;
-/// The bytes of a value that count as one step of work.
+/// The number of value bytes that count as one step of work.
 const STEP_BYTES: usize = 16;
 
-/// Expressions between commas.
+/// A comma-separated list of expressions.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Formula {
     expressions: Vec<Expression>,
     fields: Vec<Named>,
     order: SortOrder,
-    /// For each key of a sort, its first value that was not null.
+    /// For each sort key, the first non-null value seen.
     samples: Vec<OnceCell<Value>>,
     /// The note on the first type mismatch that involves no field.
     note: OnceCell<String>,
     now: Timestamp,
     functions: Functions,
-    /// The steps of one evaluation, without those for the values of fields.
+    /// The work steps that one evaluation costs, excluding the cost of field values.
     size_steps: usize,
     steps: Cell<u64>,
 }
 
-/// A field, and what the records so far have shown about it.
+/// A field, with observations from the records seen so far.
 #[derive(Debug)]
 struct Named {
     name: String,
     steps: Vec<Step<'static>>,
     attribute: Option<String>,
-    /// Its value in the present record, if the tree does not hold it.
+    /// The field's value in the current record, if the value had to be computed rather than read from the tree.
     computed: OnceCell<Value>,
     is_seen: bool,
-    /// The note on its first value that was of no use.
+    /// The note about the field's first unusable value.
     note: OnceCell<String>,
 }
 
@@ -58,7 +58,8 @@ struct InRecord<'a> {
 }
 
 impl Formula {
-    /// With `are_tests`, each expression must be true or false. Otherwise, they are the keys of a sort.
+    /// Parses a formula. If `are_tests` is set, each expression must be boolean. Otherwise the expressions are sort
+    /// keys.
     ///
     /// # Errors
     ///
@@ -71,7 +72,7 @@ impl Formula {
     ) -> Result<Self, Mistake> {
         if text.len() > FORMULA_BYTES_MAX {
             let message = format_args!(
-                "the text has over {FORMULA_BYTES_MAX} bytes; pass long values as arguments"
+                "the text has more than the limit of {FORMULA_BYTES_MAX} bytes; pass long values as arguments"
             );
             return Err(Mistake::new(MistakeKind::Limit, "", 0, message));
         }
@@ -143,12 +144,13 @@ impl Formula {
         self.steps.get()
     }
 
-    /// The likely mistakes that the records so far have shown. Without `has_seen_all`, a field that they lack is no mistake.
+    /// Returns notes on likely mistakes found in the records so far. A field that no record has is reported only if
+    /// `has_seen_all` is set.
     pub fn notes(&self, has_seen_all: bool) -> impl Iterator<Item = String> {
         let of_fields = self.fields.iter().filter_map(move |field| {
             match has_seen_all && self.steps() > 0 && !field.is_seen {
                 true => Some(format!(
-                    "no record has the field `{}` (a text needs double quotes)",
+                    "no record has the field `{}` (a string needs double quotes)",
                     field.name
                 )),
                 false => field.note.get().cloned(),
@@ -242,7 +244,8 @@ impl Named {
         }
     }
 
-    /// The scalars in a bag, with null for each other child. So `len`, `in` and `!= null` work on bags.
+    /// Converts a bag to a list of its children's scalars, with null for non-scalar children. This makes `len`, `in`
+    /// and `!= null` work on bags.
     fn as_list(&self, bag: BagNode<'_>) -> Value {
         if bag.len() > LIST_ITEMS_MAX as u64 {
             self.note.get_or_init(|| {
@@ -273,7 +276,7 @@ fn steps_of(value: &Value) -> usize {
 }
 
 impl InRecord<'_> {
-    /// The mismatch of an `in` whose list stands for a bag.
+    /// The mismatch of an `in` whose list represents a bag.
     fn mismatch_in_bag<'a>(&self, operation: Operation<'a>) -> Option<Mismatch<'a>> {
         let Operation::Absence((_, wanted), (source @ Expression::Field(field), Value::List(_))) =
             operation
@@ -281,7 +284,7 @@ impl InRecord<'_> {
             return None;
         };
         let field = &self.formula.fields[field.index as usize];
-        // A list that the tree holds is not computed.
+        // Only a list that was converted from a bag is in `computed`. A stored list is not.
         field.computed.get()?;
         Mismatch::in_bag(wanted, source, field.node(self.record)?)
     }

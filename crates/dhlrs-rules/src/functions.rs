@@ -25,15 +25,16 @@ pub struct Functions {
 }
 
 impl Functions {
-    /// The built-in functions alone.
+    /// Creates a set that contains only the built-in functions.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds a function, or replaces the one with that name.
+    /// Adds a function, replacing any function previously added under this name.
     ///
-    /// It must give equal results for equal arguments, whenever it is called: the rules call it again to find the earlier
-    /// results of a changed fact. A built-in function of that name wins.
+    /// The function must always return equal results for equal arguments. When a fact changes, the engine calls the
+    /// function again with the old values to find the results to retract. A built-in function with the same name takes
+    /// precedence.
     #[must_use]
     pub fn pure(
         mut self,

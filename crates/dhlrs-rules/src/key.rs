@@ -1,22 +1,22 @@
-//! Names a reaction: 16 bytes, printed as 32 hex digits.
+//! The key that identifies a reaction: 16 bytes, printed as 32 hex digits.
 
 use std::{fmt, str::FromStr};
 
-/// The KEY of a record: a hash over the store, the rule, and the match.
+/// The key of a reaction record: a hash over the store, the rule, and the match.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Key([u8; 16]);
 
-/// The text is no key.
+/// The string is not a valid key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ParseKeyError;
 
 impl Key {
-    /// The key of these bytes.
+    /// Creates a key from its raw bytes.
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)
     }
 
-    /// The bytes.
+    /// Returns the raw bytes of the key.
     pub const fn as_bytes(&self) -> &[u8; 16] {
         &self.0
     }
@@ -49,7 +49,7 @@ impl FromStr for Key {
 
 impl fmt::Display for ParseKeyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a key is 32 lowercase hex digits")
+        f.write_str("a key must be 32 lowercase hex digits")
     }
 }
 

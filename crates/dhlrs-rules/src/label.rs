@@ -5,15 +5,16 @@ use dhlrs_path::{Path, check_label};
 
 use crate::FactType;
 
-/// A text with more bytes is replaced by its hash.
+/// The maximum length in bytes of a string used as a label. A longer string is replaced by its hash.
 const TEXT_BYTES_MAX: usize = 200;
 
-/// If the labels of a key take more bytes together, each that is longer than a hash is replaced.
+/// The maximum total length in bytes of a key's labels. Above this limit, each label that is longer than a hash is
+/// replaced by its hash.
 const KEY_BYTES_MAX: usize = 400;
 
 const HASH_BYTES: usize = 33;
 
-/// The path of a conclusion below its type, as it is printed.
+/// Returns the printed path of a conclusion, relative to the bag of its type.
 pub(crate) fn label(fact: &FactType, row: &[Value]) -> Text {
     let key = match (fact.key.as_slice(), fact.fields.len(), row.first()) {
         ([], 1, Some(Value::Text(_))) => &[0],
@@ -60,7 +61,7 @@ fn hashed(bytes: &[u8]) -> String {
     format!("%{}", &hash[..HASH_BYTES - 1])
 }
 
-/// Writes a value so that no two values, and no two rows of them, are written alike.
+/// Encodes a value so that distinct values, and distinct rows of values, have distinct encodings.
 pub(crate) fn encode(value: &Value, bytes: &mut Vec<u8>) {
     bytes.extend_from_slice(value.type_name().as_bytes());
     match value {

@@ -1,4 +1,4 @@
-//! Rules over facts: conclusions that follow the facts, and one reaction to each match.
+//! An incremental rule engine: it keeps conclusions up to date as facts change, and reacts once to each match.
 //!
 //! ```
 //! use dhlrs_rules::{Action, Changes, Functions, Outcome, Reasoner, Rules};
@@ -27,13 +27,13 @@
 //! let step = reasoner.step(now, Changes::of("field", 1).put("Well", "wells.w7", well));
 //! assert_eq!(step.conclusions[0].path, "Dry.w7");
 //!
-//! // The caller carries out what the rules want done, and reports what became of it.
+//! // The caller executes the reaction, and reports the outcome.
 //! let reaction = reasoner.next(now).ok_or("nobody is told")?;
 //! assert!(matches!(&reaction.action, Action::Call { function, .. } if function == "sms"));
 //! reasoner.settle(now, &reaction, Outcome::Answered { answer: "sent".into() });
 //! assert_eq!(reasoner.next(now), None);
 //!
-//! // A visit is the all-clear, for three days.
+//! // A visit clears the alarm for three days.
 //! let visit = [now.into(), "w7".into()];
 //! let step = reasoner.step(now, Changes::of("field", 2).put("Visit", "wells.w7.visits.1", visit));
 //! assert_eq!(step.conclusions[0].new, None);
@@ -41,17 +41,18 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! - **[`Rules`]** is a text without mistakes. A text with some gets a message for each, with its place and a remedy.
-//! - **[`Reasoner::step`]** takes the changed facts of a revision and returns which conclusions came, changed and went. Its
-//!   cost grows with the matches that the change touches, not with the number of facts.
-//! - **[`Reasoner::next`]** chooses the match that reacts; **[`Reasoner::settle`]** takes the outcome. A [`Record`] of each
-//!   reaction is for the caller to keep, and to give back after a restart. A call is recorded in the step in which its match
-//!   begins, and is made also if the match has ended.
-//! - **[`Reasoner::why`]** and **[`Reasoner::why_not`]** explain.
+//! - **[`Rules`]** is a parsed and validated rule set. Invalid source gets a message for each error, with its position
+//!   and a suggested fix.
+//! - **[`Reasoner::step`]** takes the changed facts of a revision and returns the conclusions that were added, changed
+//!   or removed. Its cost grows with the matches that the change touches, not with the number of facts.
+//! - **[`Reasoner::next`]** chooses the next match to react, and **[`Reasoner::settle`]** accepts the outcome. The
+//!   caller persists the state of each reaction (a [`Record`]), and passes it back after a restart. A call is recorded
+//!   in the step in which its match begins, and is made even if the match has ended since.
+//! - **[`Reasoner::why`]** and **[`Reasoner::why_not`]** explain why a conclusion exists, or why a rule does not match.
 //! - **[`Reasoner::insert`]** and **[`Reasoner::run`]** are for programs without a store: reactions change the facts at once.
 //!
-//! No IO, no clock, no random source, no hash order: equal calls have equal results in every process. The caller stores the
-//! results, and executes writes and calls.
+//! No IO, no clock, no random source, no dependence on hash order: the same calls return the same results in every
+//! process. The caller stores the results, and executes writes and calls.
 
 mod agenda;
 mod changes;

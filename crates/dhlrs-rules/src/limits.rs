@@ -1,49 +1,49 @@
-//! The limits of this crate. An error that reports one names it.
+//! The limits of this crate. An error about an exceeded limit states that limit.
 
-/// The longest rule text.
+/// The maximum size of a rule source, in bytes.
 pub const TEXT_BYTES_MAX: usize = 256 * 1024;
 
-/// The most rules of a text.
+/// The maximum number of rules in a rule set.
 pub const RULES_MAX: usize = 10_000;
 
-/// The most conditions of one rule.
+/// The maximum number of conditions of one rule.
 pub const CONDITIONS_MAX: usize = 32;
 
-/// The most fields that the parentheses of a `fact` line name.
+/// The maximum number of fields listed in the parentheses of a `fact` declaration.
 pub const FIELDS_MAX: usize = 256;
 
-/// The most fields of a key. With the next limit it keeps the paths of conclusions short enough.
+/// The maximum number of fields of a key. Together with `WORD_BYTES_MAX`, this limit keeps the paths of conclusions
+/// short enough.
 pub const KEY_FIELDS_MAX: usize = 8;
 
-/// The longest name of a type or a field.
+/// The maximum length of a type name or a field name, in bytes.
 pub const WORD_BYTES_MAX: usize = 100;
 
-/// How deep parentheses, lists, calls and signs of an expression may nest.
+/// The maximum nesting depth of parentheses, lists, calls and unary operators in an expression.
 pub const EXPRESSION_DEPTH_MAX: usize = 32;
 
-/// The most mistakes that one error reports.
+/// The maximum number of mistakes that one error reports.
 pub const MISTAKES_MAX: usize = 50;
 
-/// The most memory of one compiled regular expression.
+/// The maximum memory of one compiled regular expression, in bytes.
 pub const REGEX_BYTES_MAX: usize = 256 * 1024;
 
-/// The most regular expressions of a text. Equal ones count once.
+/// The maximum number of distinct regular expressions in a rule set.
 pub const REGEXES_MAX: usize = 200;
 
-/// The most matches and partial matches that a condition may hold before its rule is stopped, if the
-/// options do not say.
+/// The default limit on the matches and partial matches of a condition. Exceeding it stops the rule.
 pub const MATCHES_MAX: u64 = 1_000_000;
 
-/// The most pairs of a match and a fact that one condition may compare in one step before its rule is
-/// stopped. A few seconds.
+/// The maximum number of (match, fact) pairs that one condition may compare in one step. Exceeding it stops the rule.
+/// This many comparisons take a few seconds.
 pub const PAIRS_MAX: u64 = 200_000_000;
 
-/// The most matches of a rule that may be due, and reactions of it within a minute, if the options do
-/// not say.
+/// The default rate limit of a rule: the maximum number of due matches, and of reactions per minute.
 pub const REACTIONS_MAX: u64 = 1_000;
 
 /// The longest time in ms for which the call of a match waits for a replica to catch up.
 pub const CATCH_UP_MS_MAX: u64 = 600_000;
 
-/// The most records of failed calls whose matches have ended. Beyond it, the oldest is removed.
+/// The maximum number of records of failed calls whose matches have ended. Above this limit, the oldest record is
+/// removed.
 pub const FAILED_CALLS_MAX: usize = 10_000;

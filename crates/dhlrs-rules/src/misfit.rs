@@ -1,4 +1,4 @@
-//! Values that rules cannot use as they are: they cannot be converted, or are compared with a value of another type.
+//! Type mismatches: values that cannot be converted, or that are compared with a value of another type.
 
 use std::{
     cell::{Cell, RefCell},
@@ -9,29 +9,29 @@ use dhlrs_bag::{Text, Value, formats::value_to_json};
 
 use crate::{FieldKind, printing::cut};
 
-/// The most bytes of a value in an example.
+/// The maximum size in bytes of a value in an example.
 const VALUE_BYTES_MAX: usize = 100;
 
-/// The values of one field, or of one conversion, that rules could not use since the text came into force.
+/// The type mismatches of one field or one conversion since the rule set was loaded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Misfit {
-    /// The field, as `Site.seen`, or `a computed value`.
+    /// Where the mismatch occurred: a field such as `Site.seen`, or the words `a computed value`.
     pub place: Text,
-    /// How often it happened. A value may be counted several times.
+    /// The number of mismatches. A value may be counted several times.
     pub count: u64,
-    /// The first case: `"soon" at sites.s1 cannot be converted to timestamp`.
+    /// A description of the first mismatch, such as `"soon" at sites.s1 cannot be converted to timestamp`.
     pub example: Text,
 }
 
-/// The counts of values that were of no use.
+/// The counts of unusable values.
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
-    /// Values that became Null.
+    /// The number of values that were replaced by Null.
     pub(crate) nulls: Cell<u64>,
-    /// At most two for each field of the text, and for computed values.
+    /// The mismatch counts. There are at most two entries per field of the rule set, and two for computed values.
     pub(crate) misfits: RefCell<BTreeMap<Site, Counted>>,
-    /// Whether some misfit has not been reported.
+    /// Whether some type mismatch has not been reported.
     pub(crate) has_news: Cell<bool>,
 }
 
@@ -49,17 +49,17 @@ pub(crate) struct Counted {
     pub(crate) is_reported: bool,
 }
 
-/// What is wrong with a value.
+/// The reason why a value does not match its type.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Problem {
-    /// It cannot be converted to this kind.
+    /// The value cannot be converted to this kind.
     Conversion(FieldKind),
-    /// It is compared with a value of this kind.
+    /// The value is compared with a value of this kind.
     Comparison(FieldKind),
 }
 
 impl Faults {
-    /// Counts a value. `id` names its fact, and may be empty.
+    /// Counts a mismatched value. `id` identifies the value's fact, and may be empty.
     #[cold]
     pub(crate) fn note(
         &self,
@@ -89,7 +89,7 @@ impl Faults {
     }
 }
 
-/// Whether one kind is text, and the other a number or a timestamp. Such values look alike, and are never equal.
+/// Whether one kind is text, and the other a number or a timestamp. Such values look alike but are never equal.
 #[inline]
 pub(crate) fn is_mixed(a: FieldKind, b: FieldKind) -> bool {
     let is_measure = |kind: FieldKind| kind.is_number() || kind == FieldKind::Timestamp;

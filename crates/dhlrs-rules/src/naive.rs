@@ -1,4 +1,4 @@
-//! The rules said once more, plainly: nested loops over all facts. The network is compared with it.
+//! A naive reference implementation, with nested loops over all facts. Tests compare the network with it.
 
 mod agenda;
 mod cases;
@@ -26,14 +26,14 @@ pub(crate) struct Fact {
     pub(crate) values: Vec<Value>,
 }
 
-/// One fact for each place.
+/// One fact for each position.
 pub(crate) type Match = Vec<Rc<Fact>>;
 
 pub(crate) struct Naive<'a> {
     rules: &'a Rules,
     functions: &'a Functions,
     now: Timestamp,
-    /// By type.
+    /// The facts, indexed by type.
     facts: Vec<Vec<Rc<Fact>>>,
 }
 
@@ -97,7 +97,7 @@ impl<'a> Naive<'a> {
         naive
     }
 
-    // Adds what follows for some types. Whether there was anything new.
+    // Derives the conclusions of the selected types. Returns whether any were new.
     fn derive(&mut self, is_meant: impl Fn(usize) -> bool) -> bool {
         let mut made: BTreeMap<usize, Vec<Vec<Value>>> = BTreeMap::new();
         for rule in &self.rules.rules {
@@ -157,7 +157,7 @@ impl<'a> Naive<'a> {
         }
     }
 
-    /// All conclusions by path.
+    /// Returns all conclusions, keyed by path.
     pub(crate) fn conclusions(&self) -> BTreeMap<Text, Vec<Value>> {
         let made = self.rules.rules.iter().flat_map(rows).map(|row| row.fact);
         let made: std::collections::BTreeSet<usize> = made.collect();
@@ -189,7 +189,7 @@ impl<'a> Naive<'a> {
         matches
     }
 
-    // The match with each fact that the condition adds; none if it fails.
+    // Extends a partial match with each fact that satisfies the condition. Returns no matches if the condition fails.
     fn extended(&self, condition: &Condition, found: Match) -> Vec<Match> {
         match &condition.what {
             Test::Some(select) => self.fitting(select, &found),

@@ -1,4 +1,5 @@
-//! Keeps the matches of all conditions up to date: a step costs what it changes, not what there is.
+//! Maintains the matches of all conditions incrementally: the cost of a step depends on the changes, not on the number
+//! of facts.
 
 mod build;
 mod groups;
@@ -48,29 +49,30 @@ pub(crate) struct Network {
     /// Whether `pairs` counts the work of all nodes and steps together.
     has_work_limit: bool,
     pub(crate) now: Timestamp,
-    /// The most tuples that a node may hold.
+    /// The maximum number of tuples that a node may hold.
     pub(crate) matches_max: u64,
     nodes: Vec<Node>,
     free: Vec<NodeId>,
     by_op: HashMap<Arc<Op>, NodeId, FixedState>,
-    /// Counts conclusions that came, so that reasons can be told from consequences.
+    /// A counter that gives each new conclusion a sequence number, so that causes can be distinguished from their
+    /// consequences.
     births: u32,
-    /// Nodes with something to do, by part.
+    /// The nodes with pending work, sorted by component number (`part`).
     queue: BTreeSet<(u32, NodeId)>,
     // Tables that may have lost rows in this step.
     touched_tables: Vec<u32>,
-    // Tables of nodes that are gone. They are kept until the end of the step, then used again.
+    // Tables of removed nodes. They are kept until the end of the step, then reused.
     dropped_tables: Vec<u32>,
     free_tables: Vec<u32>,
-    /// The nodes of each circle.
+    /// The nodes of each cycle.
     circles: BTreeMap<u32, Vec<NodeId>>,
-    /// When a test with `now` changes, and for which tuple of which node.
+    /// The times at which tests with `now` change their result, each with the affected node and tuple.
     alarms: BTreeSet<(i64, NodeId, SmallVec<[Slot; 4]>)>,
     /// The types whose conclusions may have changed.
     pub(crate) shown: BTreeSet<NodeId>,
-    /// Changed matches of rules that react, by their `React` node.
+    /// Changed matches of rules that react, keyed by their `React` node.
     pub(crate) matches: BTreeMap<NodeId, Delta>,
-    /// Why nodes gave up in this step.
+    /// The limits that nodes exceeded in this step.
     pub(crate) exploded: Vec<Exploded>,
 }
 impl Network {
@@ -99,10 +101,10 @@ impl Network {
         }
     }
 
-    /// Limits all further work. Beyond the limit, the state of the network is useless.
+    /// Limits all further work. Once the limit is exceeded, the state of the network is invalid.
     pub(crate) fn limit_work(&mut self, work_max: u64) {
         self.has_work_limit = true;
-        // Joins end when the count passes `PAIRS_MAX`.
+        // Joins abort when the pair count exceeds `PAIRS_MAX`.
         self.pairs.set(PAIRS_MAX.saturating_sub(work_max));
     }
 
@@ -124,7 +126,7 @@ impl Network {
         self.nodes[node as usize].table
     }
 
-    /// The type whose conclusions a node has.
+    /// Returns the fact type whose conclusions a node stores.
     pub(crate) fn made_type(&self, node: NodeId) -> Option<&FactType> {
         match &*self.nodes[node as usize].op {
             Op::Rows(fact) => Some(fact),
@@ -136,12 +138,12 @@ impl Network {
         self.nodes[node as usize].op.clone()
     }
 
-    /// How many slots a tuple of the node has.
+    /// Returns how many facts (table slots) a tuple of the node has.
     pub(crate) fn width(&self, node: NodeId) -> usize {
         self.nodes[node as usize].width
     }
 
-    /// The names of the fields of facts from outside.
+    /// Returns the field names of a node's input facts.
     pub(crate) fn fact_fields(&self, node: NodeId) -> Vec<Text> {
         match &*self.nodes[node as usize].op {
             Op::Facts(fact) => fact.fields.iter().map(|field| field.name.clone()).collect(),
@@ -153,7 +155,7 @@ impl Network {
         self.nodes[node as usize].is_stopped
     }
 
-    /// The slot of a fact from outside.
+    /// Returns the table slot of an input fact, given its id.
     pub(crate) fn fact(&self, node: NodeId, id: &str) -> Option<Slot> {
         let Node {
             table,
@@ -169,7 +171,7 @@ impl Network {
             .copied()
     }
 
-    /// Adds or changes a fact from outside, or takes it away. `None` if nothing has changed.
+    /// Adds, changes or removes an input fact. Returns `None` if nothing has changed.
     pub(crate) fn set_fact(
         &mut self,
         node: NodeId,
@@ -212,7 +214,7 @@ impl Network {
         (!delta.is_empty()).then_some(())
     }
 
-    /// Goes to another time. Tests with `now` that change are evaluated by the next [`run`](Self::run).
+    /// Sets the current time. The next [`run`](Self::run) evaluates the tests with `now` whose results change.
     pub(crate) fn advance(&mut self, now: Timestamp) {
         let before = self.now;
         let now = now.max(before);
@@ -246,12 +248,12 @@ impl Network {
         }
     }
 
-    /// When the next test with `now` changes.
+    /// Returns the next time at which a test with `now` changes its result.
     pub(crate) fn next_alarm(&self) -> Option<Timestamp> {
         self.alarms.first().map(|(at, ..)| Timestamp::from_ns(*at))
     }
 
-    /// Every tuple that a node gives now.
+    /// All current output tuples of a node.
     pub(crate) fn tuples(&self, id: NodeId) -> Slots {
         let node = &self.nodes[id as usize];
         let view = self.view();
@@ -297,7 +299,7 @@ impl Network {
         }
     }
 
-    /// The conclusions of a type that came and went since the last call, for those who read them.
+    /// The conclusions of a type that were added and removed since the last call.
     pub(crate) fn take_shown(&mut self, node: NodeId) -> Delta {
         match &mut self.nodes[node as usize].state {
             State::Rows(rows) => {
@@ -309,7 +311,7 @@ impl Network {
         }
     }
 
-    /// Forgets the values of facts that went in this step.
+    /// Drops the values of the facts removed in this step.
     pub(crate) fn finish_step(&mut self) {
         for table in self.touched_tables.drain(..) {
             self.tables[table as usize].finish_step();

@@ -1,4 +1,4 @@
-//! What a store decides about its rules.
+//! A store's options for its rules.
 
 use crate::{MATCHES_MAX, REACTIONS_MAX};
 
@@ -6,12 +6,12 @@ use crate::{MATCHES_MAX, REACTIONS_MAX};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Options {
-    /// Random bytes that distinguish the keys of this store from those of others. They must stay as they are as long as the
-    /// records do.
+    /// Random bytes that distinguish the keys of this store from the keys of other stores. The bytes must not change
+    /// while reaction records exist.
     pub store_id: [u8; 16],
-    /// The brake: the most matches of a rule that may be due, and reactions of it within a minute.
+    /// The rate limit of each rule: the maximum number of due matches, and of reactions per minute.
     pub reactions_max: u64,
-    /// The most matches, or partial matches, that one condition of a rule may hold.
+    /// The maximum number of matches, or partial matches, that one condition of a rule may hold.
     pub matches_max: u64,
 }
 

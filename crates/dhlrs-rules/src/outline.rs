@@ -1,4 +1,4 @@
-//! The types that each rule reads and makes.
+//! The types that each rule reads and derives.
 
 use dhlrs_bag::Text;
 
@@ -31,7 +31,7 @@ impl Rules {
         self.rules.iter().map(outline)
     }
 
-    /// The part of the rules that neither reads nor makes certain types.
+    /// Returns the subset of the rules that neither read nor derive any type selected by `is_left_out`.
     #[doc(hidden)]
     #[must_use]
     pub fn without_types(&self, is_left_out: impl Fn(&str) -> bool) -> Self {

@@ -1,4 +1,4 @@
-//! Reads the grammar of a rule text. Each statement that is wrong is reported once.
+//! The parser for rule source. Reports one error per invalid statement.
 
 mod expressions;
 pub(crate) mod formulas;
@@ -12,10 +12,10 @@ use crate::{
     tokens::{Spelled, Token, tokens},
 };
 
-/// Words that are no names.
+/// Reserved words, which cannot be names.
 const RESERVED: [&str; 7] = ["and", "or", "not", "in", "true", "false", "null"];
 
-/// The syntax tree, and what is wrong with statements that are not in it.
+/// Parses the source into a syntax tree, with errors for the statements that were left out.
 pub(crate) fn parse(text: &str) -> Result<File, Vec<Mistake>> {
     let tokens = tokens(text, false).map_err(|mistake| vec![mistake])?;
     let mut parser = Parser {
@@ -44,12 +44,12 @@ type Parsed<T> = Result<T, Mistake>;
 
 struct Parser<'a> {
     text: &'a str,
-    // Invariant: ends with `End`, which is never passed.
+    // Invariant: the last token is `End`, and the parser never advances past it.
     tokens: Vec<Spelled>,
     next: usize,
-    /// How many expressions the present one is inside of.
+    /// The nesting depth of the current expression.
     depth: usize,
-    /// `None`: the text is one of rules, and no formula.
+    /// `None` when parsing rules rather than a formula.
     record: Option<formulas::Record<'a>>,
 }
 
@@ -83,20 +83,21 @@ impl<'a> Parser<'a> {
         Err(Mistake::new(MistakeKind::Syntax, self.text, at, message))
     }
 
-    /// Refuses the next token, because something else is expected.
+    /// Returns an error stating that `what` was expected instead of the next token.
     fn expected<T>(&self, what: impl fmt::Display) -> Parsed<T> {
         let found = match self.peek().token {
-            Token::End => "the text ends here".to_owned(),
-            _ => format!("`{}` stands here", brief(self.spelling(0))),
+            Token::End => "unexpected end of the text".to_owned(),
+            _ => format!("found `{}`", brief(self.spelling(0))),
         };
         let remedy = match self.is_in_unquoted_text() {
-            true => "; a text needs double quotes",
+            true => "; a string needs double quotes",
             false => "",
         };
         self.wrong(self.at(), format_args!("{found}; expected {what}{remedy}"))
     }
 
-    /// Whether the next token is a word, and only words of its line stand between an `==` or `!=` and it.
+    /// Whether the next token looks like part of an unquoted string: a word that follows `==` or `!=` on the same line,
+    /// with only words in between.
     fn is_in_unquoted_text(&self) -> bool {
         let mut before = self.tokens[..self.next].iter();
         let Some(sign) = before.rfind(|spelled| spelled.token != Token::Word) else {
@@ -149,7 +150,7 @@ impl<'a> Parser<'a> {
             return self.expected(what);
         }
         if spelling.starts_with(|first: char| first.is_ascii_uppercase()) {
-            return self.expected(format_args!("{what}, which does not begin with a capital"));
+            return self.expected(format_args!("{what}, which must not begin with a capital"));
         }
         if RESERVED.contains(&spelling) || spelling == "now" {
             return self.expected(format_args!("{what}; `{spelling}` is reserved"));
@@ -163,7 +164,7 @@ impl<'a> Parser<'a> {
             .starts_with(|first: char| first.is_ascii_uppercase());
         match self.peek().token {
             Token::Word if is_type => Ok(self.take()),
-            _ => self.expected("a type, which begins with a capital"),
+            _ => self.expected("a type, which must begin with a capital"),
         }
     }
 
@@ -193,7 +194,7 @@ impl<'a> Parser<'a> {
         Ok(names)
     }
 
-    /// `( … , … )`
+    /// Parses a comma-separated list in parentheses.
     fn in_parentheses<T>(
         &mut self,
         mut item: impl FnMut(&mut Self) -> Parsed<T>,
@@ -222,7 +223,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Goes to the next `fact` or `rule` that begins a line, and at least one token on.
+    /// Skips at least one token, up to the next `fact` or `rule` at the start of a line.
     fn skip_to_statement(&mut self, start: usize) {
         self.depth = 0;
         self.next = self.next.max(start + 1).min(self.tokens.len() - 1);

@@ -1,4 +1,4 @@
-//! Expressions as a text spells them, for explanations.
+//! Prints expressions in source syntax, for explanations.
 
 use std::fmt::{self, Write};
 
@@ -11,12 +11,12 @@ use crate::{
     value::Builtin,
 };
 
-/// An expression of a rule. Fields of the last place, if one is given, are those of the pattern itself.
+/// Displays an expression of a rule. If `own` is set, fields at that position belong to the pattern's own fact.
 pub(crate) struct Printed<'a> {
     pub(crate) expression: &'a Expression,
     pub(crate) rules: &'a Rules,
     pub(crate) rule: &'a Rule,
-    /// The place and the type of the pattern's own fact.
+    /// The position and the type of the pattern's own fact.
     pub(crate) own: Option<(u32, usize)>,
 }
 
@@ -119,7 +119,7 @@ impl fmt::Display for Printed<'_> {
     }
 }
 
-/// A text for a message: on one line, and with at most about `bytes_max` bytes.
+/// Shortens a string for a message, to one line of at most about `bytes_max` bytes.
 pub(crate) fn cut(text: &str, bytes_max: usize) -> Text {
     let kept = &text[..text.floor_char_boundary(bytes_max)];
     let rest = if kept.len() < text.len() { "…" } else { "" };

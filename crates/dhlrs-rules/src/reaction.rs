@@ -1,27 +1,28 @@
-//! What a match wants done, and what became of it.
+//! The reaction that a match requests, and its outcome.
 
 use dhlrs_bag::{Text, Timestamp, Value};
 use dhlrs_path::Path;
 
 use crate::{Fields, Key, Record};
 
-/// How long a call may take by default, in ms. After that the caller reports [`Outcome::NoAnswer`].
+/// The default timeout of a call, in ms. On timeout, the caller reports [`Outcome::NoAnswer`].
 pub const CALL_MS_MAX: u64 = 5_000;
 
 /// The reaction of one match.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Reaction {
-    /// The rule.
+    /// The name of the rule.
     pub rule: Text,
-    /// The match. [`Reasoner::settle`](crate::Reasoner::settle) wants it back.
+    /// The key of the match. Pass it to [`Reasoner::settle`](crate::Reasoner::settle).
     pub key: Key,
     /// A record that must be on disk before the reaction begins.
     pub record: Option<Record>,
-    /// The action of the reaction, beside the lines for the log.
+    /// The action to execute, in addition to writing the log lines.
     pub action: Action,
     /// Lines for the process's log.
     pub logs: Vec<Text>,
-    /// The rules that led to it, itself included. They are the cause of its writes.
+    /// The chain of rules that caused this reaction, including the reacting rule. The reaction's writes record this
+    /// chain as their cause.
     pub causes: Vec<Text>,
 }
 
@@ -35,11 +36,11 @@ pub enum Action {
     Write(Transaction),
     /// One call.
     Call {
-        /// The function.
+        /// The name of the function.
         function: Text,
-        /// Identifies the call. A repeated call has the same key.
+        /// Identifies the call. A retry has the same key.
         key: Text,
-        /// The arguments that the function gets beside the key.
+        /// The arguments passed to the function in addition to the key.
         arguments: Fields,
     },
 }
@@ -47,35 +48,35 @@ pub enum Action {
 /// Writes to one store, with their preconditions.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Transaction {
-    /// The store.
+    /// The name of the store to write to.
     pub store: Text,
-    /// The last revision of the store that the rules have evaluated. `None`: they know of none.
+    /// The last revision of the store that the rules have evaluated. `None`: no revision has been evaluated.
     pub revision: Option<u64>,
-    /// Facts of this store that the match has read, by id. Their nodes must not have changed since
-    /// `revision`, nor those that [`Write::Put`] names.
+    /// The ids of the facts in this store that the match read. The write has a precondition: the bag nodes of these
+    /// facts and the targets of [`Write::Put`] must be unchanged since `revision`.
     pub reads: Vec<Text>,
-    /// The match depends on more than `reads` names: on conclusions, on groups, or on facts that are not
-    /// there. Only a store that is still at `revision` has certainly not changed for it.
+    /// Whether the match also depends on conclusions, groups or absent facts, which `reads` does not list. If so, the
+    /// match is only known to be valid while the store is still at `revision`.
     pub reads_more: bool,
-    /// The writes, in the order of the text.
+    /// The writes, in source order.
     pub writes: Vec<Write>,
 }
 
 /// One write.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Write {
-    /// Sets fields of a node, and makes the node if it is missing.
+    /// Sets fields of a node, and creates the node if it is missing.
     Put {
         /// The node's path in its store.
         path: Path<'static>,
-        /// Values by their paths from the node.
+        /// The values to set, each with its path relative to the node.
         fields: Vec<(Path<'static>, Value)>,
     },
     /// Sets one field of a fact's node.
     Set {
         /// The fact's id.
         id: Text,
-        /// The path of the value from the node.
+        /// The path of the field, relative to the fact's node.
         field: Path<'static>,
         /// The new value.
         value: Value,
@@ -96,7 +97,8 @@ pub enum Outcome {
         /// The revision.
         revision: u64,
     },
-    /// Something that the match has read has changed. A match that still exists then tries again.
+    /// A precondition failed, because data that the match read has changed. The reaction is retried if the match still
+    /// holds.
     Changed,
     /// The store cannot be written now.
     Unavailable,
@@ -105,51 +107,51 @@ pub enum Outcome {
         /// The answer: JSON, or any other text.
         answer: Text,
     },
-    /// The function failed, or took too long. The call is repeated after a pause.
+    /// The function failed, or took too long. The call is retried after a pause.
     NoAnswer {
         /// The error.
         why: Text,
     },
-    /// The function failed, and has asked for a pause before the call is repeated.
+    /// The function failed, and has asked for a pause before the call is retried.
     RetryAfter {
         /// The error.
         why: Text,
         /// The pause, in ms.
         pause_ms: u64,
     },
-    /// The store or the function refuses for good.
+    /// The store or the function rejected the reaction permanently.
     Refused {
         /// The error.
         why: Text,
     },
 }
 
-/// How the reactions of a rule go.
+/// The status of a rule's reactions.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct RuleStatus {
-    /// Matches that differ in their key.
+    /// The number of matches with distinct keys.
     pub matches: u64,
-    /// Matches that may react and have not yet, and calls that wait for their turn.
+    /// The number of matches that are due but have not reacted yet, plus the queued calls.
     pub due: u64,
-    /// Calls that are logged, and neither delivered nor given up.
+    /// The number of logged calls that are neither delivered nor abandoned.
     pub pending: u64,
-    /// Reactions that have failed for good.
+    /// The number of reactions that have failed permanently.
     pub failed: u64,
-    /// Matches that did not react, because their rule had led to them.
+    /// The number of matches whose reactions were suppressed to break a loop, because the rule's own write caused them.
     pub loops_cut: u64,
-    /// Why the rule does no more.
+    /// The limit that halted the rule. `None`: the rule is running.
     pub halted: Option<crate::HaltReason>,
-    /// The last error of its call.
+    /// The last error returned by a call of this rule.
     pub last_error: Option<Text>,
 }
 
-/// The time from which a match may react, as it stands in the key of its call.
+/// Builds a call's idempotency key from the match's key and the time from which the match may react.
 pub(crate) fn call_key(key: Key, from: Timestamp) -> Text {
     Text::from(format!("{key}-{}", from.as_ns()))
 }
 
-/// The time in the key of a call.
+/// Extracts the timestamp from a call's idempotency key.
 pub(crate) fn call_time(call: &str) -> Option<Timestamp> {
     let (_, from) = call.split_once('-')?;
     from.parse().ok().map(Timestamp::from_ns)

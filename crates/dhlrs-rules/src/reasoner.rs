@@ -27,44 +27,44 @@ use crate::{
     value::convert,
 };
 
-/// Rules with all facts that they read, and all that follows.
+/// A rule set, the facts that it reads, and everything derived from them.
 #[derive(Debug)]
 pub struct Reasoner {
     rules: Rules,
     options: Options,
-    /// Types by name.
+    /// The index of each fact type, keyed by name.
     types: BTreeMap<Text, usize>,
-    /// What each rule does, with the tables of its facts.
+    /// The actions of each rule, bound to the tables of its facts.
     actions: Vec<Then>,
     planned: Planned,
     network: Network,
     agenda: Agenda,
     /// The last revision of each store that has been evaluated.
     revisions: BTreeMap<Text, u64>,
-    /// What a program inserted or removed since the last run.
+    /// The facts that the program inserted or removed since the last run.
     pending: Vec<Change>,
-    /// Counts facts without a key that a program or a rule added.
+    /// The number of keyless facts that a program or a rule has added.
     inserted: u64,
-    /// Counts changes of facts, so that the newest can be told.
+    /// Numbers the changes of facts, to identify the newest.
     stamp: u64,
-    /// The time that the fact `Clock` shows. `None`: there is no such fact.
+    /// The time in the `Clock` fact. `None`: there is no such fact.
     minute: Option<Timestamp>,
 }
 
-/// Conclusions by path: what each was before the step, and is now.
+/// Changed conclusions, keyed by path, with their fields before and after the step.
 type Changed = BTreeMap<Text, (Option<Fields>, Option<Fields>)>;
 
 impl Reasoner {
-    /// Takes a text on. There are no facts yet.
+    /// Creates a reasoner for a rule set, without any facts.
     ///
     /// # Errors
     ///
-    /// When the text calls functions that are neither built in nor in `functions`.
+    /// When the rules call functions that are neither built in nor in `functions`.
     pub fn new(rules: Rules, functions: Functions) -> Result<Self, RulesError> {
         Self::with_options(rules, functions, Options::default())
     }
 
-    /// Like [`new`](Self::new), for a store with settings of its own.
+    /// Like [`new`](Self::new), but with explicit options.
     ///
     /// # Errors
     ///
@@ -96,18 +96,19 @@ impl Reasoner {
         Ok(reasoner)
     }
 
-    /// The text in force.
+    /// Returns the current rule set.
     pub const fn rules(&self) -> &Rules {
         &self.rules
     }
 
-    /// Evaluates changed facts, which all count at once, at the time `now`. Time never goes back:
-    /// an earlier `now` counts as the last one.
+    /// Evaluates changed facts as one atomic batch at the time `now`. Time never goes back: an earlier `now` is treated
+    /// as the latest time seen.
     ///
-    /// Changes of types that the text does not declare, or that rules make, are left out.
+    /// Changes are ignored if their type is undeclared, or is produced by rules.
     pub fn step(&mut self, now: Timestamp, changes: Changes) -> Step {
         self.agenda.is_history = changes.is_history;
-        let changed = self.advance_before(now, &changes.causes);
+        let changed = self.advance_before(now, changes.is_restore || !changes.causes.is_empty());
+        self.agenda.is_restore = changes.is_restore;
         for (store, revision) in changes.revisions {
             self.agenda.seen(&store, revision);
             self.revisions.insert(store, revision);
@@ -115,11 +116,12 @@ impl Reasoner {
         self.apply(&changes.list);
         let step = self.finish(changed, &changes.causes);
         self.agenda.is_history = false;
+        self.agenda.is_restore = false;
         step
     }
 
-    /// The first step of the same rules over other facts, without reactions. `None`: it takes more work than `work_max`, in
-    /// which each partial match and each compared pair of facts counts 1.
+    /// Evaluates the same rules from scratch over a different set of facts, without reactions. Returns `None` if the
+    /// work exceeds `work_max`. Each partial match and each compared pair of facts counts as 1 unit of work.
     #[doc(hidden)]
     pub fn evaluate_apart(&self, now: Timestamp, facts: Changes, work_max: u64) -> Option<Step> {
         let mut rules = self.rules.clone();
@@ -132,20 +134,22 @@ impl Reasoner {
         (step.halted.is_empty() && !apart.network.is_over_limit()).then_some(step)
     }
 
-    /// When something changes by time alone: a test with `now`, or a match that may react. `None`:
-    /// nothing will. Call [`step`](Self::step) and [`next`](Self::next) then; earlier calls do no harm.
+    /// Returns the next time at which a test with `now` changes its result or a waiting match becomes due. `None`: no
+    /// timer is pending. Call [`step`](Self::step) and [`next`](Self::next) at that time. Calling them earlier is
+    /// harmless.
     pub fn next_wake(&self) -> Option<Timestamp> {
         let agenda = self.agenda.next_wake(self.network.now);
         self.next_alarm().into_iter().chain(agenda).min()
     }
 
-    /// When a test with `now` changes next: the part of [`next_wake`](Self::next_wake) that concerns a caller that only
-    /// draws conclusions.
+    /// Returns the next time at which a test with `now` changes its result. A caller that executes no reactions can use
+    /// this instead of [`next_wake`](Self::next_wake).
     pub fn next_step(&self) -> Option<Timestamp> {
         self.next_alarm()
     }
 
-    /// The types whose conclusions stay as they are, because a rule that makes them was stopped.
+    /// Returns the types whose conclusions are frozen. A type is frozen when a rule that derives it exceeds a resource
+    /// limit.
     pub fn frozen_types(&self) -> BTreeSet<&str> {
         let rules = self.rules.rules.iter().zip(&self.planned.rules);
         let stopped = rules.filter(|(_, planned)| planned.stopped.is_some());
@@ -168,13 +172,13 @@ impl Reasoner {
         })
     }
 
-    /// How many values were Null because a field could not hold them, or because a result overflowed
-    /// or was divided by zero. A value may be counted several times.
+    /// Returns how many values were replaced by Null because of a failed field conversion, an overflow or a division by
+    /// zero. A value may be counted several times.
     pub fn faults(&self) -> u64 {
         self.network.faults.nulls.get()
     }
 
-    /// The rules that do no more, in the order of the text.
+    /// Returns the rules that were halted by the rate limit or a resource limit, in source order.
     pub fn halted(&self) -> Vec<Halted> {
         let rules = self.rules.rules.iter().zip(&self.planned.rules);
         let halted = rules.filter_map(|(rule, planned)| {
@@ -187,7 +191,7 @@ impl Reasoner {
     }
 
     fn apply(&mut self, changes: &[Change]) {
-        // Of several changes of a fact the last one counts.
+        // If a fact changes several times, the last change wins.
         let mut last = BTreeMap::new();
         for (index, change) in changes.iter().enumerate().filter(|_| changes.len() > 1) {
             last.insert((&change.fact, &change.id), index);

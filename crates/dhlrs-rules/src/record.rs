@@ -1,39 +1,39 @@
-//! What a store remembers of reactions.
+//! The persisted state of reactions.
 
 use dhlrs_bag::{Text, Timestamp};
 
 use crate::{Fields, Key};
 
-/// The state of the reaction to a match. It stands in the store as `STATE.RULE.KEY`.
+/// The state of the reaction to a match. It is stored at `STATE.RULE.KEY`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Record {
-    /// The rule.
+    /// The name of the rule.
     pub rule: Text,
-    /// The match, or a call that has a record of its own.
+    /// The key of the match, or of a call that has its own record.
     pub key: Key,
-    /// How far its reaction is.
+    /// The progress of the reaction.
     pub state: RecordState,
 }
 
-/// How far the reaction of a match is.
+/// The progress of a match's reaction.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum RecordState {
-    /// `waiting`: the match may react from this time on, or its call is under way.
+    /// `waiting`: the match may react at or after the time `from`, or its function call is in progress.
     Waiting {
-        /// The time. A repeated call has it in its key.
+        /// The time from which the match may react. It is part of the call's key, which retries reuse.
         from: Timestamp,
     },
     /// `fired`: the match has reacted.
     Fired {
-        /// When it did.
+        /// The time of the reaction.
         at: Timestamp,
-        /// The answer of its call, if conclusions follow from it.
+        /// The answer to the match's call, if the rule derives conclusions from answers.
         answer: Option<Text>,
     },
-    /// `failed`: the match will not try again. The record of a call outlives its match.
+    /// `failed`: the reaction will not be retried. The record of a call outlives its match.
     Failed {
-        /// When it gave up.
+        /// The time at which the reaction was abandoned.
         at: Timestamp,
         /// The last error.
         why: Text,
@@ -42,23 +42,23 @@ pub enum RecordState {
     Pending {
         /// The key of the match.
         of: Key,
-        /// The time in the key of the call.
+        /// The timestamp that is part of the call's idempotency key.
         from: Timestamp,
-        /// The function.
+        /// The name of the function.
         function: Text,
-        /// The arguments, with the values that the match had.
+        /// The argument values captured from the match.
         arguments: Fields,
     },
 }
 
-/// A record that came, changed or went.
+/// A record that was added, changed or removed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RecordChange {
-    /// The rule.
+    /// The name of the rule.
     pub rule: Text,
-    /// The match.
+    /// The key of the record.
     pub key: Key,
-    /// `None`: the record is removed.
+    /// The new state, or `None` if the record was removed.
     pub state: Option<RecordState>,
 }
 
@@ -72,10 +72,10 @@ impl From<Record> for RecordChange {
     }
 }
 
-/// Why a rule does no more. It stands in the store as `halted.RULE`.
+/// The record of a rule that was halted for exceeding a limit. The record is stored at `halted.RULE`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Halted {
-    /// The rule.
+    /// The name of the rule.
     pub rule: Text,
     /// The reason.
     pub why: HaltReason,
@@ -85,20 +85,18 @@ pub struct Halted {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum HaltReason {
-    /// The brake: more matches of the rule are due than this, or it reacted more often within a
-    /// minute. Its conclusions go on.
+    /// The rule exceeded the rate limit, in due matches or in reactions per minute. Its conclusions are still updated.
     Flood {
         /// The limit.
         reactions_max: u64,
     },
-    /// The rule, or one that it depends on, holds more matches than this. Its conclusions stay as
-    /// they are.
+    /// The rule, or a rule that it depends on, has more than `matches_max` matches. Its conclusions are frozen.
     Explosion {
         /// The limit.
         matches_max: u64,
     },
-    /// The rule, or one that it depends on, compared more pairs of facts in one step than this. Its
-    /// conclusions stay as they are.
+    /// The rule, or a rule that it depends on, compared more than `pairs_max` pairs of facts in one step. Its
+    /// conclusions are frozen.
     Work {
         /// The limit.
         pairs_max: u64,

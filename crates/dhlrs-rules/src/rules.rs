@@ -12,7 +12,7 @@ use crate::{
     tokens::{last_line, tokens},
 };
 
-/// Types and rules of a text that is free of mistakes.
+/// A validated rule set: its fact types and rules.
 ///
 /// ```
 /// use dhlrs_rules::Rules;
@@ -31,34 +31,34 @@ use crate::{
 #[derive(Clone, Debug)]
 pub struct Rules {
     pub(crate) file: Text,
-    /// Facts come from a program.
+    /// Whether facts are inserted by a program rather than read from stores.
     pub(crate) is_alone: bool,
     pub(crate) text: Text,
     pub(crate) types: Vec<FactType>,
     pub(crate) rules: Vec<Rule>,
     pub(crate) warnings: Vec<Mistake>,
-    // Functions that are not built in, each with the byte of its first call.
+    // Functions that are not built in, each with the byte offset of its first call.
     pub(crate) calls: BTreeMap<Text, usize>,
     /// Literal time zones that are unknown. They are among the warnings too.
     pub(crate) unknown_zones: Vec<Mistake>,
     /// The built-in type `Clock`. `None`: the text does not use it.
     pub(crate) clock: Option<usize>,
-    /// Fields without a type that must equal a constant, or a field of another fact that has a type. The key is the
-    /// type of facts and the field, the value the kind of the other side.
+    /// Untyped fields that a rule tests for equality with a constant, or with a typed field of another fact. Maps the
+    /// fact type and field to the kind of the other operand.
     pub(crate) lookups: BTreeMap<(usize, usize), FieldKind>,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Rule {
     pub(crate) name: Text,
-    /// The bytes of its text, from its name on.
+    /// The byte offset in the source at which the rule's name begins.
     pub(crate) at: usize,
     pub(crate) end: usize,
     pub(crate) salience: i64,
-    /// The places whose identities make the key; `None`: all.
+    /// The positions of the facts whose identities form the match key. `None`: all facts.
     pub(crate) per: Option<Vec<u32>>,
     pub(crate) after_ns: i64,
-    /// The warning that a changing value starts `after` again. `None`: no value does.
+    /// The warning that a changing value restarts the `after` delay, if it applies to this rule.
     pub(crate) restart_warning: Option<Text>,
     pub(crate) again: bool,
     pub(crate) places: Vec<Place>,
@@ -69,14 +69,14 @@ pub(crate) struct Rule {
 /// One fact of a match.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
-    /// The variable; `None` if the text names none.
+    /// The variable bound to the fact, if the rule declares one.
     pub(crate) name: Option<Text>,
     pub(crate) holds: Holds,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Holds {
-    /// Nothing: the start of a rule whose first condition gives no fact.
+    /// A placeholder at the start of a rule whose first condition binds no fact.
     Start,
     /// A fact of this type.
     Fact(usize),
@@ -90,12 +90,12 @@ pub(crate) struct Condition {
     pub(crate) what: Test,
 }
 
-/// Tests of a pattern see its fact at the first place that is still free.
+/// The kind of a condition. In a pattern's tests, the candidate fact has the position after the facts matched so far.
 #[derive(Clone, Debug)]
 pub(crate) enum Test {
     /// Adds a fact to the match.
     Some(Select),
-    /// Holds if some fact fits (`exists`), or if none does.
+    /// Holds if some fact matches (for `exists`), or if no fact matches (for `not`).
     Lone {
         select: Select,
         exists: bool,
@@ -106,7 +106,7 @@ pub(crate) enum Test {
         select: Select,
         by: Vec<usize>,
         takes: Vec<Take>,
-        /// The fields of a row: those of `by`, then the results.
+        /// The fields of a row: the `by` fields, then the aggregates.
         fields: Vec<(Text, FieldKind)>,
     },
 }
@@ -121,7 +121,7 @@ pub(crate) struct Select {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Take {
     pub(crate) reducer: Reducer,
-    /// `None` in `count()`.
+    /// The argument of the aggregate. `None` for `count()`.
     pub(crate) of: Option<Expression>,
 }
 
@@ -141,7 +141,7 @@ pub(crate) enum Then {
     React(Actions),
 }
 
-/// Values for all fields of a type. Those that the text does not name are `None`.
+/// Values for all fields of a type. Fields that the rule does not set are `None`.
 #[derive(Clone, Debug)]
 pub(crate) struct Row {
     pub(crate) fact: usize,
@@ -176,17 +176,17 @@ pub(crate) struct Call {
 }
 
 impl Rules {
-    /// Reads and checks the text of a rule store.
+    /// Parses and validates the source of a rule store.
     ///
     /// # Errors
     ///
-    /// Every mistake with its line, its column and a remedy; at most
-    /// [`MISTAKES_MAX`](crate::MISTAKES_MAX) of them.
+    /// Lists each mistake with its line, its column and a suggested fix, up to [`MISTAKES_MAX`](crate::MISTAKES_MAX)
+    /// mistakes.
     pub fn parse(text: &str) -> Result<Self, RulesError> {
         Self::parse_file("rules", text)
     }
 
-    /// Like [`parse`](Self::parse); messages name this file.
+    /// Like [`parse`](Self::parse), but uses `file` as the file name in messages.
     ///
     /// # Errors
     ///
@@ -195,8 +195,8 @@ impl Rules {
         check::rules(file, text, Use::Store)
     }
 
-    /// Reads a text that is used without a tree: the program inserts facts, and `put`, `set` and
-    /// `remove` change them. Types with `at` have no meaning there and are refused.
+    /// Parses rules for use without a store: the program inserts facts, and `put`, `set` and `remove` change them.
+    /// Types with `at` are refused, because they need a store.
     ///
     /// # Errors
     ///
@@ -205,12 +205,12 @@ impl Rules {
         check::rules(file, text, Use::Alone)
     }
 
-    /// Places of the text that are valid, but probably wrong.
+    /// Warnings about source that is valid, but probably wrong.
     pub fn warnings(&self) -> &[Mistake] {
         &self.warnings
     }
 
-    /// The rules whose `after` starts again whenever a value changes, each with the text of its warning.
+    /// Returns the rules whose `after` delay restarts whenever a value changes, each with the text of its warning.
     #[doc(hidden)]
     pub fn restart_warnings(&self) -> impl Iterator<Item = (&str, &str)> {
         self.rules
@@ -218,22 +218,22 @@ impl Rules {
             .filter_map(|rule| Some((rule.name.as_str(), rule.restart_warning.as_deref()?)))
     }
 
-    /// The types, in the order of the text.
+    /// Returns the fact types, in source order.
     pub fn types(&self) -> &[FactType] {
         &self.types
     }
 
-    /// The type of that name.
+    /// Returns the fact type called `name`, if any.
     pub fn fact_type(&self, name: &str) -> Option<&FactType> {
         self.types.iter().find(|fact| fact.name == name)
     }
 
-    /// The names of the rules, in the order of the text.
+    /// Returns the names of the rules, in source order.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.rules.iter().map(|rule| rule.name.as_str())
     }
 
-    /// The functions that `call` actions name, each once, by name.
+    /// Returns the names of the functions that `call` actions use, sorted and deduplicated.
     pub fn called(&self) -> BTreeSet<&str> {
         let calls = self.rules.iter().filter_map(|rule| match &rule.then {
             Then::React(actions) => actions.call.as_ref(),
@@ -274,17 +274,18 @@ impl Rules {
         stores
     }
 
-    /// The text.
+    /// Returns the source text.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The line of the rule of that name, counted from 1.
+    /// Returns the line number, counted from 1, of byte offset `at` in the source.
     pub(crate) fn line(&self, at: usize) -> u32 {
         last_line(self.text.get(..at).unwrap_or_default())
     }
 
-    /// The names of the rules that come, change and go if `next` replaces this text. Layout and comments do not count.
+    /// Returns the names of the rules that would be added, changed and removed if `next` replaced this rule set. Layout
+    /// and comments are ignored.
     #[doc(hidden)]
     pub fn differences<'a>(&'a self, next: &'a Self) -> [Vec<&'a str>; 3] {
         let words = |rules: &'a Self| -> BTreeMap<&str, Vec<&str>> {
@@ -305,12 +306,12 @@ impl Rules {
         [come, change.collect(), go.collect()]
     }
 
-    /// Refuses a text that names an unknown time zone. [`parse`](Self::parse) only warns of it, because texts that are stored
-    /// may have one, and their other rules must run.
+    /// Rejects rules that use an unknown time zone. [`parse`](Self::parse) only warns, because a stored rule set may
+    /// contain an unknown zone, and its other rules must still run.
     ///
     /// # Errors
     ///
-    /// Names each such zone, with its place.
+    /// Lists each unknown zone, with its position.
     pub fn check_zones(&self) -> Result<(), RulesError> {
         match self.unknown_zones.is_empty() {
             true => Ok(()),
@@ -321,11 +322,11 @@ impl Rules {
         }
     }
 
-    /// Refuses a text that calls a function which `functions` lacks.
+    /// Refuses a rule set that calls a function which `functions` lacks.
     ///
     /// # Errors
     ///
-    /// Names each of them, with its place.
+    /// Lists each missing function, with its position.
     pub fn check_functions(&self, functions: &Functions) -> Result<(), RulesError> {
         let unknown = self.calls.iter().filter(|(name, _)| !functions.has(name));
         let mut unknown: Vec<(usize, &Text)> = unknown.map(|(name, at)| (*at, name)).collect();
@@ -343,7 +344,8 @@ impl Rules {
 }
 
 impl Actions {
-    /// The values that the reaction writes, passes or logs. Without `per`, their fields belong to the key of a match.
+    /// The values that the reaction writes, passes or logs. Without `per`, the fields that these values use are part of
+    /// the key of a match.
     pub(crate) fn values(&self) -> Vec<&Expression> {
         let mut values = Vec::from_iter(&self.logs);
         for write in &self.writes {

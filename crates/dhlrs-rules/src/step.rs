@@ -1,35 +1,35 @@
-//! What follows from a step.
+//! The output of a step.
 
 use dhlrs_bag::{Text, Value};
 
 use crate::{Halted, RecordChange};
 
-/// The changes of one step. The caller makes one revision of them.
+/// The changes produced by one step. The caller commits them as one revision.
 #[derive(Clone, PartialEq, Debug, Default)]
 #[non_exhaustive]
 pub struct Step {
-    /// Conclusions that came, changed or went, by path.
+    /// The added, changed and removed conclusions, sorted by path.
     pub conclusions: Vec<Conclusion>,
-    /// Records that came, changed or went, by rule and key.
+    /// The added, changed and removed records, sorted by rule and key.
     pub records: Vec<RecordChange>,
-    /// Rules that do no more from now on.
+    /// The rules that were halted for exceeding a limit in this step.
     pub halted: Vec<Halted>,
-    /// Lines for the log of the process, such as a call that has failed.
+    /// Warnings for the process log, for example about a failed call.
     pub warnings: Vec<Text>,
 }
 
-/// A conclusion that came, changed or went.
+/// A conclusion that was added, changed or removed.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Conclusion {
-    /// Its path in the store: `Dry.w7`.
+    /// The conclusion's path in the store, such as `Dry.w7`.
     pub path: Text,
-    /// Its fields before the step; `None` if it came.
+    /// The fields before the step; `None` if the conclusion is new.
     pub old: Option<Fields>,
-    /// Its fields now; `None` if it went.
+    /// The fields after the step; `None` if the conclusion was removed.
     pub new: Option<Fields>,
 }
 
-/// Fields by name, in the order of the `fact` line.
+/// Field names and values, in the order of the `fact` declaration.
 pub type Fields = Vec<(Text, Value)>;
 
 impl Step {

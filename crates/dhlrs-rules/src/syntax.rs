@@ -1,8 +1,8 @@
-//! The syntax tree of a rule text: names as they are spelled, each with its byte in the text.
+//! The syntax tree of rule source. Names are unresolved, and carry their byte offsets.
 
 use dhlrs_bag::{Decimal, Value};
 
-/// A name, and the byte at which it begins.
+/// A name, and the byte offset at which it begins.
 #[derive(Clone, Debug)]
 pub(crate) struct Word {
     pub(crate) at: usize,
@@ -31,7 +31,7 @@ pub(crate) struct FieldTree {
     pub(crate) from: Option<Word>,
 }
 
-/// A duration of the text.
+/// A duration literal.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Seconds {
     pub(crate) at: usize,
@@ -41,7 +41,7 @@ pub(crate) struct Seconds {
 #[derive(Debug)]
 pub(crate) struct RuleTree {
     pub(crate) name: Word,
-    /// The byte at which the rule ends.
+    /// The byte offset at which the rule ends.
     pub(crate) end: usize,
     pub(crate) salience: Option<(usize, i64)>,
     pub(crate) per: Option<Vec<Word>>,
@@ -114,18 +114,18 @@ pub(crate) struct RowTree {
     pub(crate) fields: Vec<(Word, Node)>,
 }
 
-/// An expression, and the byte at which it begins.
+/// An expression, and the byte offset at which it begins.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) at: usize,
     pub(crate) tree: Tree,
 }
 
-/// Operators of one rank stand in one flat row, so that a long sum is no deep tree.
+/// Operators of equal precedence form a flat list, so that a long sum is not a deep tree.
 #[derive(Debug)]
 pub(crate) enum Tree {
     Value(Value),
-    /// A number with a fraction, which is a Float or a Decimal as the other side wants it.
+    /// A fractional literal: a Float or a Decimal, depending on the other operand.
     Number(f64, Option<Decimal>),
     Now,
     Name(Box<str>),

@@ -1,4 +1,4 @@
-//! A rule text as words, literals and signs.
+//! Splits a rule text into words, literals and punctuation.
 
 use dhlrs_bag::{
     Decimal, Timestamp, Value,
@@ -15,14 +15,14 @@ pub(crate) enum Token {
     Int(i64),
     /// A number with a fraction or an exponent.
     Number(f64, Option<Decimal>),
-    /// In nanoseconds.
+    /// A duration in nanoseconds.
     Duration(i64),
     Time(Timestamp),
     Sign(&'static str),
     End,
 }
 
-/// A token, and the bytes that spell it.
+/// A token and its byte range in the source.
 #[derive(Clone, Debug)]
 pub(crate) struct Spelled {
     pub(crate) token: Token,
@@ -30,7 +30,7 @@ pub(crate) struct Spelled {
     pub(crate) end: usize,
 }
 
-/// Each of them ends a line, and so do both together.
+/// A line ends with either character, or with the pair.
 pub(crate) const LINE_ENDS: [char; 2] = ['\r', '\n'];
 
 const SIGNS: [&str; 19] = [
@@ -46,7 +46,7 @@ const UNITS: [(&str, i64); 5] = [
     ("d", 86_400_000_000_000),
 ];
 
-/// Every token of the text, and `End` at last. In a formula, a word can begin with `$`.
+/// Returns all tokens of the source, followed by `End`. In a formula, a word can begin with `$`.
 pub(crate) fn tokens(text: &str, is_formula: bool) -> Result<Vec<Spelled>, Mistake> {
     let mut list = Vec::new();
     let mut at = 0;
@@ -78,13 +78,13 @@ pub(crate) fn tokens(text: &str, is_formula: bool) -> Result<Vec<Spelled>, Mista
     Ok(list)
 }
 
-/// The line in which a text ends, counted from 1.
+/// The number of the last line of `text`, counted from 1.
 pub(crate) fn last_line(text: &str) -> u32 {
     let ends = text.matches(LINE_ENDS).count() - text.matches("\r\n").count();
     u32::try_from(ends + 1).unwrap_or(u32::MAX)
 }
 
-// How many bytes of white space and comments stand at the start.
+// The length in bytes of leading white space and comments.
 fn blank(text: &str) -> usize {
     let mut rest = text;
     loop {
@@ -112,17 +112,17 @@ fn sign(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
     }
     let char = rest.chars().next().unwrap_or_default();
     let remedy = match char {
-        '\'' => "texts stand in double quotes: \"text\"",
+        '\'' => "strings need double quotes: \"text\"",
         '&' => "write `and`",
         '|' => "write `or`",
         '!' => "write `not`, or `!=` for unequal",
-        ';' => "nothing separates conditions or actions; leave it out",
-        _ => "names consist of a-z, 0-9 and _; any other text stands in double quotes",
+        ';' => "conditions and actions need no separator; remove the separator",
+        _ => "names must consist of a-z, 0-9 and _; any other text needs double quotes",
     };
     wrong(
         text,
         at,
-        format_args!("`{char}` has no meaning here: {remedy}"),
+        format_args!("`{char}` is not allowed here: {remedy}"),
     )
 }
 
@@ -143,14 +143,18 @@ fn string(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
                     _ => wrong(
                         text,
                         at,
-                        "this text has an invalid escape; JSON knows \\\" \\\\ \\/ \\b \\f \\n \\r \\t \\u0041",
+                        "this string has an invalid escape; JSON allows \\\" \\\\ \\/ \\b \\f \\n \\r \\t \\u0041",
                     ),
                 };
             }
             _ => {}
         }
     }
-    wrong(text, at, "this text has no end; add `\"` on the same line")
+    wrong(
+        text,
+        at,
+        "this string is not closed; add `\"` on the same line",
+    )
 }
 
 fn number(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
@@ -161,7 +165,7 @@ fn number(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
     if rest[bytes..].starts_with('.') {
         let fraction = digits(&rest[bytes + 1..]);
         if fraction == 0 {
-            return wrong(text, at + bytes, "digits are missing behind the point");
+            return wrong(text, at + bytes, "digits are missing after the point");
         }
         bytes += 1 + fraction;
         is_whole = false;
@@ -179,11 +183,11 @@ fn number(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
     let unit = &rest[bytes..bytes + word_bytes(&rest[bytes..])];
     if !unit.is_empty() {
         let Some((_, unit_ns)) = UNITS.iter().find(|(name, _)| *name == unit) else {
-            let remedy = "durations end in ms, s, m, h or d, as in `10s`";
+            let remedy = "durations must end in ms, s, m, h or d, as in `10s`";
             return wrong(
                 text,
                 at,
-                format_args!("`{spelled}{unit}` is no number: {remedy}"),
+                format_args!("`{spelled}{unit}` is not a number: {remedy}"),
             );
         };
         return match duration_ns(spelled, *unit_ns) {
@@ -191,7 +195,7 @@ fn number(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
             None => wrong(
                 text,
                 at,
-                "this duration is not between 1 ns and 292 years; write a smaller or larger number",
+                "a duration must be between 1 ns and 292 years; write a smaller or larger number",
             ),
         };
     }
@@ -201,7 +205,9 @@ fn number(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
             Err(_) => wrong(
                 text,
                 at,
-                format_args!("`{spelled}` is beyond 64 bits; write `{spelled}.0` for a float"),
+                format_args!(
+                    "`{spelled}` does not fit in 64 bits; write `{spelled}.0` for a float"
+                ),
             ),
         };
     }
@@ -210,7 +216,7 @@ fn number(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
             let decimal = Decimal::from_scientific(spelled).ok();
             Ok((Token::Number(number, decimal), bytes))
         }
-        _ => wrong(text, at, "this number is beyond a float of 64 bits"),
+        _ => wrong(text, at, "this number does not fit a 64-bit float"),
     }
 }
 
@@ -225,7 +231,7 @@ fn time(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
     let is_part = |char: char| char.is_ascii_alphanumeric() || "-:+.".contains(char);
     let rest = &text[at + 1..];
     let end = rest.find(|char| !is_part(char)).unwrap_or(rest.len());
-    // A `Z` ends a time, so that `@…Z-3d` is a difference.
+    // A `Z` ends a timestamp literal, so that `@…Z-3d` parses as a subtraction.
     let end = rest[..end].find('Z').map_or(end, |zone| zone + 1);
     let spelled = &rest[..end];
     // Seconds may be left out.
@@ -239,7 +245,7 @@ fn time(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
         Err(_) => wrong(
             text,
             at,
-            format_args!("`@{spelled}` is no time; write it like `@2026-11-21T10:00Z`"),
+            format_args!("`@{spelled}` is not a time; write it like `@2026-11-21T10:00Z`"),
         ),
     }
 }

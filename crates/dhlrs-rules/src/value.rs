@@ -1,4 +1,4 @@
-//! What values mean in rules: exact comparison, arithmetic, conversion, sums and functions.
+//! The semantics of values in rules: exact comparison, arithmetic, conversion, sums and functions.
 
 mod arithmetic;
 mod builtin;

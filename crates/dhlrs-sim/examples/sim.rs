@@ -51,7 +51,7 @@ impl Sums {
         }
     }
 
-    /// What a thread has come to whose storm ended in a panic.
+    /// The result of a thread whose simulation panicked.
     fn panicked() -> Self {
         Self {
             failed: 1,

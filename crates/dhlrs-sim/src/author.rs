@@ -1,4 +1,4 @@
-//! An author of a replicated store that is no process.
+//! A scripted author of a replicated store, without a process.
 
 use std::sync::Arc;
 
@@ -6,7 +6,8 @@ use dhlrs_clock::{Stamp, Time};
 use dhlrs_feed::{Epoch, EventId, FeedId, NewEvent, Payload, Run, RunLimits, RunWriter, StoreId};
 use dhlrs_identity::Signer;
 
-/// Signs what a test likes, and says it as a replica would. Two of one key fork its feed.
+/// Signs arbitrary events for a test, and encodes them as a replica would. Two authors with the same key fork that
+/// key's feed.
 pub struct Author {
     writer: RunWriter,
     signer: Arc<dyn Signer>,
@@ -15,14 +16,15 @@ pub struct Author {
 }
 
 impl Author {
-    /// One that has written nothing yet. Its stamps count up from the first.
+    /// Creates an author without events. Its timestamps count up from `first`.
     #[must_use]
     pub fn new(store: StoreId, signer: Arc<dyn Signer>, first: Stamp) -> Self {
         let feed = FeedId::new(signer.public_key(), Epoch::stamped(Stamp::ZERO, 1));
         Self::of_feed(store, feed, (0, EventId::NONE), signer, first)
     }
 
-    /// One who writes to a feed that a root has opened for it, and knows the control log up to this record.
+    /// Creates an author that writes to a feed opened by the root key. The author knows the control log up to this
+    /// record.
     #[must_use]
     pub fn of_feed(
         store: StoreId,
@@ -39,13 +41,13 @@ impl Author {
         }
     }
 
-    /// Its feed.
+    /// Returns the author's feed.
     #[must_use]
     pub const fn feed(&self) -> &FeedId {
         self.writer.feed()
     }
 
-    /// An event, signed as a run of its own; `None` if it is too large for one.
+    /// Signs a batch that contains a single event. Returns `None` if the event is too large for a batch.
     pub fn write(&mut self, payload: Payload) -> Option<Run> {
         let stamp = self.next;
         self.next = Stamp::from_bits(stamp.to_bits().saturating_add(1));
@@ -61,7 +63,8 @@ impl Author {
     }
 }
 
-/// What a replica says to pass on a run: with the name of its feed, which may be another one, and the head before it.
+/// Builds the message that forwards a signed event batch. The message includes the preceding event's id and `feed`,
+/// which may differ from the batch's real feed.
 #[must_use]
 pub fn run_message(feed: &FeedId, run: &Run) -> Vec<u8> {
     let mut bytes = vec![4, 3];

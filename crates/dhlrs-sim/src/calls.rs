@@ -1,4 +1,4 @@
-//! Calls of the nodes' own code, and what came of them.
+//! Calls from the nodes' application code, and their outcomes.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use dhlrs_wire::{Delivery, Refusal, Reply};
 
 use crate::node::NodeIndex;
 
-/// What came of a call.
+/// The outcome of a call.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Fate {
-    /// Nothing yet.
+    /// The call has no outcome yet.
     Open,
     /// The answer.
     Answered(Box<Result<Reply, Refusal>>),
@@ -21,11 +21,11 @@ pub enum Fate {
 /// One call.
 #[derive(Clone, Debug)]
 pub struct Call {
-    /// Who made it.
+    /// The node that made the call.
     pub node: NodeIndex,
-    /// What came of it.
+    /// The outcome of the call.
     pub fate: Fate,
-    /// What a watch delivered, in order.
+    /// The deliveries of a watch, in order.
     pub deliveries: Vec<Delivery>,
 }
 
@@ -52,7 +52,7 @@ impl Calls {
         self.by_id.get(&id)
     }
 
-    /// Says whether this was the one answer.
+    /// Records an answer. Returns whether it was the call's only answer.
     pub(crate) fn answered(&mut self, id: CallId, result: Result<Reply, Refusal>) -> bool {
         match self.by_id.get_mut(&id) {
             Some(call) if call.fate == Fate::Open => {
@@ -69,7 +69,7 @@ impl Calls {
         }
     }
 
-    /// The process has died: nobody will answer.
+    /// Marks the pending calls of a crashed process as lost.
     pub(crate) fn lose(&mut self, node: NodeIndex) {
         for call in self.by_id.values_mut() {
             if call.node == node && call.fate == Fate::Open {

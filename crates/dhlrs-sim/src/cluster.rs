@@ -21,34 +21,35 @@ use crate::rules::RuleCall;
 use crate::topic::Topic;
 use crate::trace::Trace;
 
-/// Wakes of one node in one millisecond after which its engine is said to be spinning.
+/// The limit on a node's wake-ups within one millisecond. Beyond the limit, the node's engine is considered to be in a
+/// busy loop.
 const WAKES_PER_MS_MAX: u32 = 1_000;
 
-/// What happened that a test may want to judge, in order.
+/// An event of the simulation that a test may want to check.
 #[derive(Clone, Debug)]
 pub enum Happening {
-    /// Readers of a store see this from now on.
+    /// A store published a revision, which its readers see from now on.
     Published {
-        /// Where.
+        /// The node that published the revision.
         node: NodeIndex,
-        /// Which store.
+        /// The store that published the revision.
         store: StoreName,
         /// The tree.
         tree: Snapshot,
-        /// Its revision.
+        /// The tree's revision.
         revision: Revision,
     },
     /// A call was answered.
     Answered(CallId),
-    /// A watch delivered something.
+    /// A watch delivered an item.
     Delivered(CallId, Box<Delivery>),
-    /// A node said something that a person should know.
+    /// A node logged a warning.
     Warning(NodeIndex, String),
-    /// A node broke a rule between engine and driver.
+    /// A node violated the contract between engine and driver.
     Broken(NodeIndex, String),
 }
 
-/// Nodes, wires between them, and the time. See the crate's page.
+/// Simulated nodes, the wires between them, and the simulated time. See the crate documentation.
 pub struct Cluster {
     pub(crate) seed: u64,
     pub(crate) dice: Dice,
@@ -64,7 +65,7 @@ pub struct Cluster {
     pub(crate) trace: Trace,
     pub(crate) topic: Topic,
     pub(crate) rule_calls: Vec<RuleCall>,
-    /// Frames for those who are no nodes, by link.
+    /// Frames for scripted peers, keyed by link.
     pub(crate) strangers: BTreeMap<u64, Vec<bytes::Bytes>>,
     heap: BinaryHeap<Reverse<Due>>,
     scheduled: u64,
@@ -72,7 +73,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// A cluster without nodes. Everything that is left to chance follows from `seed`.
+    /// Creates a cluster without nodes. All random choices are derived from `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self {
@@ -101,7 +102,7 @@ impl Cluster {
         self.trace.keep_text();
     }
 
-    /// Adds a node and starts it. A name that is none becomes `sim/nodeN`.
+    /// Adds a node and starts it. An invalid name is replaced by `sim/nodeN`.
     pub fn add_node(&mut self, name: &str) -> NodeIndex {
         let index = self.nodes.len();
         let name = name.parse().unwrap_or_else(|_| numbered_name(index));
@@ -113,7 +114,7 @@ impl Cluster {
         NodeIndex(index)
     }
 
-    /// Makes a node a client: its name is not announced. From its next start on.
+    /// Makes a node a client: its name is not announced. Takes effect at the node's next start.
     pub fn make_client(&mut self, node: NodeIndex) {
         if let Some(own) = self.nodes.get_mut(node.0) {
             own.announced = false;
@@ -152,7 +153,8 @@ impl Cluster {
         }
     }
 
-    /// Draws a wire over which `from` connects to `to`, and connects again whenever it is lost.
+    /// Adds a wire over which `from` connects to `to`, and reconnects whenever the connection is
+    /// lost.
     pub fn connect(&mut self, from: NodeIndex, to: NodeIndex) -> WireId {
         let id = WireId(self.wires.len());
         self.wires.push(Wire {
@@ -169,53 +171,53 @@ impl Cluster {
         id
     }
 
-    /// The time that has passed, in milliseconds.
+    /// Returns the simulated time that has passed, in milliseconds.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.now_ms
     }
 
-    /// What a node's clocks show.
+    /// The current readings of a node's clocks.
     pub(crate) fn time_of(&self, node: NodeIndex) -> Time {
         let own = self.nodes.get(node.0);
         own.map_or_else(Time::default, |own| own.time(self.now_ms))
     }
 
-    /// A hash over all that happened: equal histories have equal hashes.
+    /// Returns a hash of all events so far. Equal histories have equal hashes.
     #[must_use]
     pub fn trace_hash(&self) -> [u8; 32] {
         self.trace.hash()
     }
 
-    /// What happened, a line each, since [`keep_trace`](Self::keep_trace).
+    /// The trace, one line per event, since [`keep_trace`](Self::keep_trace).
     #[must_use]
     pub fn trace(&self) -> &str {
         self.trace.text()
     }
 
-    /// The choices that are left to the test itself.
+    /// The random generator for the test's own use.
     pub fn dice(&mut self) -> &mut Dice {
         &mut self.dice
     }
 
-    /// What happened since this was asked last.
+    /// Returns the events since the previous call.
     pub fn take_happenings(&mut self) -> Vec<Happening> {
         std::mem::take(&mut self.happenings)
     }
 
-    /// A node's disk, to plan faults.
+    /// Returns a node's disk, so that a test can schedule faults.
     #[must_use]
     pub fn disk(&self, node: NodeIndex) -> Option<&MemoryVfs> {
         self.nodes.get(node.0).map(|own| &own.vfs)
     }
 
-    /// A node's engine, unless it is down.
+    /// Returns a node's engine, or `None` if the node is down.
     #[must_use]
     pub fn engine(&self, node: NodeIndex) -> Option<&Engine> {
         self.nodes.get(node.0)?.engine.as_ref()
     }
 
-    /// A node's engine, to register subscribers.
+    /// Returns a node's engine mutably, for example to register subscribers.
     pub fn engine_mut(&mut self, node: NodeIndex) -> Option<&mut Engine> {
         self.nodes.get_mut(node.0)?.engine.as_mut()
     }
@@ -227,21 +229,21 @@ impl Cluster {
         own.map_or_else(|| numbered_name(node.0), |own| own.name.clone())
     }
 
-    /// What readers of a store see; `None` if the node is down.
+    /// The snapshot that readers of a store see; `None` if the node is down.
     #[must_use]
     pub fn published(&self, node: NodeIndex, store: &str) -> Option<&Snapshot> {
         let name = store.parse().ok()?;
         Some(self.engine(node)?.store(&name)?.published())
     }
 
-    /// What a store says of itself; `None` if the node is down.
+    /// The status of a store; `None` if the node is down.
     #[must_use]
     pub fn status(&self, node: NodeIndex, store: &str) -> Option<StoreStatus> {
         let name = store.parse().ok()?;
         Some(self.engine(node)?.store(&name)?.status())
     }
 
-    /// Ends a process without a word.
+    /// Kills a process without a graceful shutdown.
     pub fn crash(&mut self, node: NodeIndex, loss: Loss) {
         let torn = self.dice.bits();
         let Some(own) = self.nodes.get_mut(node.0) else {
@@ -281,26 +283,26 @@ impl Cluster {
         self.look_at_topic_soon(node);
     }
 
-    /// Whether a node runs.
+    /// Whether a node is running.
     #[must_use]
     pub fn is_up(&self, node: NodeIndex) -> bool {
         self.engine(node).is_some()
     }
 
-    /// Lets nothing happen to a process, as SIGSTOP does.
+    /// Suspends a process, like SIGSTOP.
     pub fn pause(&mut self, node: NodeIndex) {
         if let Some(own) = self.nodes.get_mut(node.0) {
             own.paused = own.engine.is_some();
         }
     }
 
-    /// Lets a paused process catch up.
+    /// Resumes a paused process, which then catches up on its inputs.
     pub fn resume(&mut self, node: NodeIndex) {
         let Some(own) = self.nodes.get_mut(node.0) else {
             return;
         };
         own.paused = false;
-        // A wake that came meanwhile was slept through.
+        // Any wake-up during the pause was missed.
         own.wake_ms = None;
         let backlog = std::mem::take(&mut own.backlog);
         for input in backlog {
@@ -309,14 +311,14 @@ impl Cluster {
         self.rewake(node);
     }
 
-    /// Sets a node's wall clock off by so much.
+    /// Sets the skew of a node's wall clock.
     pub fn skew(&mut self, node: NodeIndex, skew_ms: i64) {
         if let Some(own) = self.nodes.get_mut(node.0) {
             own.skew_ms = skew_ms;
         }
     }
 
-    /// Writes, from a node's own code. A transaction where there are several edits.
+    /// Submits a local write on a node. Several edits form a transaction.
     pub fn write(
         &mut self,
         node: NodeIndex,
@@ -361,7 +363,7 @@ impl Cluster {
         })
     }
 
-    /// Watches, from a node's own code.
+    /// Starts a watch, as a node's application code would.
     pub fn watch(&mut self, node: NodeIndex, target: &str, watch: Watch) -> CallId {
         self.call_store(node, target, |call, target| Local::Watch {
             call,
@@ -385,7 +387,7 @@ impl Cluster {
         call
     }
 
-    /// Asks a process, or a store of it where one is named.
+    /// Sends a request to a process, or to one of its stores if a store is given.
     pub fn request(
         &mut self,
         node: NodeIndex,
@@ -406,25 +408,25 @@ impl Cluster {
         call
     }
 
-    /// Any other call of a node's own code. It ends the node's turn.
+    /// Makes any other call from a node's application code. The call ends the node's turn.
     pub fn local(&mut self, node: NodeIndex, local: Local) {
         self.handle(node, local);
         self.end_turn(node);
     }
 
-    /// Puts an input into a node as if a driver had, to play a peer or a disk of one's own.
+    /// Injects an input as a driver would, so that a test can act as a peer or a disk.
     pub fn inject(&mut self, node: NodeIndex, input: LinkInput) {
         self.handle(node, Input::Link(input));
         self.end_turn(node);
     }
 
-    /// A call.
+    /// Returns the call with this id.
     #[must_use]
     pub fn call(&self, call: CallId) -> Option<&Call> {
         self.calls.get(call)
     }
 
-    /// The answer to a call, once there is one.
+    /// Returns the answer to a call, or `None` if it has not been answered.
     #[must_use]
     pub fn answer(&self, call: CallId) -> Option<&Result<Reply, Refusal>> {
         match &self.calls.get(call)?.fate {
@@ -433,13 +435,13 @@ impl Cluster {
         }
     }
 
-    /// Lets time pass.
+    /// Runs the simulation for this much simulated time.
     pub fn run_for(&mut self, duration_ms: u64) {
         let until_ms = self.now_ms + duration_ms;
         while self.step(until_ms) {}
     }
 
-    /// Lets time pass until something holds; `false` if it does not within `duration_ms`.
+    /// Runs until the condition is true. Returns `false` if `duration_ms` elapses first.
     pub fn run_until(&mut self, duration_ms: u64, mut holds: impl FnMut(&Self) -> bool) -> bool {
         let until_ms = self.now_ms + duration_ms;
         loop {
@@ -452,7 +454,8 @@ impl Cluster {
         }
     }
 
-    /// The next thing that happens; `false`, and the time has come, if there is none before it.
+    /// Processes the next event. If none is due by `until_ms`, advances to that time and returns
+    /// `false`.
     pub fn step(&mut self, until_ms: u64) -> bool {
         let Some(Reverse(due)) = self.heap.peek() else {
             self.now_ms = self.now_ms.max(until_ms);
@@ -509,7 +512,7 @@ impl Cluster {
         self.handle(node, Input::Tick);
     }
 
-    /// Plans the node's next wake after anything that may have changed it.
+    /// Reschedules the node's next wake-up, after anything that may have changed the wake-up time.
     pub(crate) fn rewake(&mut self, node: NodeIndex) {
         let Some(own) = self.nodes.get_mut(node.0) else {
             return;
@@ -534,7 +537,7 @@ impl Cluster {
         }));
     }
 
-    /// Lets something happen to a node later in its present life.
+    /// Schedules an event for a node. The event is discarded if the node restarts first.
     pub(crate) fn later(&mut self, at_ms: u64, node: NodeIndex, event: NodeEvent) {
         if let Some(own) = self.nodes.get(node.0) {
             let life = own.life;
@@ -556,7 +559,7 @@ impl Cluster {
     }
 }
 
-/// Digits and letters alone, so it is always a name.
+/// Builds a name from digits and letters only, so the name is always valid.
 #[expect(clippy::expect_used, reason = "a constant form that is a name")]
 fn numbered_name(index: usize) -> NodeName {
     format!("sim/node{index}").parse().expect("a node name")

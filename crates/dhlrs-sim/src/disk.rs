@@ -1,4 +1,4 @@
-//! The log of one store, driven as `dhlrs-node` drives it, one step after the other.
+//! The log of one store. The simulator performs the same storage steps as `dhlrs-node`, sequentially.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -10,14 +10,14 @@ use dhlrs_storage::{
 };
 use dhlrs_store::{Image, Recovered, Replication, Salvage};
 
-/// A segment of a simulated log: small, so that files come and go.
+/// The segment size of a simulated log. It is small, so that files are often created and deleted.
 const SEGMENT_BYTES_MAX: u64 = 16 << 10;
 const LOG_ID: [u8; 16] = [7; 16];
 
-/// What a log is about to do.
+/// A pending operation of a log.
 #[derive(Debug)]
 pub(crate) enum Task {
-    /// Confirm a ticket that was appended, after a sync if `syncs` is set.
+    /// Confirm a commit group that was appended, after a sync if `syncs` is set.
     Confirm { ticket: u64, syncs: bool },
     /// Write a checkpoint.
     Checkpoint {
@@ -31,20 +31,20 @@ pub(crate) struct StoreDisk {
     vfs: MemoryVfs,
     dir: String,
     log: Option<Log<MemoryVfs>>,
-    /// Where the newest tickets ended.
+    /// The log positions at which the newest commit groups ended.
     positions: VecDeque<(u64, LogPosition)>,
     pub(crate) tasks: VecDeque<Task>,
-    /// Of which store it may be a replica.
+    /// The store id and replication settings, if this log may belong to a replica.
     replica: Option<(StoreId, Replication)>,
 }
 
 /// A log that was read back.
 pub(crate) struct Reading {
     pub(crate) chunks: Vec<Recovered>,
-    /// The number of chunks that the newest checkpoint covers, which are never all. `None`: the reading begins at that
-    /// checkpoint, there is none, or the log was read before.
+    /// The number of chunks that the newest checkpoint covers, which is always less than the total. `None`: reading
+    /// starts at that checkpoint, there is no checkpoint, or the log was read before.
     pub(crate) covered: Option<usize>,
-    /// Whether a power cut may have taken batches whose sync was deferred.
+    /// Whether a power cut may have lost batches whose sync was deferred.
     pub(crate) may_lack_batches: bool,
 }
 
@@ -60,8 +60,7 @@ impl StoreDisk {
         }
     }
 
-    /// Opens the log, or makes a poisoned one writable again, and reads it back. A replica's damaged
-    /// one is made anew.
+    /// Opens the log, or makes a poisoned log writable again, and reads it back. A replica's damaged log is recreated.
     pub(crate) fn open(&mut self) -> Result<Reading, StorageError> {
         match self.read() {
             Err(error) if error.is_damage() && self.log.is_none() => {
@@ -108,7 +107,7 @@ impl StoreDisk {
         read_back(log, None)
     }
 
-    /// Whether a ticket would be written to a log that failed and was not opened again.
+    /// Whether a commit group would be written to a log that failed and was not opened again.
     pub(crate) fn is_out_of_order(&self) -> bool {
         self.log.as_ref().is_none_or(Log::is_poisoned)
     }
@@ -170,7 +169,7 @@ impl StoreDisk {
     }
 }
 
-/// A checkpoint was not written; the one before it stays.
+/// A checkpoint was not written; the previous checkpoint remains.
 #[derive(Debug)]
 pub(crate) struct CheckpointFailed(pub(crate) String);
 

@@ -11,13 +11,13 @@ use crate::network::WireId;
 use crate::node::NodeIndex;
 use crate::rules::RuleCall;
 
-/// The longest that a log which failed stays closed, in milliseconds.
+/// The maximum time that a failed log stays closed, in milliseconds.
 const REOPEN_MS_MAX: u64 = 30;
-/// The longest that a computation beside a store takes, in milliseconds.
+/// The maximum duration of a store's background computation, in milliseconds.
 const WORK_MS_MAX: u64 = 800;
 
 impl Cluster {
-    /// Passes an input to the engine of a node that runs, and executes its outputs.
+    /// Passes an input to the engine of a running node, and executes its outputs.
     pub(crate) fn execute(&mut self, node: NodeIndex, input: Input, turn: Turn) {
         let Some(process) = self.nodes.get_mut(node.0) else {
             return;
@@ -36,7 +36,7 @@ impl Cluster {
         self.rewake(node);
     }
 
-    /// Hands an open channel to a node that runs and is not paused.
+    /// Hands an open channel to a node that is running and not paused.
     pub(crate) fn open_link(
         &mut self,
         node: NodeIndex,
@@ -65,6 +65,7 @@ impl Cluster {
             }
             // No simulated program keeps names, or has admins or a strong store.
             Output::Names(_)
+            | Output::Roster(_)
             | Output::Decided { .. }
             | Output::Admin { .. }
             | Output::Member { .. } => {}
@@ -255,7 +256,7 @@ impl Cluster {
                 } else {
                     self.note(node.0, "checkpoint", &position.get().to_le_bytes());
                 }
-                // Written or not: if not, the one before it stays, and pruning keeps that.
+                // If the checkpoint was not written, the previous one remains and pruning keeps it.
                 let store = store.clone();
                 self.input_at(self.now_ms, node, Input::Checkpointed { store, is_written });
             }
@@ -359,7 +360,7 @@ impl Cluster {
         }
     }
 
-    /// The wire of a link, for tests that look at one.
+    /// Returns the wire that carries a link.
     #[must_use]
     pub fn wire_of(&self, link: LinkId) -> Option<WireId> {
         self.connections

@@ -1,4 +1,4 @@
-//! What will happen, in the order in which it will.
+//! The queue of scheduled events, in time order.
 
 use dhlrs_engine::port::Input;
 use dhlrs_path::StoreName;
@@ -6,10 +6,10 @@ use dhlrs_path::StoreName;
 use crate::network::WireId;
 use crate::node::NodeIndex;
 
-/// Something that will happen.
+/// A scheduled event.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// An event for one life of a node.
+    /// An event for a node, valid only until the node restarts.
     Node {
         node: NodeIndex,
         life: u64,
@@ -24,7 +24,7 @@ pub(crate) enum NodeEvent {
     Wake,
     Disk(StoreName),
     OpenLog(StoreName),
-    /// It looks at the topic in which replicas meet.
+    /// The node polls the broker topic that the replicas share.
     Topic,
 }
 

@@ -1,4 +1,4 @@
-//! The part that all storms share: processes, wires, faults, watches and the passing of time.
+//! The part that all simulations share: processes, wires, faults, watches and the passing of time.
 
 pub(crate) mod adds;
 mod readers;
@@ -20,16 +20,16 @@ use crate::node::{Loss, NodeIndex};
 use crate::{Cluster, Dice, Fate, Happening};
 use readers::{Readers, Told};
 
-/// A rule was broken.
+/// An invariant was violated.
 #[derive(Clone, Debug)]
 pub struct Failure<O> {
-    /// The seed that breaks it again.
+    /// The seed that reproduces the failure.
     pub seed: u64,
-    /// Which rule, and how.
+    /// Which invariant was violated, and how.
     pub what: String,
-    /// What the seed had switched on.
+    /// The options derived from the seed.
     pub options: O,
-    /// Everything that happened, a line each, if it was kept.
+    /// The trace, with one line per event, if tracing was enabled.
     pub trace: String,
 }
 
@@ -41,18 +41,18 @@ impl<O: fmt::Debug> fmt::Display for Failure<O> {
 
 impl<O: fmt::Debug> std::error::Error for Failure<O> {}
 
-/// The rules and the state of one kind of storm.
+/// The invariants and the state of one kind of simulation.
 pub(crate) trait Kind: Sized {
-    /// The store that everybody watches.
+    /// The store that all nodes watch.
     const STORE: &'static str;
     type Options;
-    /// Names a write for its judge.
+    /// Identifies a write for the invariant checks.
     type Write;
 
-    /// The process whose store `node` writes to and watches.
+    /// Returns the process that hosts the store that `node` writes to and watches.
     fn host(&self, node: NodeIndex) -> NodeIndex;
 
-    /// Judges a tree that readers see from now on.
+    /// Checks a tree that has just been published to readers.
     fn published(
         storm: &mut Storm<Self>,
         node: NodeIndex,
@@ -60,17 +60,17 @@ pub(crate) trait Kind: Sized {
         tree: &Snapshot,
     ) -> Result<(), String>;
 
-    /// Judges the answer to a write.
+    /// Checks the answer to a write.
     fn answered(
         &mut self,
         write: Self::Write,
         answer: &Result<Reply, Refusal>,
     ) -> Result<(), String>;
 
-    /// A process died, and `lost` are its writes without an answer.
+    /// Called when a process has died. `lost` contains its unanswered writes.
     fn crashed(&mut self, _node: NodeIndex, _lost: Vec<Self::Write>) {}
 
-    /// A process runs again, and watches nothing yet.
+    /// Called when a process has restarted, before it has any watches.
     fn restarted(storm: &mut Storm<Self>, node: NodeIndex);
 }
 
@@ -81,9 +81,9 @@ pub(crate) struct Storm<K: Kind> {
     /// The processes that write.
     pub(crate) nodes: Vec<NodeIndex>,
     pub(crate) wires: Vec<WireId>,
-    /// The weather of each new wire.
+    /// The network faults of each new wire.
     pub(crate) weather: Weather,
-    /// Whether a process starts as one whose backup was put back.
+    /// Whether each process starts as if restored from a backup.
     pub(crate) restored: BTreeMap<NodeIndex, Rc<Cell<bool>>>,
     /// Writes without an answer.
     pub(crate) writes: BTreeMap<CallId, K::Write>,
@@ -93,7 +93,7 @@ pub(crate) struct Storm<K: Kind> {
 }
 
 impl<K: Kind> Storm<K> {
-    /// A storm in calm weather, without processes.
+    /// Creates a simulation without network faults or processes.
     pub(crate) fn new(
         seed: u64,
         dice: Dice,
@@ -120,7 +120,7 @@ impl<K: Kind> Storm<K> {
         }
     }
 
-    /// Runs the storm as its story goes.
+    /// Runs the simulation's script.
     pub(crate) fn tell<R>(
         mut self,
         seed: u64,
@@ -136,7 +136,7 @@ impl<K: Kind> Storm<K> {
         })
     }
 
-    /// Gives a process a store whose backup can be put back.
+    /// Adds a store to a process. The store can be restored from a backup.
     pub(crate) fn add_store(
         &mut self,
         node: NodeIndex,
@@ -154,7 +154,7 @@ impl<K: Kind> Storm<K> {
         });
     }
 
-    /// Connects two processes, once: of two connections one would give way to the other for ever.
+    /// Connects two processes at most once: two connections would keep displacing each other.
     pub(crate) fn wire(&mut self, from: NodeIndex, to: NodeIndex) {
         let ends = [[from, to], [to, from]];
         if from == to || (self.cluster.wires.iter()).any(|wire| ends.contains(&wire.ends)) {
@@ -165,13 +165,14 @@ impl<K: Kind> Storm<K> {
         self.wires.push(wire);
     }
 
-    /// Lets time pass and judges everything that happens, when it happens.
+    /// Advances the simulated time, and checks each event as it happens.
     pub(crate) fn go(&mut self, duration_ms: u64) -> Result<(), String> {
         let until_ms = self.cluster.now_ms() + duration_ms;
         loop {
             let more = self.cluster.step(until_ms);
             self.look()?;
-            // Credit for a watch delivers more at once. That has to be judged before a crash ends the watch.
+            // Flow-control credit for a watch causes more deliveries immediately. Those deliveries have to be checked
+            // before a crash ends the watch.
             let is_delivery = |own: &Happening| matches!(own, Happening::Delivered(..));
             if !more && !self.cluster.happenings.iter().any(is_delivery) {
                 return Ok(());
@@ -209,7 +210,7 @@ impl<K: Kind> Storm<K> {
         if let Some(write) = self.writes.remove(&call) {
             return self.own.answered(write, answer);
         }
-        // Nothing can be reached yet, or history is compacted: a watcher asks again.
+        // Retry a watch that failed because the store is not reachable yet, or because history was compacted.
         if let Some(node) = self.readers.watch_answered(call, answer)? {
             self.watch(node, None);
         }
@@ -292,8 +293,8 @@ impl<K: Kind> Storm<K> {
         self.dice.pick(&self.nodes).copied().unwrap_or(NodeIndex(0))
     }
 
-    /// Lets one of `kinds` happen, to a node that `victim` picks or to any wire. A kind that this storm
-    /// has alone is left to the caller, with the node.
+    /// Injects a fault of one of `kinds`, at a node that `victim` picks or on any wire. If the chosen fault is specific
+    /// to one simulation, returns the fault and the node for the caller to handle.
     pub(crate) fn fault(
         &mut self,
         kinds: &[&'static str],
@@ -357,7 +358,7 @@ impl<K: Kind> Storm<K> {
         }
     }
 
-    /// Ends all faults of these processes and of the wires.
+    /// Heals all faults of these processes and of the wires.
     pub(crate) fn mend(&mut self, nodes: &[NodeIndex]) {
         for node in nodes {
             if let Some(disk) = self.cluster.disk(*node) {

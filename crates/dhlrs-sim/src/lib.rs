@@ -1,8 +1,8 @@
-//! Whole clusters in one thread, from one seed: engines over networks, disks and clocks that fail.
+//! Deterministic simulation of whole clusters in one thread, with faulty networks, disks and clocks.
 //!
-//! A [`Cluster`] drives the engines and logs of its nodes as `dhlrs-node` drives those of one
-//! process. Time passes only from event to event, and every choice comes from the seed, so the same
-//! seed gives the same history, and a history that went wrong can be looked at again.
+//! A [`Cluster`] drives the engines and logs of its nodes as `dhlrs-node` drives the engine and logs of one real
+//! process. Time advances only from event to event, and every random choice derives from one seed. The same seed
+//! therefore produces the same history, and any failure can be replayed.
 //!
 //! ```
 //! use dhlrs_bag::Edit;
@@ -27,8 +27,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! [`storm`] is a history of faults made from a seed, with what must hold all the time and at its
-//! end; [`mesh`] is the same for replicated stores. No tokio, no sockets, no files, no threads.
+//! [`storm`] generates a fault schedule from a seed, and checks invariants during and after the run. [`mesh`] does this
+//! for replicated stores. No tokio, no sockets, no files, no threads.
 
 mod author;
 mod calls;

@@ -1,8 +1,8 @@
-//! A history of faults over replicas of one store, made from a seed, and what must hold in it.
+//! A seeded fault schedule for the replicas of one store, and its invariants.
 //!
-//! Some processes with a replica each, connected at random; all write the same paths while wires break,
-//! power fails, disks refuse, clocks jump, backups are put back and machines are cloned. Which faults
-//! there are is itself left to the seed. Then everything is mended, and all must come to the same tree.
+//! Several randomly connected processes each have a replica. They write to the same paths while wires break, power
+//! fails, disks fail, clocks jump, backups are restored and machines are cloned. The seed also selects the kinds of
+//! fault. Finally all faults are healed, and the replicas must converge.
 
 mod edits;
 mod full_runs;
@@ -32,49 +32,49 @@ use crate::network::Weather;
 use crate::node::{Loss, NodeIndex};
 use judge::{Judge, WriteId};
 
-/// How long all may take to be equal once everything is mended, in milliseconds.
+/// The time limit for convergence after all faults are healed, in milliseconds.
 pub const HEAL_MS_MAX: u64 = 120_000;
-/// The farthest that a clock is off, in milliseconds.
+/// The maximum clock skew, in milliseconds.
 const SKEW_MS_MAX: u64 = 3_600_000;
-/// The farthest that it is off where clocks are near.
+/// The maximum clock skew with `Clocks::Near`, in milliseconds.
 const NEAR_MS_MAX: u64 = 25_000;
 const WRITE_TIMEOUT_MS: u64 = 20_000;
 const STORE: &str = Mesh::STORE;
-/// Clones of a storm, at most.
+/// The maximum number of clones in a simulation.
 const CLONES_MAX: usize = 2;
 
-/// A rule was broken.
+/// An invariant was violated.
 pub type Failure = harness::Failure<Options>;
 
-/// What a mesh storm was made of, and what came of it.
+/// The options and results of a mesh simulation.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// Equal for equal histories.
+    /// The hash of the trace. Equal histories have equal hashes.
     pub trace_hash: [u8; 32],
-    /// How much time passed in it, in milliseconds.
+    /// The simulated time that passed, in milliseconds.
     pub simulated_ms: u64,
-    /// Writes that were acknowledged.
+    /// The number of writes that were acknowledged.
     pub acknowledged: u64,
-    /// Crashes, cuts and other faults.
+    /// The number of crashes, cuts and other faults.
     pub faults: u64,
-    /// Changes that watches delivered.
+    /// The number of changes that watches delivered.
     pub delivered: u64,
-    /// How long it took until all were equal after everything was mended, in milliseconds.
+    /// The time to convergence after all faults were healed, in milliseconds.
     pub healed_ms: u64,
-    /// The most frames that went over one wire, both ways, in a minute in which nobody wrote.
+    /// The highest number of frames on one wire, in both directions, during a minute without writes.
     pub silent_frames: u64,
-    /// What all have in the end.
+    /// The final history, which all replicas share.
     pub history: History,
 }
 
-/// All events of a store, and what they came to.
+/// All events of a store, and the resulting state.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// The events of each feed that all have, those that are void among them.
+    /// The events of each feed that all replicas hold, including invalid events.
     pub feeds: BTreeMap<FeedId, Vec<(Event, EventId)>>,
-    /// Where feeds end for good.
+    /// The final position of each of the permanently closed feeds.
     pub closed: BTreeMap<FeedId, u64>,
-    /// The whole control log of a store with a root, if somebody has it.
+    /// The complete control log of a store with a root key, if any replica has it.
     pub records: Vec<ControlRecord>,
     /// The state hash.
     pub hash: [u8; 32],
@@ -82,49 +82,49 @@ pub struct History {
     pub now_ms: u64,
 }
 
-/// Runs the mesh storm of a seed.
+/// Runs the mesh simulation of a seed.
 ///
 /// # Errors
 ///
-/// [`Failure`] says which rule was broken.
+/// [`Failure`] identifies the violated invariant.
 pub fn run(seed: u64, keep_trace: bool) -> Result<Report, Box<Failure>> {
     run_with(seed, Options::from_seed(seed), keep_trace)
 }
 
-/// Runs the mesh storm of a seed over ten processes whose store has a root.
+/// Runs the mesh simulation of a seed over ten processes whose store has a root key.
 ///
 /// # Errors
 ///
-/// [`Failure`] says which rule was broken.
+/// [`Failure`] identifies the violated invariant.
 pub fn run_rooted(seed: u64, keep_trace: bool) -> Result<Report, Box<Failure>> {
     run_with(seed, Options::rooted(seed), keep_trace)
 }
 
-/// Runs the mesh storm of a seed whose processes also meet in the topic of a broker.
+/// Runs the mesh simulation of a seed whose processes also synchronise through a broker topic.
 ///
 /// # Errors
 ///
-/// [`Failure`] says which rule was broken.
+/// [`Failure`] identifies the violated invariant.
 pub fn run_in_topic(seed: u64, keep_trace: bool) -> Result<Report, Box<Failure>> {
     run_with(seed, Options::in_topic(seed), keep_trace)
 }
 
-/// The same with options of one's own.
+/// Runs a mesh simulation with explicit options.
 ///
 /// # Errors
 ///
-/// [`Failure`] says which rule was broken.
+/// [`Failure`] identifies the violated invariant.
 pub fn run_with(seed: u64, options: Options, keep_trace: bool) -> Result<Report, Box<Failure>> {
     Storm::begin(seed, options, keep_trace).tell(seed, Storm::run)
 }
 
 type Storm = harness::Storm<Mesh>;
 
-/// Each process has a replica.
+/// A simulation in which each process has a replica.
 #[derive(Default)]
 struct Mesh {
     clones: usize,
-    /// A disk as it was, with the writes that had been acknowledged by then.
+    /// A backup of each node's disk, with the writes that had been acknowledged by then.
     backups: BTreeMap<NodeIndex, (MemoryVfs, BTreeSet<u64>)>,
     numbers: BTreeMap<NodeIndex, u64>,
     judge: Judge,
@@ -145,7 +145,7 @@ impl Kind for Mesh {
         _: &StoreName,
         tree: &Snapshot,
     ) -> Result<(), String> {
-        // Its log was opened, so it has written that it was put back.
+        // The log was opened, so the restore has been recorded.
         if let Some(restored) = storm.restored.get(&node) {
             restored.set(false);
         }
@@ -183,7 +183,7 @@ impl Storm {
         storm
     }
 
-    /// Gives a node a replica and a wire to one of those before it.
+    /// Gives a node a replica, and connects the node to one of the previously added nodes.
     fn join(&mut self, node: NodeIndex) {
         let others = self.nodes.clone();
         self.nodes.push(node);
@@ -241,7 +241,7 @@ impl Storm {
         let mended_ms = self.cluster.now_ms();
         self.wait_until_whole()?;
         let healed_ms = self.cluster.now_ms() - mended_ms;
-        // Whatever happened, all can write again.
+        // After any faults, every node must be able to write again.
         for node in self.nodes.clone() {
             self.write_last(node)?;
         }
@@ -261,7 +261,7 @@ impl Storm {
         })
     }
 
-    /// A process writes alone, stops, starts, writes once more and meets the others: each of them has to get all of it.
+    /// A process writes offline, restarts, writes again and then connects. Every peer must receive all its writes.
     fn ordinary_day(&mut self) -> Result<(), String> {
         let node = self.some_node();
         let wires = self.wires.clone();
@@ -286,7 +286,8 @@ impl Storm {
         if number > 3 && self.dice.chance(15) {
             let gone = self.dice.between(1, number - 1);
             edits.extend(edits::remove_mark(node.0, gone));
-            // Of a process whose backup was put back, what it had written may not be there yet: then nothing is removed.
+            // After a restore, the process's earlier writes may not have been replicated back to it yet. Then nothing
+            // is removed.
             let path = edits::mark_path(node.0, gone);
             let tree = self.cluster.published(node, STORE);
             let is_there = tree.is_some_and(|tree| tree.get(&path).is_some());
@@ -309,7 +310,8 @@ impl Storm {
         self.send(node, number, edits, atomic, extras);
     }
 
-    /// A guard for a write: the marks of its process are as readers see them now. `None`: the process is down.
+    /// Returns a precondition for a write: the marker nodes of the writing process must still be as readers see them
+    /// now. `None`: the process is down.
     fn guard(&mut self, write @ (node, _): WriteId) -> Option<Extra> {
         let revision = self.cluster.status(node, STORE)?.revision;
         self.own.judge.guards.insert(write, revision.number);
@@ -378,7 +380,7 @@ impl Storm {
     }
 
     fn put_back(&mut self, node: NodeIndex, is_told: bool) {
-        // The root key would be used in two places, which ends its control log.
+        // The root key would be used by two processes, which would stop the control log.
         if !is_told && self.is_root(node) {
             return;
         }
@@ -400,7 +402,7 @@ impl Storm {
 mod tests {
     use super::*;
 
-    /// A storm whose first process has made 60 writes at once.
+    /// A simulation whose first process has made 60 writes at once.
     fn after_a_burst(seed: u64) -> (Storm, NodeIndex) {
         let options = Options {
             window_changes: 100_000,
@@ -417,7 +419,7 @@ mod tests {
         (storm, node)
     }
 
-    /// Without gathering, the first write would always have a ticket of its own.
+    /// Without batching of inputs, the first write would always have a commit group of its own.
     #[test]
     fn the_seed_chooses_how_many_writes_share_the_first_ticket() {
         let answers_of_first_ticket = |seed| {
@@ -430,7 +432,7 @@ mod tests {
         assert!(counts.len() > 2, "{counts:?}");
     }
 
-    /// Judging a delivery gives the watch credit, which delivers more although no time passes.
+    /// Checking a delivery gives the watch credit, which triggers more deliveries although no time passes.
     #[test]
     fn the_last_deliveries_before_a_crash_are_judged_before_it() {
         let (mut storm, node) = after_a_burst(1);

@@ -9,32 +9,32 @@ use crate::node::NodeIndex;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WireId(pub usize);
 
-/// What has gone over a wire one way, whether or not it arrived.
+/// The traffic sent over a wire in one direction, whether or not it arrived.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// Frames.
+    /// The number of frames.
     pub frames: u64,
-    /// Their bytes.
+    /// The total size of the frames in bytes.
     pub bytes: u64,
 }
 
-/// What a wire does to frames.
+/// The network faults that a wire applies to frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Weather {
-    /// The shortest way, in milliseconds.
+    /// The minimum delay, in milliseconds.
     pub delay_ms_min: u64,
-    /// The longest.
+    /// The maximum delay, in milliseconds.
     pub delay_ms_max: u64,
-    /// Frames of 100 that are lost. More than 0 makes the wire one that may lose frames.
+    /// The percentage of frames that are lost. A value above 0 makes the wire unreliable.
     pub drop_percent: u64,
-    /// Frames of 100 that come twice. The same holds.
+    /// The percentage of frames that are duplicated. A value above 0 makes the wire unreliable.
     pub double_percent: u64,
-    /// Frames may overtake one another. The same holds.
+    /// Whether frames may be reordered, which makes the wire unreliable.
     pub reorder: bool,
 }
 
 impl Default for Weather {
-    /// 1 to 5 ms, in order, nothing lost.
+    /// A delay of 1 to 5 ms, with no reordering and no loss.
     fn default() -> Self {
         Self {
             delay_ms_min: 1,
@@ -47,7 +47,7 @@ impl Default for Weather {
 }
 
 impl Weather {
-    /// Whether a channel here can promise order and reliability.
+    /// Whether a channel on this wire can guarantee order and reliability.
     pub(crate) fn is_calm(&self) -> bool {
         self.drop_percent == 0 && self.double_percent == 0 && !self.reorder
     }
@@ -67,28 +67,28 @@ impl Weather {
 
 #[derive(Debug)]
 pub(crate) struct Wire {
-    /// The first one connects, the second one listens.
+    /// The first node connects, and the second node listens.
     pub(crate) ends: [NodeIndex; 2],
     pub(crate) weather: Weather,
-    /// Nothing passes and nobody can connect; both ends have noticed.
+    /// No frames pass and connection attempts fail. Both ends have noticed.
     pub(crate) cut: bool,
-    /// Nothing passes from this end, and nobody notices.
+    /// Frames from this end are dropped silently.
     pub(crate) dead_from: [bool; 2],
     pub(crate) connection: Option<u64>,
-    /// Who answered here the last time, as the connecting process remembers it.
+    /// The peer that last answered on this wire, as the connecting process remembers it.
     pub(crate) last: Option<Arc<Peer>>,
     pub(crate) is_connecting: bool,
-    /// What has gone over it from each end.
+    /// The traffic sent from each end.
     pub(crate) traffic: [Traffic; 2],
 }
 
-/// One connection over a wire. Its number is the link's at both ends.
+/// One connection over a wire. Both ends use its number as the link id.
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) wire: WireId,
     pub(crate) ends: [NodeIndex; 2],
     pub(crate) open: [bool; 2],
-    /// When the last frame for this end arrives, so that none overtakes it.
+    /// For each end of the connection, the arrival time of the last frame. Used to keep frames in order.
     pub(crate) arrives_ms: [u64; 2],
     pub(crate) calm: bool,
 }

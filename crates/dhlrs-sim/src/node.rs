@@ -19,14 +19,14 @@ use crate::disk::StoreDisk;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeIndex(pub usize);
 
-/// What a crash takes with it.
+/// The data that a crash loses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
     /// The process dies; the disk keeps all that was written.
     Process,
-    /// Power is lost: what was not synced is gone.
+    /// Power fails, and unsynced data is lost.
     Unsynced,
-    /// Power is lost: of what was not synced any part is left, as the seed picks.
+    /// Power fails, and the seed picks the part of the unsynced data that survives.
     Torn,
 }
 
@@ -43,30 +43,30 @@ pub(crate) struct Node {
     pub(crate) engine: Option<Engine>,
     pub(crate) vfs: MemoryVfs,
     pub(crate) setups: BTreeMap<StoreName, Setup>,
-    /// Of its rule stores.
+    /// The settings of the node's rule stores.
     pub(crate) rulings: BTreeMap<StoreName, Ruling>,
-    /// Of its mirrors.
+    /// The settings of the node's mirrors.
     pub(crate) mirrorings: BTreeMap<StoreName, Mirroring>,
-    /// The time in ms within which a store syncs, if it acknowledges before.
+    /// The sync deadline in ms of each store that acknowledges writes before syncing.
     sync_within_ms: BTreeMap<StoreName, u64>,
     pub(crate) disks: BTreeMap<StoreName, StoreDisk>,
-    /// How often it was started; an event of an earlier life means nothing to it.
+    /// The number of times the node was started. Events from before the last start are ignored.
     pub(crate) life: u64,
     pub(crate) paused: bool,
-    /// What happens to it while it is paused.
+    /// The inputs that arrived while the process was paused.
     pub(crate) backlog: VecDeque<Input>,
-    /// The calls and frames that its open turn may still take. `None`: no turn is open.
+    /// The number of calls and frames that the node's open turn may still accept. `None`: no turn is open.
     pub(crate) turn_room: Option<u64>,
     pub(crate) skew_ms: i64,
-    /// What its monotonic clock shows beyond the cluster's.
+    /// The offset of the node's monotonic clock from the cluster's clock.
     pub(crate) monotonic_ahead_ms: u64,
-    /// When it is to be woken, in the cluster's time.
+    /// When the node is next woken, in the cluster's time.
     pub(crate) wake_ms: Option<u64>,
 }
 
 impl Cluster {
-    /// Adds a node that has the key and the disk of another one, as a machine has that was cloned. Its
-    /// stores are added as those of any node.
+    /// Adds a node with the key and the disk of another node, like a cloned machine. Add its stores as for any other
+    /// node.
     pub fn clone_node(&mut self, of: NodeIndex, name: &str) -> NodeIndex {
         let clone = self.add_node(name);
         let own = self
@@ -82,7 +82,7 @@ impl Cluster {
         clone
     }
 
-    /// Lets an owned store acknowledge writes up to `within_ms` before their sync. Call it before the store is added.
+    /// Lets an owned store acknowledge writes up to `within_ms` before their sync. Call this before the store is added.
     pub fn defer_syncs(&mut self, node: NodeIndex, store: &str, within_ms: u64) {
         if let Some(own) = self.nodes.get_mut(node.0)
             && let Ok(name) = store.parse()
@@ -91,13 +91,13 @@ impl Cluster {
         }
     }
 
-    /// The key that a node proves, and signs what it writes with.
+    /// The key with which a node authenticates and signs its writes.
     #[must_use]
     pub fn key(&self, node: NodeIndex) -> Option<PublicKey> {
         self.nodes.get(node.0).map(|own| own.key)
     }
 
-    /// Gives a node that is down another disk, as who puts a backup back does.
+    /// Replaces the disk of a node that is down, as restoring a backup would.
     pub fn replace_disk(&mut self, node: NodeIndex, disk: &MemoryVfs) {
         if let Some(own) = self.nodes.get_mut(node.0)
             && own.engine.is_none()
@@ -133,7 +133,7 @@ impl Node {
         }
     }
 
-    /// Makes the engine of a new life. Stores are opened one by one afterwards.
+    /// Creates the engine each time the process starts. Stores are opened one by one afterwards.
     pub(crate) fn start(&mut self, seed: u64) {
         self.life += 1;
         let mut entropy = blake3::Hasher::new();
@@ -153,7 +153,7 @@ impl Node {
         self.turn_room = None;
     }
 
-    /// Adds a store to the engine; says whether it has a log to be recovered, and why not.
+    /// Adds a store to the engine. Returns whether the store has a log to recover, or an error.
     pub(crate) fn open_store(&mut self, name: &StoreName) -> Result<bool, String> {
         let (Some(engine), Some(setup)) = (&mut self.engine, self.setups.get(name)) else {
             return Ok(false);
@@ -200,7 +200,7 @@ impl Node {
     }
 }
 
-/// What every process knows: the remote resolver, for those who bind it.
+/// The resolvers registered in every process: only the remote resolver, for stores that bind it.
 fn resolvers() -> Result<Resolvers, String> {
     let mut registry = Registry::new();
     let options = ResolverOptions {

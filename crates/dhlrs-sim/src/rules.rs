@@ -1,4 +1,4 @@
-//! Stores whose nodes rules make, and the functions that these rules call.
+//! Rule stores, and the functions that their rules call.
 
 use dhlrs_engine::port::Input;
 use dhlrs_path::StoreName;
@@ -8,27 +8,27 @@ use dhlrs_store::{ErrandId, Mirroring, Ruling};
 use crate::cluster::Cluster;
 use crate::node::NodeIndex;
 
-/// How many of 100 calls fail.
+/// The percentage of calls that fail.
 const FAILS_PERCENT: u64 = 10;
-/// The longest that a function takes, in milliseconds.
+/// The maximum duration of a function call, in milliseconds.
 const ANSWERS_MS_MAX: u64 = 30;
 
-/// A function that a rule has called.
+/// A function call made by a rule.
 #[derive(Clone, Debug)]
 pub struct RuleCall {
-    /// The node whose rule it was.
+    /// The node whose rule made the call.
     pub node: NodeIndex,
     /// The function.
     pub function: String,
-    /// Tells the call from all others; a repetition has the same.
+    /// The unique key of the call. A retry has the same key.
     pub key: String,
-    /// What the function was told beside the key.
+    /// The arguments that the function received, excluding the key.
     pub arguments: Fields,
 }
 
 impl Cluster {
-    /// Adds a store whose nodes rules make, now and at each restart. Some calls of its rules fail, and a crash takes the
-    /// answers that are on their way.
+    /// Adds a rule store, now and at each restart. Some calls of its rules fail, and a crash loses the answers in
+    /// flight.
     pub fn add_rules(
         &mut self,
         node: NodeIndex,

@@ -1,9 +1,9 @@
-//! A history of faults made from a seed, and what must hold all the time and at its end.
+//! A seeded fault schedule, with invariants that are checked during and after the run.
 //!
-//! Some processes in a line or a ring; the last one has a store with a log, maybe forwarded to one
-//! more; the others write to it and watch it while wires break, processes die, power fails and disks
-//! refuse. Which faults there are is itself left to the seed. Then everything is mended, and what was
-//! asked must come true.
+//! Several processes form a chain or a ring. The last process has a durable store, optionally forwarded to one more
+//! process. The other processes write to the store and watch it while wires break, processes crash, power fails and
+//! disks fail. The seed also selects the kinds of fault. Finally all faults are healed, and the requests must take
+//! effect.
 
 mod edits;
 mod judge;
@@ -24,41 +24,41 @@ use crate::network::Weather;
 use crate::node::{Loss, NodeIndex};
 use judge::Judge;
 
-/// How long everything may take to come true once all is mended, in milliseconds.
+/// The time limit for all requests to take effect after the faults are healed, in milliseconds.
 const HEAL_MS_MAX: u64 = 180_000;
-/// How long a patient writer waits, in milliseconds.
+/// The timeout of the writers that wait long, in milliseconds.
 const WRITE_TIMEOUT_MS: u64 = 20_000;
-/// How long the others wait at most, so that they often do not know what came of a write.
+/// The maximum timeout of the other writers, short enough that the outcome of a write is often unknown.
 const SHORT_TIMEOUT_MS_MAX: u64 = 300;
 
-/// The farthest that a clock is off, in milliseconds.
+/// The maximum clock skew, in milliseconds.
 const SKEW_MS_MAX: u64 = 3_600_000;
-/// The store that the other one is forwarded to.
+/// The name of the store that receives the forwarded changes.
 const COPY: &str = "copy";
 
-/// A rule was broken.
+/// An invariant was violated.
 pub type Failure = harness::Failure<Options>;
 
-/// What a storm was made of.
+/// The summary of a simulation run.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// Equal for equal histories.
+    /// The hash of the trace. Equal histories have equal hashes.
     pub trace_hash: [u8; 32],
-    /// How much time passed in it, in milliseconds.
+    /// The simulated time that passed, in milliseconds.
     pub simulated_ms: u64,
-    /// Writes that were acknowledged.
+    /// The number of writes that were acknowledged.
     pub acknowledged: u64,
-    /// Crashes, cuts and other faults.
+    /// The number of crashes, cuts and other faults.
     pub faults: u64,
-    /// Changes that watches delivered.
+    /// The number of changes that watches delivered.
     pub delivered: u64,
 }
 
-/// Runs the storm of a seed.
+/// Runs the simulation of a seed.
 ///
 /// # Errors
 ///
-/// [`Failure`] says which rule was broken.
+/// [`Failure`] identifies the violated invariant.
 pub fn run(seed: u64, keep_trace: bool) -> Result<Report, Box<Failure>> {
     let storm = Storm::begin(seed, Options::from_seed(seed), keep_trace);
     storm.tell(seed, Storm::run)
@@ -66,11 +66,11 @@ pub fn run(seed: u64, keep_trace: bool) -> Result<Report, Box<Failure>> {
 
 type Storm = harness::Storm<Owned>;
 
-/// One process owns the store; another one may get a copy of it.
+/// A simulation in which one process owns the store, and may forward it to another process.
 struct Owned {
     base: NodeIndex,
     copy: Option<NodeIndex>,
-    /// The present source of each node that writes, and its next number.
+    /// The current source name of each node that writes, and its next write number.
     sources: BTreeMap<NodeIndex, Source>,
     judge: Judge,
 }
@@ -185,7 +185,7 @@ impl Storm {
                 (0..self.burst()).for_each(|_| self.write(node));
             }
             let pause_ms = match self.dice.roll(20) {
-                // So long that a forward notes how far it has come.
+                // Long enough for a forward to record its progress.
                 0 => self.dice.between(600, 1_500),
                 1..=3 => self.dice.between(50, 600),
                 _ => self.dice.between(0, 15),
@@ -201,7 +201,7 @@ impl Storm {
             }
             self.go(500)?;
         }
-        // Whatever happened, everybody can write again, also after one more crash.
+        // After any faults, every node must be able to write again, even after one more crash.
         self.go(5_000)?;
         if self.options.crashes && self.dice.chance(50) {
             self.crash(self.own.base, Loss::Process);
@@ -269,7 +269,7 @@ impl Storm {
         }
         let atomic = !(self.options.imports && self.dice.chance(30));
         let (judge, mut extras) = (&mut self.own.judge, Vec::new());
-        // The last writes of a storm are hot, and have to succeed.
+        // The last writes of a simulation have `is_hot` set, and must succeed.
         if atomic && !is_hot && self.dice.chance(40) {
             extras.extend(judge.guard(&name, number));
         }
@@ -283,7 +283,7 @@ impl Storm {
         }
     }
 
-    /// Something is forwarded and answered, and the disk refuses just what tells so.
+    /// Lets a forward be acknowledged, and then fails the disk write that records the acknowledgement.
     fn forget_how_far(&mut self) -> Result<(), String> {
         self.write_from(self.own.base, WRITE_TIMEOUT_MS, true);
         self.go(300)?;
@@ -304,13 +304,13 @@ impl Storm {
     fn any_node(&mut self) -> NodeIndex {
         match self.own.copy {
             Some(copy) if self.dice.chance(25) => copy,
-            // The store's own node is the most interesting one.
+            // Prefer the node that hosts the store, where faults are most interesting.
             _ if self.dice.chance(30) => self.own.base,
             _ => self.some_node(),
         }
     }
 
-    /// Puts a backup back, the newest there can be, on a disk that may be a bad one.
+    /// Restores a fully up-to-date backup onto a disk that may be faulty.
     fn restore(&mut self, node: NodeIndex) {
         self.crash(node, Loss::Unsynced);
         if let Some(is_restored) = self.restored.get(&node) {
@@ -323,7 +323,7 @@ impl Storm {
         self.restart(node);
     }
 
-    /// Of three operations of a disk, the first one so many from now, those that are syncs fail.
+    /// Fails the syncs among three disk operations, starting `first` operations from now.
     fn refuse_syncs(&self, node: NodeIndex, first: u64) {
         if let Some(disk) = self.cluster.disk(node) {
             let done = disk.counts().operations;

@@ -1,4 +1,4 @@
-//! A peer that is no engine: it greets as one does, and then sends what a test likes.
+//! A scripted peer: it performs an engine's handshake, and then sends arbitrary messages.
 
 use std::sync::Arc;
 
@@ -13,19 +13,19 @@ use crate::cluster::Cluster;
 use crate::network::Weather;
 use crate::node::{NodeIndex, REALM};
 
-/// A peer played by a test, connected to one node. Its wire takes no time.
+/// A peer played by a test, connected to one node. Its wire has no latency.
 pub struct Stranger {
     links: Links,
     node: NodeIndex,
     link: LinkId,
-    /// Every message that has come, in order.
+    /// Every message that has arrived, in order.
     pub received: Vec<Message>,
     /// Whether the connection is up.
     pub is_up: bool,
 }
 
 impl Cluster {
-    /// Connects a stranger of this name to a node.
+    /// Connects a scripted peer with this name to a node.
     pub fn stranger(&mut self, name: &NodeName, node: NodeIndex) -> Stranger {
         let mut key = [9; 32];
         key[..16].copy_from_slice(&blake3::hash(name.as_str().as_bytes()).as_bytes()[..16]);
@@ -68,20 +68,20 @@ impl Stranger {
         }
     }
 
-    /// Sends the bytes of a message, whatever they are.
+    /// Sends arbitrary bytes as a message.
     pub fn send_bytes(&mut self, cluster: &mut Cluster, bytes: Vec<u8>) {
         let Some(peer) = self.links.peers().next().cloned() else {
             return;
         };
         let now = cluster.time_of(self.node);
         let mut outputs = Vec::new();
-        // A full session is a test that did not listen.
+        // The session only fills up if the test does not read from it.
         let _ = self.links.send(now, &peer, bytes.into(), &mut outputs);
         self.carry_out(cluster, outputs);
         self.listen(cluster);
     }
 
-    /// Takes what the node has sent, and answers as a link does, until both are silent.
+    /// Receives the node's frames, and answers as a link does, until neither side has anything to send.
     pub fn listen(&mut self, cluster: &mut Cluster) {
         loop {
             let frames = cluster

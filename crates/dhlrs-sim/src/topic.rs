@@ -1,4 +1,4 @@
-//! The topic of a broker in which replicas meet, and which forgets what it had acknowledged.
+//! A simulated broker topic that replicas share. It can lose acknowledged records.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,40 +14,41 @@ use crate::cluster::Cluster;
 use crate::event::NodeEvent;
 use crate::node::NodeIndex;
 
-/// How often a process looks at the topic, in milliseconds.
+/// How often a process polls the topic, in milliseconds.
 const LOOK_MS: u64 = 50;
 
-/// All records, by their positions, and who reads them.
+/// All records keyed by position, and their readers.
 #[derive(Default)]
 pub(crate) struct Topic {
     records: BTreeMap<u64, MeetingRecord>,
-    /// The last position, also if its record is gone.
+    /// The last position, even if its record is gone.
     end: u64,
     readers: BTreeMap<NodeIndex, Reader>,
 }
 
 struct Reader {
     store: StoreName,
-    /// What its copy has said.
+    /// The messages from the process's replica.
     heard: VecDeque<ToTopic>,
     visit: Option<Visit>,
 }
 
-/// One connection.
+/// One connection of a node to the topic.
 struct Visit {
-    /// The life of the node in which it was made.
+    /// Identifies the process lifetime, from start to stop, in which the node opened the connection.
     life: u64,
     meeting: Meeting<u64>,
     link: Option<FeedLinkId>,
     /// The last position that was read.
     read: u64,
-    /// It knows that there is no more.
+    /// Whether the reader knows that it has reached the end of the topic.
     is_at_end: bool,
     is_stale: bool,
 }
 
 impl Cluster {
-    /// Lets the replica of a node meet others in the cluster's topic, now and after each restart.
+    /// Lets the replica of a node synchronise with other replicas through the cluster's topic, now and after each
+    /// restart.
     pub fn meet_in_topic(&mut self, node: NodeIndex, store: &str) {
         let Ok(store) = store.parse() else {
             return self.broken(node, format!("no store name: {store}"));
@@ -61,7 +62,7 @@ impl Cluster {
         self.look_at_topic_soon(node);
     }
 
-    /// The broker restarts without the last records that it had acknowledged.
+    /// Simulates a broker restart that loses the last acknowledged records.
     pub fn roll_back_topic(&mut self, records: u64) {
         self.topic.end = self.topic.end.saturating_sub(records);
         let gone = self.topic.end + 1;
@@ -78,7 +79,7 @@ impl Cluster {
         }
     }
 
-    /// The copy of a node has something for the topic.
+    /// Handles a message from a node's replica to the topic.
     pub(crate) fn heard_for_topic(&mut self, node: NodeIndex, message: ToTopic) {
         if let Some(reader) = self.topic.readers.get_mut(&node) {
             reader.heard.push_back(message);
@@ -114,7 +115,7 @@ impl Cluster {
         told
     }
 
-    /// Reads on, and does what follows from it.
+    /// Reads further records, and executes the resulting actions.
     pub(crate) fn look_at_topic(&mut self, node: NodeIndex) {
         self.look_at_topic_soon(node);
         let life = self.life(node);
@@ -164,12 +165,12 @@ impl Cluster {
         })
     }
 
-    /// All that has happened since the last look.
+    /// Returns the inputs for everything that has happened since the last poll.
     fn inputs(&mut self, node: NodeIndex, visit: &mut Visit) -> VecDeque<MeetingInput<u64>> {
         let mut inputs = VecDeque::new();
         let new = self.topic.records.range(visit.read + 1..);
         for (position, record) in new {
-            // Somebody has trimmed the topic meanwhile.
+            // The topic has been trimmed in the meantime.
             if visit.read > 0 && *position > visit.read + 1 {
                 inputs.push_back(MeetingInput::Gap);
             }

@@ -1,4 +1,4 @@
-//! What happened, as one hash and, where it is asked for, as text.
+//! The trace of a simulation: always a hash, and optionally text.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,7 @@ pub(crate) struct Trace {
 }
 
 impl Trace {
-    /// Keeps the text too.
+    /// Keeps the trace as text, in addition to the hash.
     pub(crate) fn keep_text(&mut self) {
         self.text.get_or_insert_default();
     }

@@ -1,4 +1,5 @@
-//! Turns, as `dhlrs-node` takes them: calls and frames that wait together are gathered, and a tick follows if one is due.
+//! Simulates the turns of `dhlrs-node`: calls and frames that are queued together are handled as one batch, followed by
+//! a tick if a tick is due.
 
 use dhlrs_engine::port::{Input, Turn};
 use dhlrs_link::LinkInput;
@@ -6,12 +7,12 @@ use dhlrs_link::LinkInput;
 use crate::cluster::Cluster;
 use crate::node::NodeIndex;
 
-/// The numbers of calls and frames that a turn may take. The seed picks one for each turn.
+/// The possible limits on the number of calls and frames in a turn. The seed picks one limit for each turn.
 const TURN_INPUTS: [u64; 6] = [1, 2, 3, 5, 12, 32];
 
 impl Cluster {
-    /// Hands an input to a node that runs. A call or a frame joins the open turn, or begins one. A turn that is not full ends
-    /// with the node's next input of another kind, before time passes.
+    /// Passes an input to a running node. Calls and frames are collected into a batch (a turn). A batch that is not
+    /// full ends at the node's next input of another kind, before simulated time advances.
     pub(crate) fn handle(&mut self, node: NodeIndex, input: impl Into<Input>) {
         let input = input.into();
         let Some(process) = self.nodes.get_mut(node.0) else {
@@ -22,7 +23,7 @@ impl Cluster {
         }
         if !is_gathered(&input) {
             match input {
-                // A node has these in one queue with calls and frames.
+                // A real node queues these inputs together with calls and frames.
                 Input::Link(_) => {}
                 Input::Tick => process.turn_room = None,
                 _ => self.end_turn(node),

@@ -1,4 +1,4 @@
-//! Wires that open, break and come back.
+//! Wires that open, break and reconnect.
 
 use dhlrs_engine::port::Input;
 use dhlrs_link::{LinkId, LinkInput, Medium, Side};
@@ -12,8 +12,8 @@ use crate::node::NodeIndex;
 const RECONNECT_MS_MAX: u64 = 200;
 
 impl Cluster {
-    /// Changes what a wire does to frames. Whether frames may be lost counts from the next
-    /// connection on, so the present one is closed if that changes.
+    /// Changes the network faults of a wire. Whether frames may be lost is fixed per connection, so changing that
+    /// closes the current connection.
     pub fn set_weather(&mut self, wire: WireId, weather: Weather) {
         let Some(own) = self.wires.get_mut(wire.0) else {
             return;
@@ -25,8 +25,7 @@ impl Cluster {
         }
     }
 
-    /// Breaks a wire: what is on it is gone, both ends notice, and nobody connects until it is
-    /// healed.
+    /// Cuts a wire. Frames in flight are lost, both ends notice, and connection attempts fail until the wire is healed.
     pub fn cut(&mut self, wire: WireId) {
         if let Some(own) = self.wires.get_mut(wire.0) {
             own.cut = true;
@@ -35,7 +34,7 @@ impl Cluster {
         }
     }
 
-    /// Lets nothing pass from the connecting end (`0`) or the listening one (`1`), unnoticed.
+    /// Silently drops all frames from the connecting end (`0`) or the listening end (`1`).
     pub fn go_dead(&mut self, wire: WireId, from: usize) {
         if let Some(own) = self.wires.get_mut(wire.0)
             && let Some(dead) = own.dead_from.get_mut(from)
@@ -45,8 +44,8 @@ impl Cluster {
         }
     }
 
-    /// Mends whatever [`cut`](Self::cut) and [`go_dead`](Self::go_dead) did. A connection that lived
-    /// through a dead time has lost frames, which no stream does, so it is broken.
+    /// Undoes [`cut`](Self::cut) and [`go_dead`](Self::go_dead). A connection that was open while the wire was dead is
+    /// closed, because a real stream cannot continue after losing frames.
     pub fn heal(&mut self, wire: WireId) {
         let Some(own) = self.wires.get_mut(wire.0) else {
             return;
@@ -61,14 +60,14 @@ impl Cluster {
         self.connect_soon(wire, 0);
     }
 
-    /// What has gone over a wire from the connecting end and from the listening one.
+    /// The traffic sent over a wire by the connecting end and by the listening end.
     #[must_use]
     pub fn traffic(&self, wire: WireId) -> [Traffic; 2] {
         let wire = self.wires.get(wire.0);
         wire.map_or_else(Default::default, |wire| wire.traffic)
     }
 
-    /// Breaks the connection of a wire; it comes back by itself.
+    /// Breaks the connection of a wire. The nodes reconnect automatically.
     pub fn flap(&mut self, wire: WireId) {
         self.break_connection(wire);
     }
@@ -86,7 +85,7 @@ impl Cluster {
         }
     }
 
-    /// The process at one end is gone: the other end notices.
+    /// Notifies the other end of each connection that this node's process is gone.
     pub(crate) fn hang_up(&mut self, node: NodeIndex) {
         let own = |connection: &&Connection| connection.ends.contains(&node);
         let links: Vec<(u64, [NodeIndex; 2])> = self
@@ -107,7 +106,7 @@ impl Cluster {
         }
     }
 
-    /// One end of a connection finds it lost, a moment later.
+    /// Notifies one end of a connection, a moment later, that the connection is lost.
     fn lose_end(&mut self, link: LinkId, node: NodeIndex) {
         if self.shut(link, node) {
             let at_ms = self.now_ms + self.dice.roll(3);
@@ -115,7 +114,7 @@ impl Cluster {
         }
     }
 
-    /// An engine closes its end. The other one hears of it after the frames on the way.
+    /// An engine closes its end. The other end is notified after the frames in flight have arrived.
     pub(crate) fn close(&mut self, node: NodeIndex, link: LinkId) {
         let Some(connection) = self.connections.get(&link.get()) else {
             return;
@@ -128,7 +127,7 @@ impl Cluster {
         }
     }
 
-    /// Closes one end; says whether it was open.
+    /// Closes one end; returns whether that end was open.
     fn shut(&mut self, link: LinkId, node: NodeIndex) -> bool {
         let Some(connection) = self.connections.get_mut(&link.get()) else {
             return false;
@@ -177,7 +176,7 @@ impl Cluster {
         self.last_link += 1;
         let (link, last) = (self.last_link, wire.last.clone());
         let capability = wire.weather.capability();
-        // With an odd seed, links are sealed, whatever the wire does to their frames.
+        // With an odd seed, links are encrypted, whatever the wire does to their frames.
         let medium = match self.seed % 2 == 1 {
             true => Medium::Network,
             false => Medium::Local,
@@ -205,7 +204,7 @@ impl Cluster {
 }
 
 impl Weather {
-    /// A wire that loses, doubles and reorders frames.
+    /// Returns the faults of a wire that loses, duplicates and reorders frames.
     #[must_use]
     pub fn rough() -> Self {
         Self {

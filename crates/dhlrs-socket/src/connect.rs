@@ -8,12 +8,12 @@ use crate::PortLimits;
 
 use TransportErrorKind::Unavailable;
 
-/// Connects to `port` of the host of `url`, and lets `handshake` make a channel of the connection. A name with several
-/// addresses is tried at each.
+/// Connects to `port` of the host of `url`, and calls `handshake` to turn the connection into a channel. If the host
+/// name resolves to several addresses, each address is tried.
 ///
 /// # Errors
 ///
-/// `Unavailable` if nothing answers within the limit, or the error of `handshake`.
+/// `Unavailable` if nothing answers within the time limit, or the error of `handshake`.
 pub async fn connect<F>(
     url: &TransportUrl,
     port: u16,
@@ -37,7 +37,7 @@ where
     })
 }
 
-/// [`Medium::Local`] if the peer has a loopback address, else [`Medium::Network`].
+/// Returns [`Medium::Local`] if the peer has a loopback address, else [`Medium::Network`].
 pub fn medium(stream: &TcpStream) -> Medium {
     match stream.peer_addr() {
         Ok(peer) if peer.ip().to_canonical().is_loopback() => Medium::Local,

@@ -1,4 +1,4 @@
-//! Handshakes that are under way, and which of them gives way when there are too many.
+//! Pending handshakes, and their eviction when there are too many.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio::task::Id;
 
-/// How long a peer may say nothing before it gives way, in milliseconds. Clients speak first, so only a slow link delays
-/// their first byte.
+/// How long a peer may stay silent before it can be evicted, in milliseconds. Clients send first, so only a slow link
+/// delays their first byte.
 const SILENT_MS_MAX: u64 = 2_000;
 
 /// The handshakes of one listener, the oldest first.
@@ -25,15 +25,15 @@ struct Greeting {
     network: IpAddr,
     began: Instant,
     has_spoken: Arc<AtomicBool>,
-    /// Closed once the handshake is done.
+    /// Signals eviction. Closed once the handshake is done.
     give_way: oneshot::Sender<()>,
 }
 
-/// What a handshake has of its place.
+/// A handshake's handle on its slot.
 pub(crate) struct Place {
     /// Set when the peer has sent its first byte.
     pub(crate) has_spoken: Arc<AtomicBool>,
-    /// Resolves when another one gets the place. Dropped when the handshake is done.
+    /// Resolves when another handshake takes the slot. Dropped when the handshake is done.
     pub(crate) give_way: oneshot::Receiver<()>,
 }
 
@@ -49,7 +49,7 @@ impl Greetings {
         self.greetings.len() >= self.greetings_max
     }
 
-    /// Gives a place to a peer, whose task is what `spawn` starts.
+    /// Assigns a slot to a peer, and starts its task with `spawn`.
     pub(crate) fn enter(&mut self, now: Instant, peer: IpAddr, spawn: impl FnOnce(Place) -> Id) {
         let has_spoken = Arc::new(AtomicBool::new(false));
         let (give_way, told) = oneshot::channel();
@@ -70,8 +70,8 @@ impl Greetings {
         self.greetings.retain(|greeting| greeting.task != task);
     }
 
-    /// Takes a place from a peer that has been silent for too long: the oldest of the network that has the most places.
-    /// `false` if there is none.
+    /// Evicts a peer that has been silent for too long, choosing the oldest such peer in the network that holds the
+    /// most slots. Returns `false` if no peer can be evicted.
     pub(crate) fn make_room(&mut self, now: Instant) -> bool {
         let under_way = || {
             let all = self.greetings.iter().enumerate();
@@ -89,13 +89,13 @@ impl Greetings {
         });
         let first = silent.min_by_key(|(at, greeting)| (Reverse(crowd(greeting)), *at));
         let Some((at, _)) = first else { return false };
-        // If it is done by now, its place is free all the same.
+        // If the handshake has finished by now, its slot is free anyway.
         let _ = self.greetings.remove(at).give_way.send(());
         true
     }
 }
 
-/// What one customer of a provider has: an IPv4 address, or 64 bits of an IPv6 one.
+/// Returns the address range of one customer of a provider: an IPv4 address, or an IPv6 /64 prefix.
 fn network(peer: IpAddr) -> IpAddr {
     match peer.to_canonical() {
         IpAddr::V6(address) => {
@@ -135,7 +135,7 @@ mod tests {
             room
         }
 
-        /// Who gives way once the time is over, as the number of its place.
+        /// Returns the index of the handshake that is evicted once the silence timeout has passed.
         fn gives_way(&mut self) -> Option<usize> {
             self.gives_way_after(SILENT_MS_MAX)
         }

@@ -1,4 +1,4 @@
-//! TCP ports for the transports that run over them: listening within limits, and connecting.
+//! TCP listeners with connection limits, and outgoing connections, for transports that run over TCP.
 //!
 //! ```
 //! use dhlrs_socket::{Arrival, PortLimits};
@@ -19,7 +19,7 @@
 //! # }
 //! ```
 //!
-//! The crate says nothing on a connection. The protocol is the transport's, and its connecting side must speak first.
+//! The crate sends no data itself. The transport defines the protocol, in which the connecting side must send first.
 
 mod connect;
 mod greetings;

@@ -1,17 +1,18 @@
-//! The limits of a port.
+//! The connection limits of a TCP listener.
 
 use std::time::Duration;
 
-/// The limits of a listener, and the time of an attempt on either side.
+/// The limits of a listener, and the timeout for incoming and outgoing connection attempts.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct PortLimits {
     /// Maximum number of open connections.
     pub connections_max: usize,
-    /// Maximum number of handshakes under way. For one more, a peer that has said nothing for two seconds gives way: the
-    /// oldest one of the address that has the most. If there is none, the new one waits until a handshake has ended.
+    /// The maximum number of pending handshakes. At the limit, a peer that has been silent for two seconds is evicted:
+    /// the oldest from the address with the most handshakes. If no peer can be evicted, the new connection waits until
+    /// a handshake ends.
     pub handshakes_max: usize,
-    /// Maximum time of an attempt, from the name to the open channel.
+    /// The timeout for a connection attempt, from name resolution until the channel is open.
     pub handshake_max: Duration,
 }
 
@@ -23,7 +24,8 @@ impl PortLimits {
         handshake_max: Duration::from_secs(10),
     };
 
-    /// Takes some more connections than the node takes links, so that the node can give the reason of a refusal.
+    /// Sets the connection limit slightly above the node's link limit, so that the node can tell excess peers why they
+    /// are refused.
     #[doc(hidden)]
     pub fn fit(&mut self, links: Option<usize>) {
         if let Some(links) = links {

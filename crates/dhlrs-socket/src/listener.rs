@@ -15,13 +15,13 @@ use tokio::time::{sleep, timeout};
 use crate::PortLimits;
 use crate::greetings::{Greetings, Place};
 
-/// Attempts that wait to be accepted, at most.
+/// The maximum number of connection attempts that wait to be accepted.
 const BACKLOG_MAX: usize = 16;
 
 /// How long to wait when the operating system has no more sockets, in milliseconds.
 const ACCEPT_RETRY_MS: u64 = 100;
 
-/// How often to look for a peer that gives way while all places are taken, in milliseconds.
+/// How often to look for a peer to evict while all slots are taken, in milliseconds.
 const PLACE_RETRY_MS: u64 = 100;
 
 type Attempt = Result<Box<dyn Channel>, TransportError>;
@@ -36,12 +36,13 @@ pub struct Arrival {
     pub peer: SocketAddr,
     /// The first byte of the stream. `None`: the peer has hung up.
     pub first_byte: Option<u8>,
-    /// The channel keeps this permit while it lives. `None`: the listener is full, and the handshake must refuse the peer.
+    /// The channel keeps this permit until it is dropped. `None`: the listener is full, and the handshake must refuse
+    /// the peer.
     pub permit: Option<OwnedSemaphorePermit>,
 }
 
-/// Listens at `port` of the host of `url`. `handshake` makes a channel of each connection. Its errors must not be `Closed`,
-/// which says that the listener has ended.
+/// Listens at `port` of the host of `url`. `handshake` turns each connection into a channel. `handshake` must not fail
+/// with `Closed`, because that error means that the listener has ended.
 ///
 /// # Errors
 ///
@@ -117,7 +118,7 @@ impl Listener for PortListener {
 
     async fn accept(&self) -> Attempt {
         self.incoming.lock().await.recv().await.unwrap_or_else(|| {
-            let detail = format!("{}: the listener has ended", self.url);
+            let detail = format!("{}: the listener has stopped", self.url);
             Err(TransportError::new(TransportErrorKind::Closed, detail))
         })
     }
@@ -141,7 +142,7 @@ where
     H: Fn(Arrival) -> F + Clone + Send + Sync + 'static,
     F: Future<Output = Attempt> + Send + 'static,
 {
-    // The handshakes are in a set that ends with this future.
+    // Accepts connections. Dropping this future aborts all pending handshakes.
     async fn keep(self, tcp: TcpListener, attempts: mpsc::Sender<Attempt>) {
         let mut handshakes = JoinSet::new();
         let mut greetings = Greetings::new(self.limits.handshakes_max);
@@ -165,7 +166,7 @@ where
                     Err(err) => {
                         let detail = format!("cannot accept a connection: {err}");
                         let kind = TransportErrorKind::Unavailable;
-                        // If nobody takes these reports, one less is no loss.
+                        // If these reports are not being read, dropping one is harmless.
                         let _ = attempts.try_send(Err(TransportError::caused_by(kind, detail, err)));
                         sleep(Duration::from_millis(ACCEPT_RETRY_MS)).await;
                     }
@@ -190,12 +191,12 @@ where
             Ok(()) = give_way => {
                 let detail = format!("{peer}: it sent nothing, and was dropped to make room for other connections");
                 let kind = TransportErrorKind::Unavailable;
-                // Many may go at once, and nobody needs to hear of each.
+                // Many connections may be dropped at once, so losing some reports is acceptable.
                 let _ = attempts.try_send(Err(TransportError::new(kind, detail)));
                 return;
             }
         };
-        // Fails when the listener is gone, and then nobody asks.
+        // This fails only if the listener has been dropped.
         let _ = attempts.send(attempt).await;
     }
 
@@ -217,7 +218,7 @@ where
         has_spoken: &AtomicBool,
         permit: Option<OwnedSemaphorePermit>,
     ) -> Attempt {
-        // `Closed` would say that the listener has ended.
+        // Do not report `Closed`, which would mean that the listener has ended.
         let hung_up = |err: std::io::Error| {
             let detail = format!("{peer}: {err}");
             TransportError::caused_by(TransportErrorKind::Unavailable, detail, err)
@@ -236,7 +237,7 @@ where
     }
 }
 
-/// The task that has ended, however that was.
+/// Returns the id of a finished task, whether it completed, panicked or was cancelled.
 fn id(ended: Result<(Id, ()), JoinError>) -> Id {
     ended.map_or_else(|err| err.id(), |(id, ())| id)
 }

@@ -1,11 +1,15 @@
-//! The folder `attributions` of a store: opaque notes for ranges of a replica's events.
+//! The directory `attributions` of a store: opaque notes for ranges of a replica's events.
 //!
-//! `N.spans` has the ranges that begin at stamp N or later. An entry has a length (2 bytes), a body, and a checksum (4) that
-//! continues the one before it. The body has the last stamp of a range, its first stamp and its feed (8 bytes each), and the
-//! note. A body with only the last stamp extends the range before it. Numbers are little-endian.
+//! `N.spans` contains the ranges that begin at timestamp N or later. An entry consists of a length (2 bytes), a body,
+//! and a checksum (4 bytes) seeded with the previous checksum. The body contains the last timestamp of a range, its
+//! first timestamp and its feed (8 bytes each), and the note. A body with only the last timestamp extends the previous
+//! range. Numbers are little-endian.
 //!
-//! The log does not need these files, so they are never synced, and earlier versions can ignore them. Each range has an end.
-//! So a lost entry leaves events without a note, and never with the note of other events.
+//! If history is kept, the empty file `B-N.needs` records that the checkpoint of batch B contains no locally written
+//! event before timestamp N.
+//!
+//! The log does not need these files, so they are never synced, and earlier versions can ignore them. Each range has an
+//! explicit end, so a lost entry leaves events without a note, and never with the note of other events.
 
 #![expect(
     clippy::missing_errors_doc,
@@ -22,12 +26,13 @@ use crate::frame::{Fields, checksum};
 use crate::segment::{number, numbered};
 use crate::vfs::{Vfs, VfsFile};
 
-/// The size at which a file takes no further entry. A lookup reads whole files.
+/// The size at which a file accepts no more entries. A lookup reads whole files.
 const FILE_BYTES: usize = 128 << 10;
-/// The most files of one store. A further one replaces the oldest.
+/// The maximum number of files per store. At the limit, a new file replaces the oldest.
 const FILES_MAX: usize = 2_048;
 const SUFFIX: &str = ".spans";
-/// The checksum before the first entry. It is not 0, so that zeros are no entry.
+const NEEDS_SUFFIX: &str = ".needs";
+/// The checksum before the first entry. It is not 0, so that a run of zeros is not a valid entry.
 const SEED: u32 = 1;
 
 /// Consecutive events of one feed, and their note.
@@ -39,7 +44,7 @@ pub struct NotedSpan<N> {
     pub note: N,
 }
 
-/// The files of one store. They can be read beside their writer.
+/// The attribution files of one store. They can be read while the writer appends.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct AttributionFiles<V> {
@@ -47,7 +52,7 @@ pub struct AttributionFiles<V> {
     dir: PathBuf,
 }
 
-/// The one writer of [`AttributionFiles`]. It touches no file before its first entry.
+/// The only writer of [`AttributionFiles`]. It touches no file before its first entry.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct AttributionWriter<V: Vfs> {
@@ -59,7 +64,7 @@ pub struct AttributionWriter<V: Vfs> {
 #[derive(Debug)]
 struct OpenFile<F> {
     file: F,
-    /// The stamps for which a lookup reads this file.
+    /// The timestamps for which a lookup reads this file.
     stamps: Range<u64>,
     end: End,
     /// Entries that are not written yet.
@@ -86,7 +91,7 @@ impl<V: Vfs> AttributionFiles<V> {
         }
     }
 
-    /// The note of each event, which is given by its feed and its stamp. It reads at most one file for an event.
+    /// Returns the note for each event, identified by feed and timestamp. Reads at most one file per event.
     pub fn find(&self, events: &[(u64, u64)]) -> io::Result<Vec<Option<Vec<u8>>>> {
         let firsts = self.firsts()?;
         let mut by_file = BTreeMap::<u64, Vec<usize>>::new();
@@ -113,7 +118,7 @@ impl<V: Vfs> AttributionFiles<V> {
         Ok(notes)
     }
 
-    /// The first stamp of each file, ascending.
+    /// Returns the first timestamp of each file, ascending.
     fn firsts(&self) -> io::Result<Vec<u64>> {
         let entries = match self.vfs.list(&self.dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -132,7 +137,7 @@ impl<V: Vfs> AttributionFiles<V> {
         self.dir.join(numbered(first, SUFFIX))
     }
 
-    /// Opens the file for a stamp. It is the newest one, unless the clock of the replica has gone back.
+    /// Opens the file for a timestamp. This is the newest file, unless the clock of the replica has moved backwards.
     fn open(&self, stamp: u64) -> io::Result<OpenFile<V::File>> {
         let firsts = self.firsts()?;
         let (earlier, later) = split(&firsts, stamp);
@@ -168,7 +173,8 @@ impl<V: Vfs> AttributionFiles<V> {
 }
 
 impl<V: Vfs> AttributionWriter<V> {
-    /// Appends spans with one write to each file. A flag says that its span continues the one before it, with the same note.
+    /// Appends spans with one write to each file. If a span's flag is set, the span extends the previous span, with the
+    /// same note.
     pub fn append<N: AsRef<[u8]>>(
         &mut self,
         spans: impl IntoIterator<Item = (NotedSpan<N>, bool)>,
@@ -195,7 +201,29 @@ impl<V: Vfs> AttributionWriter<V> {
         Ok(())
     }
 
-    /// Deletes the files that end before a stamp.
+    /// Records that the checkpoint of `batch` contains no locally written event before `stamp`. Then deletes the files
+    /// that are not needed for batch `oldest` or later batches.
+    pub fn follow_history(&mut self, batch: u64, stamp: u64, oldest: u64) -> io::Result<()> {
+        let AttributionFiles { vfs, dir } = self.files.clone();
+        match vfs.create_private(&dir.join(format!("{batch}-{stamp}{NEEDS_SUFFIX}"))) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+            _ => {}
+        }
+        let parse = |name: &str| -> Option<(u64, u64)> {
+            let (batch, stamp) = name.strip_suffix(NEEDS_SUFFIX)?.split_once('-')?;
+            batch.parse().ok().zip(stamp.parse().ok())
+        };
+        for entry in vfs.list(&dir)? {
+            if let Some((_, stamp)) = parse(&entry.name).filter(|(batch, _)| *batch <= oldest) {
+                self.remove_before(stamp)?;
+                vfs.remove(&dir.join(&entry.name))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes the files that end before a timestamp.
     pub fn remove_before(&mut self, stamp: u64) -> io::Result<()> {
         self.open = None;
         let firsts = self.files.firsts()?;
@@ -249,20 +277,20 @@ impl End {
     }
 }
 
-/// The files that begin at or before a stamp, and the later ones.
+/// Splits the files into two lists: files that begin at or before `stamp`, and later files.
 fn split(firsts: &[u64], stamp: u64) -> (&[u64], &[u64]) {
     firsts.split_at(firsts.partition_point(|first| *first <= stamp))
 }
 
 fn read(file: &mut impl VfsFile) -> io::Result<Vec<u8>> {
-    // The last entry reaches beyond the limit.
+    // The last entry can extend beyond `FILE_BYTES`.
     let mut bytes = vec![0; 2 * FILE_BYTES];
     let len_bytes = file.read_at(0, &mut bytes)?;
     bytes.truncate(len_bytes);
     Ok(bytes)
 }
 
-/// The spans of a file, up to its first invalid entry.
+/// Returns the spans of a file, up to its first invalid entry.
 fn parse(file: &[u8]) -> (Vec<NotedSpan<&[u8]>>, End) {
     let mut spans: Vec<NotedSpan<&[u8]>> = Vec::new();
     let mut end = End::START;
@@ -300,7 +328,7 @@ mod tests {
         }
     }
 
-    /// The first letter of each note, or `-`.
+    /// Returns the first letter of each note, or `-`.
     fn letters(
         files: &AttributionFiles<MemoryVfs>,
         stamps: impl IntoIterator<Item = u64>,
@@ -395,5 +423,28 @@ mod tests {
         files.clone().into_writer().append(spans).unwrap();
         let firsts = files.firsts().unwrap();
         assert_eq!((firsts.len(), firsts[0]), (FILES_MAX, 1));
+    }
+
+    #[test]
+    fn notes_last_as_long_as_the_history_has_their_events() {
+        let files = files();
+        let mut writer = files.clone().into_writer();
+        // Three such notes fill a file.
+        let note = vec![7; FILE_BYTES / 3];
+        let spans = (1..=9).map(|stamp| {
+            (
+                NotedSpan {
+                    feed: 1,
+                    stamps: stamp..=stamp,
+                    note: &note,
+                },
+                false,
+            )
+        });
+        writer.append(spans).unwrap();
+        for (batch, stamp, oldest, left) in [(10, 5, 0, 1), (20, 8, 10, 4), (30, 9, 20, 7)] {
+            writer.follow_history(batch, stamp, oldest).unwrap();
+            assert_eq!(files.firsts().unwrap()[0], left);
+        }
     }
 }

@@ -5,8 +5,8 @@
 //! DIR/HASH.SIZE.part   the first pieces of one that is still coming
 //! ```
 //!
-//! A blob gets its name when it is whole and on disk. What came of a partial one is checked again, piece by
-//! piece, when it goes on, so it needs no record of its own.
+//! A blob gets its final file name once it is complete and on disk. When a transfer resumes, the partial file is verified
+//! again piece by piece, so progress needs no separate record.
 
 mod inspection;
 mod partial;
@@ -28,24 +28,25 @@ use crate::segment::{remove, sync_dir};
 use crate::vfs::{Vfs, VfsFile};
 
 const PART_EXTENSION: &str = "part";
-/// Blobs that may be coming in at once. The one that waited longest has to begin again for one more.
+/// The maximum number of blobs being received at once. An additional transfer evicts the least recently used transfer,
+/// which must then begin again.
 pub const PARTIAL_BLOBS_MAX: usize = 16;
-/// How long a partial blob keeps room for what is still to come of it without getting a piece.
+/// How long a partial blob keeps its reserved space without receiving a piece.
 pub const PARTIAL_IDLE_MS: u64 = 30_000;
-/// Outlines that are remembered, of at most 512 KiB each.
+/// The maximum number of cached outlines. Each is at most 512 KiB.
 const OUTLINES_MAX: usize = 16;
 
-/// How much room the blobs of one store may take.
+/// The disk space limits for the blobs of one store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BlobLimits {
-    /// The largest blob that is taken; never more than [`BLOB_BYTES_MAX`].
+    /// The largest blob that is accepted; never more than [`BLOB_BYTES_MAX`].
     pub blob_bytes_max: u64,
-    /// All blobs together, those that are coming in at their full size.
+    /// The limit for all blobs together. A partial blob counts at its full size.
     pub all_bytes_max: u64,
 }
 
 impl Default for BlobLimits {
-    /// A blob of up to 4 GiB, and 16 GiB in all.
+    /// Allows up to 4 GiB per blob, and 16 GiB in total.
     fn default() -> Self {
         Self {
             blob_bytes_max: BLOB_BYTES_MAX,
@@ -54,7 +55,7 @@ impl Default for BlobLimits {
     }
 }
 
-/// The blobs of one store: whole ones to read, partial ones that grow piece by piece.
+/// The blobs of one store. Complete blobs can be read, and partial blobs grow as pieces arrive.
 ///
 /// ```
 /// use dhlrs_blob::OutlineBuilder;
@@ -77,19 +78,19 @@ pub struct Blobs<V: Vfs> {
     dir: PathBuf,
     limits: BlobLimits,
     has_dir: bool,
-    /// Bytes of all files but those of `partials`.
+    /// The total size of all files, excluding the files of `partials`.
     settled_bytes: u64,
-    /// Those that are coming in, the one that was touched last at the end.
+    /// The blobs being received, the most recently used last.
     partials: Vec<Partial<V::File>>,
-    /// Of whole blobs, the one that was asked for last at the end.
+    /// The outlines of complete blobs, the most recently used last.
     outlines: Vec<Outline>,
 }
 
 impl<V: Vfs> Blobs<V> {
-    /// The blobs in `dir`, which is made when the first one comes.
+    /// Opens the blobs in `dir`. The directory is created when the first blob arrives.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn open(vfs: V, dir: impl Into<PathBuf>, limits: BlobLimits) -> Result<Self, StorageError> {
         let mut blobs = Self {
             vfs,
@@ -105,7 +106,8 @@ impl<V: Vfs> Blobs<V> {
             Err(error) => return Err(StorageError::io("list", &blobs.dir, error)),
             Ok(_) => {}
         }
-        // A name that a crash left may not be durable yet, and a blob that is seen counts as kept.
+        // After a crash, a directory entry may not be durable yet. Sync it, because every visible
+        // blob is treated as stored.
         make_dir(&blobs.vfs, &blobs.dir)?;
         sync_dir(&blobs.vfs, &blobs.dir)?;
         blobs.has_dir = true;
@@ -113,19 +115,19 @@ impl<V: Vfs> Blobs<V> {
         Ok(blobs)
     }
 
-    /// Whether a blob is here, whole.
+    /// Returns whether the complete blob is stored.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn has(&self, id: BlobId) -> Result<bool, StorageError> {
         Ok(self.open_whole(id)?.is_some())
     }
 
-    /// The outline of a blob that is here, whole. Reads all of it the first time.
+    /// Returns the outline of a complete blob. The first call reads the whole blob.
     ///
     /// # Errors
-    /// `Corrupt` if it is not what its name says: it is a partial blob from then on, whole up to the first
-    /// damaged piece, and goes on from there. What the file system reports.
+    /// `Corrupt` if the content does not match the blob's id. The blob then becomes partial: it is valid up to the first
+    /// damaged piece, and a transfer resumes there. Also any file system error.
     pub fn outline(&mut self, id: BlobId) -> Result<Option<Outline>, StorageError> {
         let path = self.path(id);
         let Some(mut file) = self.open_whole(id)? else {
@@ -145,10 +147,10 @@ impl<V: Vfs> Blobs<V> {
         }
     }
 
-    /// A piece of a blob that is here, or that is coming in and has got as far.
+    /// Reads a piece of a complete blob, or an already received piece of a partial blob.
     ///
     /// # Errors
-    /// As [`outline`](Self::outline).
+    /// Fails like [`outline`](Self::outline).
     pub fn piece(&mut self, id: BlobId, index: u32) -> Result<Option<Vec<u8>>, StorageError> {
         if let Some(at) = self.partial(id) {
             return self.partials[at].piece(index);
@@ -161,21 +163,21 @@ impl<V: Vfs> Blobs<V> {
         let outline = self.outlines.iter().find(|one| one.id() == id);
         match outline {
             _ if bytes.is_empty() && index > 0 => Ok(None),
-            // Without an outline it is the receiver who finds out.
+            // Without an outline, only the receiver can detect corruption.
             Some(outline) if !outline.fits(index, &bytes) => Err(self.set_aside(id)?),
             _ => Ok(Some(bytes)),
         }
     }
 
-    /// Prepares for the pieces of a blob and says how many are here already: all of them, if it is whole or
-    /// empty. Checks those that an earlier attempt left, and a whole blob as [`outline`](Self::outline) does: one
-    /// that is damaged goes on from the first damaged piece.
+    /// Prepares to receive a blob, and returns the number of pieces already stored: all of them, if the blob is complete or
+    /// empty. Verifies the pieces of an earlier attempt, and verifies a complete blob as [`outline`](Self::outline) does. A
+    /// damaged blob resumes from its first damaged piece.
     ///
-    /// `now_ms` is the time of a clock that never goes back. Where room is short, partial blobs that got no piece
-    /// for [`PARTIAL_IDLE_MS`] are given up.
+    /// `now_ms` is monotonic time. If space is short, partial blobs that have received no piece for
+    /// [`PARTIAL_IDLE_MS`] are discarded.
     ///
     /// # Errors
-    /// `TooLarge`, `OverQuota`; what the file system reports.
+    /// `TooLarge`, `OverQuota`; any file system error.
     pub fn begin(&mut self, now_ms: u64, outline: &Outline) -> Result<u32, StorageError> {
         let id = outline.id();
         if let Some(at) = self.partial(id) {
@@ -184,7 +186,7 @@ impl<V: Vfs> Blobs<V> {
         match self.outline(id) {
             Ok(Some(_)) => return Ok(outline.piece_count()),
             Ok(None) => {}
-            // It is a partial one now.
+            // The damaged blob has become a partial blob.
             Err(error) if error.is_damage() => {}
             Err(error) => return Err(error),
         }
@@ -213,16 +215,16 @@ impl<V: Vfs> Blobs<V> {
         let partial = Partial::resume(now_ms, file, path, outline.clone())?;
         self.settled_bytes = self.settled_bytes.saturating_sub(old_bytes);
         self.partials.push(partial);
-        // The last piece may have come without the name.
+        // An earlier attempt may have written the last piece without renaming the file.
         self.finish_if_whole(id, outline.piece_count())
     }
 
-    /// Takes the next piece of a blob that was begun; says how many are here then. With the last one the
-    /// blob is whole and on disk when this returns. A piece that is here already changes nothing, and one that
-    /// is too early is not taken: the answer says which comes next.
+    /// Stores the next piece of a blob that was begun, and returns the number of stored pieces,
+    /// which is also the index of the next one. After the last piece, the blob is complete and
+    /// durable. Duplicate and out-of-order pieces are ignored.
     ///
     /// # Errors
-    /// `NotBegun` also after an earlier error, `BadPiece`; what the file system reports.
+    /// `NotBegun` if the transfer was not begun or an earlier error aborted it, `BadPiece`, or any file system error.
     pub fn put(
         &mut self,
         now_ms: u64,
@@ -232,7 +234,7 @@ impl<V: Vfs> Blobs<V> {
     ) -> Result<u32, StorageError> {
         let Some(at) = self.partial(id) else {
             let path = self.part_path(id);
-            let detail = "this blob was not begun, or has to begin again";
+            let detail = "the transfer of this blob was not started, or must be restarted";
             return Err(StorageError::new(StorageErrorKind::NotBegun, &path, detail));
         };
         let partial = &mut self.partials[at];
@@ -249,7 +251,7 @@ impl<V: Vfs> Blobs<V> {
             ));
         }
         if let Err(error) = partial.append(now_ms, bytes) {
-            // What was written of it is found out when it begins again.
+            // The pieces already written are found again when the transfer resumes.
             let partial = self.partials.remove(at);
             self.settled_bytes += partial.len_bytes();
             return Err(error);
@@ -257,10 +259,10 @@ impl<V: Vfs> Blobs<V> {
         self.finish_if_whole(id, pieces)
     }
 
-    /// The whole blobs, in the order of their hashes.
+    /// Returns the complete blobs, sorted by hash.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn list(&self) -> Result<Vec<BlobId>, StorageError> {
         let mut ids = Vec::new();
         for path in files(&self.vfs, &self.dir)? {
@@ -275,10 +277,10 @@ impl<V: Vfs> Blobs<V> {
         Ok(ids)
     }
 
-    /// Deletes a whole blob. After a loss of power it may be there again.
+    /// Deletes a complete blob. The blob may reappear after a power loss.
     ///
     /// # Errors
-    /// `Missing`; what the file system reports.
+    /// `Missing`; any file system error.
     pub fn remove(&mut self, id: BlobId) -> Result<(), StorageError> {
         let suffix = format!(".{}", self.vfs.wall_ms().unwrap_or(0));
         retire(
@@ -292,7 +294,7 @@ impl<V: Vfs> Blobs<V> {
         Ok(())
     }
 
-    /// Gives a blob its name once its last piece is there.
+    /// Renames a blob to its final name once its last piece is stored.
     fn finish_if_whole(&mut self, id: BlobId, pieces: u32) -> Result<u32, StorageError> {
         let Some(at) = self.partial(id) else {
             return Ok(0);
@@ -304,7 +306,8 @@ impl<V: Vfs> Blobs<V> {
         let mut partial = self.partials.remove(at);
         let (from, to) = (self.part_path(id), self.path(id));
         if let Err(error) = partial.sync() {
-            // The system may have marked the lost bytes clean: they would look good to the next attempt.
+            // Delete the file: the OS may have marked the unwritten pages clean, so the next attempt would consider
+            // them valid.
             let _ = self.vfs.remove(&from);
             return Err(error);
         }
@@ -313,7 +316,7 @@ impl<V: Vfs> Blobs<V> {
             return Err(StorageError::io("rename a file to", &to, error));
         }
         let named = match sync_dir(&self.vfs, &self.dir) {
-            // Most file systems save the name with the file then.
+            // Without directory syncs, most file systems persist the name when the file is synced.
             Ok(false) => partial.sync(),
             synced => synced.map(drop),
         };
@@ -326,7 +329,7 @@ impl<V: Vfs> Blobs<V> {
         Ok(pieces)
     }
 
-    /// Checks the limits. What nobody goes on with goes first.
+    /// Checks the limits. Abandoned partial blobs are deleted first to make room.
     fn make_room(&mut self, now_ms: u64, outline: &Outline) -> Result<(), StorageError> {
         let (bytes, limit) = (outline.size_bytes(), self.limits.blob_bytes_max);
         if bytes > limit {
@@ -334,7 +337,7 @@ impl<V: Vfs> Blobs<V> {
             return Err(StorageError::new(kind, &self.dir, "a blob is"));
         }
         let own = self.part_path(outline.id());
-        // What there is of it counts once.
+        // Do not count the existing part of this blob twice.
         let own_bytes = match open_file(&self.vfs, &own)? {
             Some(mut file) => len_bytes(&mut file, &own)?,
             None => 0,
@@ -343,7 +346,7 @@ impl<V: Vfs> Blobs<V> {
         if self.has_room(added_bytes) {
             return Ok(());
         }
-        // Somebody may have taken blobs away.
+        // Blobs may have been deleted by another program.
         self.count()?;
         if self.has_room(added_bytes) {
             return Ok(());
@@ -360,7 +363,8 @@ impl<V: Vfs> Blobs<V> {
             let Some(idle) = partials.position(|one| one.is_idle(now_ms)) else {
                 return Err(self.over_quota(bytes, own_bytes));
             };
-            // Gone from the list even if its file stays: that is counted and removed next time.
+            // Remove the partial blob from the list even if the deletion fails. The next call counts and deletes the
+            // leftover file.
             let idle = self.partials.remove(idle);
             self.settled_bytes += idle.len_bytes();
             remove(&self.vfs, idle.path())?;
@@ -388,20 +392,20 @@ impl<V: Vfs> Blobs<V> {
         self.settled_bytes + coming
     }
 
-    /// Counts what is in the directory.
+    /// Recounts the contents of the directory.
     fn count(&mut self) -> Result<(), StorageError> {
         self.settled_bytes = all_bytes(&self.vfs, self.settled()?)?;
         Ok(())
     }
 
-    /// All files but those of `partials`.
+    /// Lists all files except the files of `partials`.
     fn settled(&self) -> Result<Vec<PathBuf>, StorageError> {
         let mut paths = files(&self.vfs, &self.dir)?;
         paths.retain(|path| self.partials.iter().all(|one| one.path() != path));
         Ok(paths)
     }
 
-    /// Makes a damaged blob a partial one, and says what is wrong with it.
+    /// Turns a damaged blob into a partial one, and returns the error that describes the damage.
     fn set_aside(&mut self, id: BlobId) -> Result<StorageError, StorageError> {
         self.outlines.retain(|outline| outline.id() != id);
         let (from, to) = (self.path(id), self.part_path(id));
@@ -411,7 +415,7 @@ impl<V: Vfs> Blobs<V> {
     }
 
     fn remember(&mut self, outline: Outline) {
-        // Its file may have been deleted, and have come again.
+        // The blob may have been deleted and received again.
         self.outlines.retain(|one| one.id() != outline.id());
         if self.outlines.len() >= OUTLINES_MAX {
             self.outlines.remove(0);
@@ -419,7 +423,7 @@ impl<V: Vfs> Blobs<V> {
         self.outlines.push(outline);
     }
 
-    /// Where a blob that is coming in stands, which is the end from now on.
+    /// Moves a partial blob to the end of the list, and returns its index.
     fn partial(&mut self, id: BlobId) -> Option<usize> {
         let mut partials = self.partials.iter();
         let at = partials.position(|one| one.outline().id() == id)?;
@@ -428,7 +432,7 @@ impl<V: Vfs> Blobs<V> {
         Some(self.partials.len() - 1)
     }
 
-    /// Opens a blob if it is here and as long as it should be.
+    /// Opens a blob if it exists and has the expected size.
     fn open_whole(&self, id: BlobId) -> Result<Option<V::File>, StorageError> {
         let path = self.path(id);
         let Some(mut file) = open_file(&self.vfs, &path)? else {
@@ -461,7 +465,7 @@ fn len_bytes(file: &mut impl VfsFile, path: &Path) -> Result<u64, StorageError> 
     len.map_err(|error| StorageError::io("read the length of", path, error))
 }
 
-/// The bytes of a piece; fewer, or none, where the file ends.
+/// Reads a piece. The result is short or empty if the file ends early.
 fn read_piece(file: &mut impl VfsFile, path: &Path, index: u32) -> Result<Vec<u8>, StorageError> {
     let mut bytes = vec![0; PIECE_BYTES];
     let read = file.read_at(u64::from(index) * PIECE_BYTES as u64, &mut bytes);
@@ -470,7 +474,7 @@ fn read_piece(file: &mut impl VfsFile, path: &Path, index: u32) -> Result<Vec<u8
     Ok(bytes)
 }
 
-/// The outline of a whole file; `None` if that is too large for a blob.
+/// Returns the outline of a whole file; `None` if the file is too large for a blob.
 fn read_outline(file: &mut impl VfsFile, path: &Path) -> Result<Option<Outline>, StorageError> {
     let mut outline = OutlineBuilder::new();
     for index in 0.. {

@@ -6,7 +6,7 @@
 //! trailer  0xFFFFFFFF · checksum u32 · chunks u64
 //! ```
 //!
-//! Each checksum starts from the one before it.
+//! Each checksum is seeded with the previous checksum.
 
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ use crate::position::LogPosition;
 use crate::segment::{Publisher, check_preamble, checkpoint_path, preamble};
 use crate::vfs::{Vfs, VfsFile};
 
-/// The most that one chunk of a checkpoint holds.
+/// The maximum size of one checkpoint chunk.
 pub const CHUNK_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 const MAGIC: [u8; 8] = *b"dhlrschk";
@@ -24,8 +24,8 @@ const HEADER_BYTES: usize = 44;
 const TRAILER_MARK: u32 = u32::MAX;
 const WRITE_BYTES: usize = 256 * 1024;
 
-/// Writes one checkpoint, chunk by chunk. Dropped before [`finish`](Self::finish), or once that has
-/// failed, it leaves nothing and takes no room.
+/// Writes one checkpoint, chunk by chunk. The file is deleted if the writer is dropped before
+/// [`finish`](Self::finish), or if that call fails.
 pub struct CheckpointWriter<V: Vfs> {
     publisher: Publisher<V>,
     dir: PathBuf,
@@ -58,10 +58,11 @@ impl<V: Vfs> CheckpointWriter<V> {
         })
     }
 
-    /// Adds a chunk. Small ones are gathered into larger writes.
+    /// Adds a chunk. Small chunks are combined into larger writes.
     ///
     /// # Errors
-    /// `TooLarge` above [`CHUNK_BYTES_MAX`]; what the file system reports. Drop it then, and begin again.
+    /// `TooLarge` above [`CHUNK_BYTES_MAX`]; any file system error. After an error, drop the writer and start a new
+    /// checkpoint.
     pub fn push(&mut self, chunk: &[u8]) -> Result<(), StorageError> {
         let bytes = chunk.len() as u64;
         if bytes > CHUNK_BYTES_MAX {
@@ -84,11 +85,11 @@ impl<V: Vfs> CheckpointWriter<V> {
         Ok(())
     }
 
-    /// Makes the checkpoint count. Until this returns, and after an error, a recovery uses the
-    /// one before it or this one, and both give the same state.
+    /// Commits the checkpoint. Until this succeeds, recovery may use either this checkpoint or the
+    /// previous one; both lead to the same state.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn finish(mut self) -> Result<LogPosition, StorageError> {
         let (mark, chunks) = (TRAILER_MARK.to_le_bytes(), self.chunks.to_le_bytes());
         let checksum = checksum(self.checksum, &[&mark, &chunks]);
@@ -114,7 +115,7 @@ pub(crate) fn path(dir: &Path, covers: u64) -> PathBuf {
     checkpoint_path(dir, covers)
 }
 
-/// Reads a checkpoint to its end.
+/// Verifies a checkpoint by reading it completely.
 pub(crate) fn verify<V: Vfs>(
     vfs: &V,
     dir: &Path,
@@ -126,15 +127,15 @@ pub(crate) fn verify<V: Vfs>(
     Ok(())
 }
 
-/// The chunks of one checkpoint, read from its file. After an error it ends.
+/// The chunks of one checkpoint, read from its file. Iteration ends after an error.
 #[doc(hidden)]
 pub struct CheckpointChunks<V: Vfs>(Option<CheckpointReader<V>>);
 
 impl<V: Vfs> CheckpointChunks<V> {
-    /// Opens the checkpoint at `covers` of the log with this directory and id. It does not need the open log.
+    /// Opens the checkpoint at `covers` of the log with this directory and id. The log does not have to be open.
     ///
     /// # Errors
-    /// `Missing` if it was pruned; `Corrupt`; what the file system reports.
+    /// `Missing` if the checkpoint was pruned; `Corrupt`; any file system error.
     pub fn open(
         vfs: &V,
         dir: &Path,
@@ -168,7 +169,7 @@ pub(crate) struct CheckpointReader<V: Vfs> {
     file: V::File,
     path: PathBuf,
     len: u64,
-    // Where `buffer[taken..]` begins in the file.
+    // The file offset of `buffer[taken..]`.
     offset: u64,
     buffer: Vec<u8>,
     taken: usize,
@@ -220,7 +221,7 @@ impl<V: Vfs> CheckpointReader<V> {
         Ok(reader)
     }
 
-    /// Goes to the next chunk; `false` once the trailer has been checked.
+    /// Advances to the next chunk. Returns `false` once the trailer has been checked.
     pub(crate) fn advance(&mut self) -> Result<bool, StorageError> {
         let at = self.offset;
         let mut fields = Fields(self.take(8)?);
@@ -254,7 +255,7 @@ impl<V: Vfs> CheckpointReader<V> {
         Ok(true)
     }
 
-    /// The chunk that `advance` went to.
+    /// Returns the chunk that `advance` last read.
     pub(crate) fn chunk(&self) -> &[u8] {
         let start = self.taken.saturating_sub(self.chunk_bytes);
         self.buffer.get(start..self.taken).unwrap_or_default()
@@ -271,7 +272,7 @@ impl<V: Vfs> CheckpointReader<V> {
                 return Err(StorageError::corrupt(
                     &self.path,
                     self.offset,
-                    "it ends too early",
+                    "unexpected end of input",
                 ));
             }
             let size = count.max(WRITE_BYTES).min(held + unread);
@@ -288,7 +289,7 @@ impl<V: Vfs> CheckpointReader<V> {
             return Err(StorageError::corrupt(
                 &self.path,
                 self.offset,
-                "it ends too early",
+                "unexpected end of input",
             ));
         };
         self.taken += count;

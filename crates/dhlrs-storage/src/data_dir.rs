@@ -1,6 +1,7 @@
 //! The data directory of a node: format, lock, and a log for each store.
 
 mod backup;
+mod walk;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,9 +11,9 @@ use crate::attributions::AttributionFiles;
 use crate::blobs::{BlobInspection, BlobLimits, Blobs, blob_bytes, inspect_blobs};
 use crate::deferral::Deferral;
 use crate::error::{StorageError, StorageErrorKind};
-use crate::file_names::{BLOBS, FORMAT, IDENTITY, LOCK, NAMES, STORES};
+use crate::file_names::{BLOBS, FORMAT, IDENTITY, LOCK, STORES};
 use crate::frame::checksum;
-use crate::history::LogHistory;
+use crate::history::{KeptHistory, LogHistory};
 use crate::inspection::{Inspection, inspect, log_bytes};
 use crate::log::{Log, LogOptions, make_dir};
 use crate::newest;
@@ -25,9 +26,9 @@ use crate::store_name::{GOES_ON, STORE_NAME_BYTES_MAX, escape, unescape};
 use crate::vfs::{LockAttempt, Vfs, VfsEntry, VfsFile};
 
 const FORMAT_BYTES_MAX: usize = 64;
-const NAMES_BYTES_MAX: u64 = 4 << 20;
+const LIST_BYTES_MAX: u64 = 4 << 20;
 
-/// The data directory of one node, held by this process alone.
+/// The data directory of one node, locked exclusively by this process.
 ///
 /// ```text
 /// DIR/FORMAT                 the format version
@@ -43,16 +44,16 @@ pub struct DataDir<V: Vfs> {
     vfs: V,
     dir: PathBuf,
     syncs_names: bool,
-    /// `None`: it is only read, beside the process that has it.
+    /// `None`: the directory is opened read-only, and another process may hold the lock.
     lock: Option<Arc<V::Lock>>,
 }
 
 impl<V: Vfs> DataDir<V> {
-    /// Takes the directory, making it if it is missing, the directories above it included.
+    /// Opens and locks the directory. Creates it and its parents if they are missing.
     ///
     /// # Errors
-    /// `Locked` if another process has it, `VersionTooNew`, `Missing` if it holds stores but no
-    /// format, `Corrupt` if that cannot be read, or what the file system reports.
+    /// `Locked` if another process holds the lock, `VersionTooNew`, `Missing` if the directory contains stores but no
+    /// format file, `Corrupt` if the format file cannot be read, or any file system error.
     pub fn open(vfs: V, dir: impl Into<PathBuf>) -> Result<Self, StorageError> {
         let dir = dir.into();
         make_dirs(&vfs, &dir)?;
@@ -67,11 +68,10 @@ impl<V: Vfs> DataDir<V> {
         })
     }
 
-    /// Takes a directory that is there already, and changes nothing in it.
+    /// Opens and locks an existing directory, without changing its content.
     ///
     /// # Errors
-    /// `Missing` if it is no data directory, `Locked`, `VersionTooNew`, `Corrupt`, or what the file
-    /// system reports.
+    /// `Missing` if `dir` is not a data directory, `Locked`, `VersionTooNew`, `Corrupt`, or any file system error.
     pub fn open_existing(vfs: V, dir: impl Into<PathBuf>) -> Result<Self, StorageError> {
         let opened = Self::beside(vfs, dir)?;
         Ok(Self {
@@ -80,7 +80,8 @@ impl<V: Vfs> DataDir<V> {
         })
     }
 
-    /// Like [`open_existing`](Self::open_existing), without the lock. Open no log in it.
+    /// Like [`open_existing`](Self::open_existing), but does not take the lock. The caller must not open a log in the
+    /// directory.
     #[doc(hidden)]
     pub fn beside(vfs: V, dir: impl Into<PathBuf>) -> Result<Self, StorageError> {
         let dir = dir.into();
@@ -96,19 +97,19 @@ impl<V: Vfs> DataDir<V> {
         })
     }
 
-    /// The names of all stores that have a log, sorted.
+    /// Returns the names of all stores that have a log, sorted.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn stores(&self) -> Result<Vec<String>, StorageError> {
         self.stores_with_log(true)
     }
 
-    /// The names of all stores that have a directory and no log, sorted: its files were deleted, or a crash came just before
-    /// the first one.
+    /// Returns the names of all stores that have a directory and no log, sorted. Either the log files were deleted, or
+    /// a crash occurred just before the first file was created.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn stores_without_log(&self) -> Result<Vec<String>, StorageError> {
         self.stores_with_log(false)
     }
@@ -135,10 +136,10 @@ impl<V: Vfs> DataDir<V> {
         Ok(names)
     }
 
-    /// Whether there is a log for this store.
+    /// Returns whether there is a log for this store.
     ///
     /// # Errors
-    /// `BadName`; what the file system reports.
+    /// `BadName`; any file system error.
     pub fn has_store(&self, name: &str) -> Result<bool, StorageError> {
         let dir = self.store_dir(name)?;
         match self.holds_log(&dir) {
@@ -147,11 +148,12 @@ impl<V: Vfs> DataDir<V> {
         }
     }
 
-    /// The error that names the newest log file of a store, if that was deleted. Such a log opens without its last batches.
-    /// The answer stays the same until the opened log has synced a batch, so that a crash cannot hide the loss.
+    /// Returns an error that identifies a store's newest log file, if that file was deleted. Such a log opens without
+    /// its last batches. The result stays the same until the opened log has synced a batch, so that a crash cannot hide
+    /// the loss.
     ///
     /// # Errors
-    /// `BadName`; what the file system reports.
+    /// `BadName`; any file system error.
     pub fn missing_log_file(&self, name: &str) -> Result<Option<StorageError>, StorageError> {
         let dir = self.store_dir(name)?;
         match list(&self.vfs, &dir) {
@@ -160,8 +162,8 @@ impl<V: Vfs> DataDir<V> {
         }
     }
 
-    /// Whether the log of a store is a backup that has not synced a batch since. An earlier version that has
-    /// opened it has put its own marker beside.
+    /// Returns whether a store's log comes from a backup, and has not synced a batch since. If an earlier version has
+    /// opened the log, that version's marker exists alongside the backup marker.
     #[doc(hidden)]
     pub fn is_backup(&self, name: &str) -> Result<bool, StorageError> {
         match list(&self.vfs, &self.store_dir(name)?) {
@@ -170,7 +172,7 @@ impl<V: Vfs> DataDir<V> {
         }
     }
 
-    /// The answer that [`Log::may_lack_batches`] will give when the log of a store has opened.
+    /// Returns the value that [`Log::may_lack_batches`] will return once the log of a store has opened.
     #[doc(hidden)]
     pub fn may_lack_batches(&self, name: &str) -> Result<bool, StorageError> {
         match list(&self.vfs, &self.store_dir(name)?) {
@@ -179,13 +181,13 @@ impl<V: Vfs> DataDir<V> {
         }
     }
 
-    /// The present and the kept files of a store.
+    /// Returns the current log files of a store, together with the files kept in its history.
     #[doc(hidden)]
     pub fn history(&self, name: &str) -> Result<LogHistory<V>, StorageError> {
         LogHistory::open(self.vfs.clone(), self.store_dir(name)?)
     }
 
-    /// Opens the log of a store, or begins one; see [`Log::open`].
+    /// Opens the log of a store, or creates a new log; see [`Log::open`].
     ///
     /// # Errors
     /// `BadName`; as [`Log::open`].
@@ -199,8 +201,8 @@ impl<V: Vfs> DataDir<V> {
         full.map_or(Ok(log), Err)
     }
 
-    /// Like [`open_log`](Self::open_log). If a full disk lets the log only be read, it is poisoned, and the error stands
-    /// beside it.
+    /// Like [`open_log`](Self::open_log). If a full disk makes the log read-only, returns the poisoned log together
+    /// with the error.
     #[doc(hidden)]
     pub fn open_log_even_if_full(
         &self,
@@ -214,7 +216,7 @@ impl<V: Vfs> DataDir<V> {
         Log::open_even_if_full(self.vfs.clone(), dir, id, options)
     }
 
-    /// Hands over what can be read of a damaged log; see [`Log::salvage`].
+    /// Passes the readable parts of a damaged log to `take`; see [`Log::salvage`].
     ///
     /// # Errors
     /// `BadName`; as [`Log::salvage`].
@@ -222,7 +224,7 @@ impl<V: Vfs> DataDir<V> {
         Log::salvage(&self.vfs, &self.store_dir(name)?, take)
     }
 
-    /// Removes the tail of a log that nothing says was confirmed; see [`Log::cut_tail`].
+    /// Removes the tail of a log if nothing proves that it was confirmed; see [`Log::cut_tail`].
     ///
     /// # Errors
     /// `BadName`; as [`Log::cut_tail`].
@@ -230,7 +232,7 @@ impl<V: Vfs> DataDir<V> {
         Log::cut_tail(&self.vfs, &self.store_dir(name)?)
     }
 
-    /// Puts a new log in the place of a damaged one; see [`Log::begin_anew`].
+    /// Replaces a damaged log with a new one; see [`Log::begin_anew`].
     ///
     /// # Errors
     /// `BadName`; as [`Log::begin_anew`].
@@ -243,24 +245,24 @@ impl<V: Vfs> DataDir<V> {
         Log::begin_anew(&self.vfs, &self.store_dir(name)?, &id, batches)
     }
 
-    /// Reads every file of a store's log, puts nothing right and changes nothing. `read` is told
-    /// the bytes of each file once it is done; [`bytes`](Self::bytes) says how many there are.
+    /// Reads every file of a store's log, without repairing or changing anything. `read` is called with the size of each
+    /// finished file; [`bytes`](Self::bytes) returns the total.
     ///
     /// # Errors
-    /// `BadName`, `VersionTooNew`; what the file system reports. Damage is in the answer.
+    /// `BadName`, `VersionTooNew`; any file system error. Corruption is reported in the result.
     pub fn inspect(&self, name: &str, read: impl FnMut(u64)) -> Result<Inspection, StorageError> {
         inspect(&self.vfs, &self.store_dir(name)?, read)
     }
 
-    /// The bytes of the segments and checkpoints of a store.
+    /// Returns the total size of the segments and checkpoints of a store.
     ///
     /// # Errors
-    /// `BadName`; what the file system reports.
+    /// `BadName`; any file system error.
     pub fn bytes(&self, name: &str) -> Result<u64, StorageError> {
         log_bytes(&self.vfs, &self.store_dir(name)?)
     }
 
-    /// The blobs of a store; see [`Blobs::open`]. Opening the store's log comes first.
+    /// Opens the blobs of a store; see [`Blobs::open`]. Open the store's log first.
     ///
     /// # Errors
     /// `BadName`; as [`Blobs::open`].
@@ -268,11 +270,11 @@ impl<V: Vfs> DataDir<V> {
         Blobs::open(self.vfs.clone(), self.store_dir(name)?.join(BLOBS), limits)
     }
 
-    /// Reads every blob of a store and changes nothing. `read` is told the bytes of each once it is done;
-    /// [`blob_bytes`](Self::blob_bytes) says how many there are.
+    /// Reads every blob of a store and changes nothing. `read` is called with the size of each finished file;
+    /// [`blob_bytes`](Self::blob_bytes) returns the total.
     ///
     /// # Errors
-    /// `BadName`; what the file system reports. Damage is in the answer.
+    /// `BadName`; any file system error. Corruption is reported in the result.
     pub fn inspect_blobs(
         &self,
         name: &str,
@@ -281,15 +283,15 @@ impl<V: Vfs> DataDir<V> {
         inspect_blobs(&self.vfs, &self.store_dir(name)?.join(BLOBS), read)
     }
 
-    /// The bytes of a store's blobs, partial ones included.
+    /// Returns the total size of a store's blobs, including partial blobs.
     ///
     /// # Errors
-    /// `BadName`; what the file system reports.
+    /// `BadName`; any file system error.
     pub fn blob_bytes(&self, name: &str) -> Result<u64, StorageError> {
         blob_bytes(&self.vfs, &self.store_dir(name)?.join(BLOBS))
     }
 
-    /// The spool of a store. Its files can be changed only while this directory is held.
+    /// Returns the spool of a store. Its files can be changed only while this directory is locked.
     #[doc(hidden)]
     pub fn spool(&self, name: &str) -> Result<SpoolFiles<V>, StorageError> {
         let lock = self.lock.as_ref().map(Arc::downgrade).unwrap_or_default();
@@ -300,7 +302,13 @@ impl<V: Vfs> DataDir<V> {
         ))
     }
 
-    /// The files with the principals and reasons of a store's writes.
+    /// Returns the kept history of a store, or `None` if no history is kept.
+    #[doc(hidden)]
+    pub fn kept_history(&self, name: &str) -> Option<KeptHistory<V>> {
+        KeptHistory::of(self.vfs.clone(), self.store_dir(name).ok()?)
+    }
+
+    /// Returns the files with the principals and reasons of a store's writes.
     #[doc(hidden)]
     pub fn attributions(&self, name: &str) -> Result<AttributionFiles<V>, StorageError> {
         Ok(AttributionFiles::new(
@@ -309,10 +317,10 @@ impl<V: Vfs> DataDir<V> {
         ))
     }
 
-    /// Where a store's files are, or would be.
+    /// Returns the path of a store's directory, which need not exist.
     ///
     /// # Errors
-    /// `BadName`.
+    /// `BadName` if the store name is empty or too long.
     pub fn store_dir(&self, name: &str) -> Result<PathBuf, StorageError> {
         let bad_name = || {
             let detail = if name.is_empty() {
@@ -325,21 +333,21 @@ impl<V: Vfs> DataDir<V> {
         Ok(self.parts_dir(&escape(name).ok_or_else(bad_name)?))
     }
 
-    /// Whether the file system can be told to save the names in a directory. Where it cannot, a
-    /// loss of power may take files that were begun shortly before, with what is in them.
+    /// Returns whether the file system can sync a directory. If it cannot, a power loss may remove recently created
+    /// files and their content.
     pub const fn syncs_names(&self) -> bool {
         self.syncs_names
     }
 
-    /// The first 4 MiB of the file with the names of neighbours. Empty if there is none.
+    /// Returns the first 4 MiB of a file that lists neighbours. Empty if the file does not exist.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     #[doc(hidden)]
-    pub fn read_names(&self) -> Result<Vec<u8>, StorageError> {
-        let path = self.dir.join(NAMES);
+    pub fn read_list(&self, file: &str) -> Result<Vec<u8>, StorageError> {
+        let path = self.dir.join(file);
         let read = self.vfs.open(&path).and_then(|mut file| {
-            let mut bytes = vec![0; file.len_bytes()?.min(NAMES_BYTES_MAX) as usize];
+            let mut bytes = vec![0; file.len_bytes()?.min(LIST_BYTES_MAX) as usize];
             let read = file.read_at(0, &mut bytes)?;
             bytes.truncate(read);
             Ok(bytes)
@@ -350,23 +358,23 @@ impl<V: Vfs> DataDir<V> {
         }
     }
 
-    /// Replaces the file with the names of neighbours, whole or not at all.
+    /// Atomically replaces a file that lists neighbours.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     #[doc(hidden)]
-    pub fn write_names(&self, bytes: &[u8]) -> Result<(), StorageError> {
-        // If a leftover of a crash stays, publishing fails and says why.
-        let _ = (self.vfs).remove(&self.dir.join(format!("{NAMES}{TEMPORARY_SUFFIX}")));
-        publish(&self.vfs, &self.dir.join(NAMES), bytes).map(drop)
+    pub fn write_list(&self, file: &str, bytes: &[u8]) -> Result<(), StorageError> {
+        // If a crash's leftover file cannot be removed, the write below reports the cause.
+        let _ = (self.vfs).remove(&self.dir.join(format!("{file}{TEMPORARY_SUFFIX}")));
+        publish(&self.vfs, &self.dir.join(file), bytes).map(drop)
     }
 
-    /// Where the node's key is kept.
+    /// Returns the path of the node's key file.
     pub fn identity_path(&self) -> PathBuf {
         self.dir.join(IDENTITY)
     }
 
-    /// The directory.
+    /// Returns the path of the data directory.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
@@ -415,18 +423,18 @@ fn check_format<V: Vfs>(vfs: &V, dir: &Path) -> Result<(), StorageError> {
     if has_format(vfs, dir)? {
         return Ok(());
     }
-    // It is made before anything else.
+    // The format file is created before any store.
     if names.iter().any(|entry| entry.name == STORES) {
-        let detail = "this file is missing; it names the format of the stores beside it";
+        let detail = "this file is missing; it records the format of the stores beside it";
         return Err(StorageError::new(StorageErrorKind::Missing, &path, detail));
     }
-    // With the first file in it the directory itself must be there for good.
+    // The directory's own entry must be durable before it gets its first file.
     sync_names(vfs, dir, Path::new(""))?;
     publish(vfs, &path, format_text(FORMAT_VERSION).as_bytes())?;
     Ok(())
 }
 
-/// Whether the format is said, and one that can be read.
+/// Returns whether the format file exists. Fails if this version cannot read the format.
 fn has_format<V: Vfs>(vfs: &V, dir: &Path) -> Result<bool, StorageError> {
     let path = dir.join(FORMAT);
     let mut file = match vfs.open_to_read(&path) {
@@ -460,7 +468,7 @@ fn has_format<V: Vfs>(vfs: &V, dir: &Path) -> Result<bool, StorageError> {
         None => Err(StorageError::corrupt(
             &path,
             0,
-            "it names no format version",
+            "it contains no format version",
         )),
     }
 }
@@ -470,7 +478,7 @@ fn format_text(version: u32) -> String {
     format!("{text} {:08x}\n", checksum(0, &[text.as_bytes()]))
 }
 
-/// Makes a directory and those above it that are missing. Their names are not durable yet.
+/// Creates a directory and any missing parents. The new directory entries are not synced.
 fn make_dirs<V: Vfs>(vfs: &V, dir: &Path) -> Result<(), StorageError> {
     let mut missing = Vec::new();
     for dir in dir.ancestors().filter(|dir| !dir.as_os_str().is_empty()) {
@@ -483,7 +491,7 @@ fn make_dirs<V: Vfs>(vfs: &V, dir: &Path) -> Result<(), StorageError> {
     }
     for dir in missing.iter().rev() {
         match vfs.create_dir(dir) {
-            // A process that starts at the same time may have made it.
+            // A process that starts at the same time may have created the directory.
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
                 return Err(StorageError::io("create", dir, error));
             }
@@ -493,7 +501,7 @@ fn make_dirs<V: Vfs>(vfs: &V, dir: &Path) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Makes the name of `dir` durable, and those of the directories above it up to `top`.
+/// Syncs the directory entries of `dir` and of its ancestors up to `top`.
 fn sync_names<V: Vfs>(vfs: &V, dir: &Path, top: &Path) -> Result<(), StorageError> {
     let parents = dir
         .ancestors()
@@ -501,7 +509,7 @@ fn sync_names<V: Vfs>(vfs: &V, dir: &Path, top: &Path) -> Result<(), StorageErro
         .take_while(|parent| parent.starts_with(top));
     for parent in parents {
         match sync_dir(vfs, parent) {
-            // Whoever made it for us need not let us read what is above it.
+            // If another user created the directory for us, its parents may be unreadable.
             Err(error) if error.kind() == StorageErrorKind::Denied => {}
             synced => drop(synced?),
         }
@@ -509,8 +517,8 @@ fn sync_names<V: Vfs>(vfs: &V, dir: &Path, top: &Path) -> Result<(), StorageErro
     Ok(())
 }
 
-/// The first step of a path that was meant for a shell: a leading `~`, `$NAME`, `${NAME}` or `%NAME%`. A path that begins
-/// with `./` has none.
+/// Returns the first path component that a shell should have expanded: a leading `~`, `$NAME`, `${NAME}` or `%NAME%`.
+/// Returns `None` for a path that begins with `./`.
 #[doc(hidden)]
 #[must_use]
 pub fn unexpanded_step(path: &Path) -> Option<&str> {

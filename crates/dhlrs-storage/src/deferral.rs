@@ -1,7 +1,8 @@
 //! The marker of a log whose batches are acknowledged before their sync.
 //!
-//! The empty file `BOOT.deferred` is on disk before the first such batch, and goes when the log is closed. If the next process
-//! finds it under the same boot of the system, the page cache has kept all batches. Otherwise some may be lost.
+//! The empty file `BOOT.deferred` is on disk before the first such batch, and is deleted when the log is closed. If the
+//! next process finds the file and the system has not rebooted, the page cache has kept all batches. Otherwise some
+//! batches may be lost.
 
 use std::path::Path;
 
@@ -9,7 +10,7 @@ use crate::error::StorageError;
 use crate::segment::{DEFERRED_SUFFIX, Listing, list, remove, sync_dir, sync_name};
 use crate::vfs::Vfs;
 
-/// Differs from the id of each boot.
+/// A placeholder that never equals a real boot id.
 const UNKNOWN_BOOT: &str = "unknown";
 
 #[derive(Debug)]
@@ -18,7 +19,7 @@ pub(crate) struct Deferral {
     has_marker: bool,
     /// Whether this process has put its marker on disk.
     is_marked: bool,
-    /// Whether a marker says that acknowledged batches may be lost.
+    /// Whether a marker indicates that acknowledged batches may be lost.
     pub(crate) is_in_doubt: bool,
 }
 
@@ -32,7 +33,7 @@ impl Deferral {
         }
     }
 
-    /// Puts the marker on disk, unless it is there.
+    /// Writes the marker to disk, unless it is already written.
     pub(crate) fn mark(&mut self, vfs: &impl Vfs, dir: &Path) -> Result<(), StorageError> {
         if !self.is_marked {
             self.create(vfs, dir, vfs.boot_id().as_deref().unwrap_or(UNKNOWN_BOOT))?;
@@ -41,7 +42,7 @@ impl Deferral {
         Ok(())
     }
 
-    /// Notes a failed sync, after which the page cache may drop batches within one boot.
+    /// Records a failed sync, after which the page cache may drop batches even without a reboot.
     pub(crate) fn doubt(&mut self, vfs: &impl Vfs, dir: &Path) {
         self.is_in_doubt = true;
         // The caller reports the failure of the disk.

@@ -1,4 +1,4 @@
-//! What storage says when it cannot.
+//! Storage errors.
 
 use std::fmt;
 use std::io;
@@ -16,60 +16,60 @@ pub struct StorageError {
     source: Option<io::Error>,
 }
 
-/// What went wrong, as far as a program can act on it.
+/// The category of a storage error, for callers to act on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StorageErrorKind {
-    /// The disk or the quota is full. Make room, then [`Log::reopen`](crate::Log::reopen).
+    /// The disk or the quota is full. Free some space, then call [`Log::reopen`](crate::Log::reopen).
     Full,
-    /// The operating system refuses access. Nothing changes until permissions do.
+    /// The operating system refuses access. Retrying cannot help until the permissions change.
     Denied,
-    /// A file that must be there is not.
+    /// A required file does not exist.
     Missing,
     /// Any other failure of the file system.
     Io,
-    /// What was read is not what was written. Retrying cannot help.
+    /// The data read differs from the data written. Retrying cannot help.
     Corrupt {
-        /// First damaged byte that was found, counted from the start of the file.
+        /// The file offset of the first damaged byte that was found.
         offset: u64,
     },
-    /// Another process has the data directory.
+    /// Another process has locked the data directory.
     Locked {
-        /// Its process id, where it could be read.
+        /// The id of the process that holds the lock, if known.
         holder: Option<u32>,
     },
-    /// A newer program wrote this. Use that one.
+    /// A newer version of the program wrote the file. Use that version.
     VersionTooNew {
         /// The version in the file.
         found: u32,
         /// The newest version that this program reads.
         supported: u32,
     },
-    /// An earlier write or sync failed. [`Log::reopen`](crate::Log::reopen) first.
+    /// An earlier write or sync failed. Call [`Log::reopen`](crate::Log::reopen) first.
     Poisoned,
     /// One batch, record or chunk is over its limit. Retrying cannot help.
     TooLarge {
-        /// Its size.
+        /// The size of the batch, record or chunk.
         bytes: u64,
-        /// The most that is taken.
+        /// The maximum size.
         limit: u64,
     },
-    /// The blobs of a store take all the room that they may. Take some away, or raise the limit.
+    /// The store's blob quota is exhausted. Delete some blobs, or raise the limit.
     OverQuota {
         /// The size of the blob that was refused.
         bytes: u64,
-        /// What the others take.
+        /// The bytes that the other blobs use.
         used: u64,
-        /// The most that all may take.
+        /// The limit for all blobs together.
         limit: u64,
     },
-    /// A piece came for a blob that nobody has begun. Begin it, and go on from the piece that is missing.
+    /// A piece arrived for a blob that has not been begun. Begin the blob, and resume from the missing piece.
     NotBegun,
-    /// A piece is not the one that the blob's hash says.
+    /// A piece does not match the blob's hash.
     BadPiece,
-    /// A store name that is empty or over [`STORE_NAME_BYTES_MAX`](crate::STORE_NAME_BYTES_MAX).
+    /// A store name is empty or longer than [`STORE_NAME_BYTES_MAX`](crate::STORE_NAME_BYTES_MAX).
     BadName,
-    /// A checkpoint was asked for at a position that is not on disk yet. Sync first.
+    /// A checkpoint was requested at a position that is not on disk yet. Sync first.
     NotDurable {
         /// The position asked for.
         asked: u64,
@@ -79,22 +79,22 @@ pub enum StorageErrorKind {
 }
 
 impl StorageError {
-    /// What went wrong, as far as a program can act on it.
+    /// Returns the category of this error, for callers to act on.
     pub fn kind(&self) -> StorageErrorKind {
         self.kind
     }
 
-    /// The file or directory concerned.
+    /// Returns the file or directory concerned.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Whether what was written is not what is there now.
+    /// Returns whether the stored data differs from the data that was written.
     pub fn is_damage(&self) -> bool {
         matches!(self.kind, StorageErrorKind::Corrupt { .. })
     }
 
-    /// The operating system's own error, or this one.
+    /// Returns the underlying operating system error if there is one, and otherwise wraps this error.
     pub(crate) fn into_io(self) -> io::Error {
         match self.source {
             Some(source) => source,
@@ -115,10 +115,10 @@ impl StorageError {
         Self::new(StorageErrorKind::Corrupt { offset }, path, detail)
     }
 
-    /// `action` reads after "cannot".
+    /// `action` follows the word "cannot" in the message.
     pub(crate) fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
         let kind = match source.kind() {
-            // A limit on the size of files (`ulimit -f`) is as little room as a full disk.
+            // Treat a file size limit (`ulimit -f`) like a full disk.
             io::ErrorKind::StorageFull
             | io::ErrorKind::QuotaExceeded
             | io::ErrorKind::FileTooLarge => StorageErrorKind::Full,
@@ -166,7 +166,7 @@ impl fmt::Display for StorageError {
             StorageErrorKind::Poisoned => {
                 write!(
                     f,
-                    "{path} takes no writes after a failed one until it is reopened"
+                    "{path} accepts no writes after a failed write until it is reopened"
                 )
             }
             StorageErrorKind::TooLarge { bytes, limit } => {
@@ -177,16 +177,16 @@ impl fmt::Display for StorageError {
             }
             StorageErrorKind::OverQuota { bytes, used, limit } => write!(
                 f,
-                "no room for a blob of {bytes} bytes in {path}: the other blobs take {used} of {limit}"
+                "no room for a blob of {bytes} bytes in {path}: the other blobs use {used} of {limit}"
             ),
             StorageErrorKind::NotBegun | StorageErrorKind::BadPiece => {
                 write!(f, "{path}: {detail}")
             }
-            StorageErrorKind::BadName => write!(f, "bad store name under {path}: {detail}"),
+            StorageErrorKind::BadName => write!(f, "invalid store name under {path}: {detail}"),
             StorageErrorKind::NotDurable { asked, durable } => {
                 write!(
                     f,
-                    "{path}: no checkpoint at {asked}, the log is on disk up to {durable}"
+                    "{path}: cannot write a checkpoint at {asked}: the log is on disk only up to {durable}"
                 )
             }
         }

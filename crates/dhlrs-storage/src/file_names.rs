@@ -1,35 +1,57 @@
-//! The names of the files and folders in a node's data directory.
+//! The names of the files and directories in a node's data directory.
 
 /// The format version. It marks a data directory.
 pub const FORMAT: &str = "FORMAT";
-/// The file that a process locks while it has the directory.
+/// The file that a process locks while it uses the data directory.
 pub const LOCK: &str = "LOCK";
 /// The node's key.
 pub const IDENTITY: &str = "identity";
 /// The names of the node's neighbours.
 pub const NAMES: &str = "names";
-/// The state of an invited node.
+/// The file that records the last contact with each replica.
+pub const ROSTER: &str = "roster";
+/// The file with the state of an invited node.
 pub const JOINED: &str = "joined";
-/// The key that has answered at each dialled URL.
+/// The file that records the peer's key for each dialled URL.
 pub const KNOWN_KEYS: &str = "known-keys";
-/// The keys that have, or have had, a line in the access file.
+/// The file that records every key that is or was listed in the access file.
 pub const LISTED_KEYS: &str = "listed-keys";
-/// The folder with a folder for each store.
+/// The name prefix of the files that list the nodes heard in a radio mesh. Backups omit these
+/// files, because announces repopulate them.
+pub const MESH_PREFIX: &str = "mesh-";
+/// The last valid content of the access file. A backup stores this file under the name [`ACCESS_BACKUP`].
+pub const ACCESS_COPY: &str = "access-copy";
+/// The access file in a backup, until a node starts from that backup.
+pub const ACCESS_BACKUP: &str = "access-backup";
+/// The name given to a backup's access file if the node already had another access file at start-up.
+pub const ACCESS_UNUSED: &str = "access-unused";
+/// The file with the store options that persist across restarts.
+pub const STORE_OPTIONS: &str = "store-options";
+/// The directory that has a subdirectory for each store.
 pub const STORES: &str = "stores";
-/// The folder of attachments, in the folder of a store.
+/// The directory of attachments, in the directory of a store.
 pub const BLOBS: &str = "blobs";
-/// The folder with the backlogs of forwards and publications, in the folder of a store.
+/// The directory with the backlogs of forwards and publications, in the directory of a store.
 pub const SPOOL: &str = "spool";
-/// The folder with the principals and reasons of writes, in the folder of a store.
+/// The directory with the principals and reasons of writes, in the directory of a store.
 pub const ATTRIBUTIONS: &str = "attributions";
 /// The data directory of a member's node, in the directory of the member.
 pub const NODE_FOLDER: &str = "node";
-/// The entries that hold the state of a node, beside its stores.
-pub const NODE_FILES: [&str; 6] = [
+/// The directory with a numbered data directory for each replica that a new invitation has replaced.
+pub const OLD: &str = "old";
+/// A marker in the directory of an old store. It indicates that the replacing store may still lack some of the old
+/// store's writes.
+pub const UNCOMPARED: &str = "uncompared";
+/// The files that hold the state of a node, apart from its stores.
+pub const NODE_FILES: [&str; 10] = [
     IDENTITY,
     NAMES,
+    ROSTER,
     JOINED,
     KNOWN_KEYS,
     LISTED_KEYS,
-    NODE_FOLDER,
+    ACCESS_COPY,
+    ACCESS_BACKUP,
+    ACCESS_UNUSED,
+    STORE_OPTIONS,
 ];

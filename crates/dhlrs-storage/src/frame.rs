@@ -1,4 +1,4 @@
-//! One batch on disk: all of its records, or none.
+//! The on-disk format of one batch. Either all records of a batch are recovered, or none.
 //!
 //! ```text
 //! header   magic u32 · checksum u32 of the rest · body bytes u32 · records u32 · number u64 ·
@@ -7,12 +7,12 @@
 //! end      0xA5
 //! ```
 //!
-//! All integers are little-endian. Each checksum starts from the one before it (the header's from
-//! the log's id), so that nothing can be reordered or taken from another log.
+//! All integers are little-endian. Each checksum is seeded with the previous checksum, and the header's checksum with
+//! the log's id. This detects data that was reordered or taken from another log.
 //!
-//! The records are masked: a key that follows from the header's checksum is added to them, over and
-//! over. So no sector of a frame is written as zeros, whatever the records hold, and one that reads
-//! as zeros was never written. For records that happen to be the key the salt makes another.
+//! The records are masked with a repeating key derived from the header's checksum. No sector of a
+//! frame is therefore written as zeros, and a sector that reads as zeros was never written. If the
+//! records happen to match the key, another salt selects a different key.
 
 use crc32fast::Hasher;
 
@@ -20,11 +20,13 @@ use crate::splitmix::SplitMix64;
 
 pub(crate) const FRAME_HEADER_BYTES: usize = 36;
 pub(crate) const RECORD_HEADER_BYTES: usize = 8;
-// Not zero, and not masked, so that a last sector that reads as zeros was never written.
+// The end marker of a frame. It is neither zero nor masked, so that a last sector that reads as zeros was never
+// written.
 const END: u8 = 0xa5;
-// Its first byte is not zero, for the same reason.
+// The first byte is not zero, so that a first sector that reads as zeros was never written.
 pub(crate) const MAGIC: [u8; 4] = *b"\xb1dLw";
-// Small enough that every sector inside a frame holds a whole stretch of the body.
+// The size of a stretch, the unit in which a body is checked for zeros. Small enough that every sector inside a frame
+// holds a whole stretch of the body.
 const STRETCH_BYTES: usize = 32;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,11 +35,11 @@ pub(crate) struct FrameHeader {
     pub(crate) body_bytes: u32,
     pub(crate) records: u32,
     pub(crate) number: u64,
-    /// The last batch that was known to be on disk when this one was written.
+    /// The last batch that was known to be on disk when this batch was written.
     pub(crate) durable: u64,
 }
 
-/// How many bytes a frame of these records takes.
+/// Returns the size of a frame that contains these records.
 pub(crate) fn frame_bytes<R: AsRef<[u8]>>(records: &[R]) -> u64 {
     let body: u64 = records
         .iter()
@@ -55,7 +57,8 @@ pub(crate) fn encode_frame<R: AsRef<[u8]>>(
     records: &[R],
     frame_bytes: u64,
 ) {
-    // Each salt gives another key, and no body has as many stretches as there are salts.
+    // The loop finds a usable key: each salt yields a different key, and there are more salts than stretches in any
+    // body.
     for salt in 0..=u32::MAX {
         buffer.clear();
         buffer.reserve(frame_bytes as usize);
@@ -84,7 +87,7 @@ pub(crate) fn encode_frame<R: AsRef<[u8]>>(
     }
 }
 
-/// Whether a stretch shows that it was written, and would do so with any one of its bytes gone bad.
+/// Returns whether a stretch differs from unwritten zeros, even if any one of its bytes is corrupted.
 fn is_written(stretch: &[u8; STRETCH_BYTES]) -> bool {
     let (words, _) = stretch.as_chunks();
     let halves = words.chunks(words.len() / 2);
@@ -95,7 +98,7 @@ fn is_written(stretch: &[u8; STRETCH_BYTES]) -> bool {
     seen.all(|bits| bits != 0)
 }
 
-/// Masks the records of a frame, or takes the mask off.
+/// Masks or unmasks the records of a frame.
 fn mask(records: &mut [u8], first_checksum: u32) {
     let mut stream = SplitMix64::new(u64::from(first_checksum));
     let mut key = [0; STRETCH_BYTES];
@@ -113,7 +116,7 @@ fn mask(records: &mut [u8], first_checksum: u32) {
     }
 }
 
-/// Takes the mask off the body of a frame.
+/// Unmasks the body of a frame.
 pub(crate) fn unmask(body: &mut [u8], header: &FrameHeader) {
     if let Some((_end, records)) = body.split_last_mut() {
         mask(records, header.checksum);
@@ -130,7 +133,7 @@ pub(crate) fn push_piece(buffer: &mut Vec<u8>, seed: u32, bytes: &[u8]) -> u32 {
     checksum
 }
 
-/// `None` unless `bytes` begin with a header that was written so.
+/// Decodes a frame header. Returns `None` unless `bytes` begins with a valid header.
 pub(crate) fn decode_header(bytes: &[u8], seed: u32) -> Option<FrameHeader> {
     let mut fields = Fields(bytes.get(..FRAME_HEADER_BYTES)?);
     let magic: [u8; 4] = fields.take()?;
@@ -147,17 +150,17 @@ pub(crate) fn decode_header(bytes: &[u8], seed: u32) -> Option<FrameHeader> {
     })
 }
 
-/// Checks the unmasked body of a frame. `Err` holds where the damaged part begins and ends in it.
+/// Checks the unmasked body of a frame. `Err` contains the start and end offsets of the damage within the body.
 pub(crate) fn check_body(body: &[u8], header: &FrameHeader) -> Result<(), (usize, usize)> {
     let mut rest = body;
     let mut seed = header.checksum;
     for _ in 0..header.records {
         let at = body.len() - rest.len();
-        // With a length that cannot be right, all that follows is in doubt.
+        // If the length is invalid, nothing after it can be trusted.
         let (stored, bytes, after) = split_piece(rest).ok_or((at, body.len()))?;
         let len = (bytes.len() as u32).to_le_bytes();
         if checksum(seed, &[&len, bytes]) != stored {
-            // What follows vouches for the length; else that may be what is damaged.
+            // A valid next piece or end marker confirms the length. Otherwise the length itself may be corrupt.
             let vouched = after == [END]
                 || split_piece(after).is_some_and(|(next, bytes, _)| {
                     checksum(stored, &[&(bytes.len() as u32).to_le_bytes(), bytes]) == next
@@ -179,7 +182,7 @@ pub(crate) fn check_body(body: &[u8], header: &FrameHeader) -> Result<(), (usize
     }
 }
 
-/// Stored checksum, bytes, and what follows.
+/// Splits the input into the stored checksum, the piece's bytes, and the remainder.
 pub(crate) fn split_piece(rest: &[u8]) -> Option<(u32, &[u8], &[u8])> {
     let mut fields = Fields(rest);
     let len = u32::from_le_bytes(fields.take()?);
@@ -196,7 +199,7 @@ pub(crate) fn checksum(seed: u32, parts: &[&[u8]]) -> u32 {
     hasher.finalize()
 }
 
-/// Fixed-size fields, cut off the front.
+/// Reads fixed-size fields from the front of a byte slice.
 pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
 
 impl Fields<'_> {
@@ -210,7 +213,7 @@ impl Fields<'_> {
 /// The records of one batch, in the order in which they were appended.
 #[derive(Debug, Clone)]
 pub struct Records<'a> {
-    // Invariant: a body that `check_body` took.
+    // Invariant: `check_body` has accepted this body.
     rest: &'a [u8],
     left: u32,
 }

@@ -1,6 +1,7 @@
-//! Reads a log beside its writer, with the files that pruning has moved into the folder `history`.
+//! Reads a log while it is being written, including the files that pruning has moved into the
+//! directory `history`.
 //!
-//! These files keep their names. A blob becomes `HASH.MS`, with the time of its removal.
+//! Moved log files keep their names. A moved blob is renamed to `HASH.MS`, where `MS` is the time of its removal.
 
 #![expect(
     clippy::missing_errors_doc,
@@ -50,16 +51,39 @@ pub(crate) fn retire<V: Vfs>(
     sync_dir(vfs, &history).map(drop)
 }
 
-/// A call fails with `Missing` if the writer has deleted a file meanwhile.
+/// The log of a store whose history is kept. This handle does not lock the data directory.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct KeptHistory<V> {
+    vfs: V,
+    dir: PathBuf,
+}
+
+impl<V: Vfs> KeptHistory<V> {
+    /// Returns `None` if no history is being kept and no earlier process has left a history.
+    pub(crate) fn of(vfs: V, dir: PathBuf) -> Option<Self> {
+        let is_kept = vfs.keeps_history()
+            || files(&vfs, &dir.join(HISTORY)).is_ok_and(|files| !files.is_empty());
+        is_kept.then_some(Self { vfs, dir })
+    }
+
+    /// Lists the files that currently exist.
+    pub fn open(&self) -> Result<LogHistory<V>, StorageError> {
+        LogHistory::open(self.vfs.clone(), self.dir.clone())
+    }
+}
+
+/// A listing of a log's current and kept files. A method fails with `Missing` if the writer has deleted a file since
+/// the listing.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct LogHistory<V> {
     vfs: V,
     dir: PathBuf,
     id: [u8; 16],
-    /// The first present segment. All before it are in the history.
+    /// The oldest segment of the current log. All earlier segments are in the history.
     oldest_present: u64,
-    /// The files of both places.
+    /// The files of the store's directory and of `history`.
     listing: Listing,
 }
 
@@ -74,7 +98,7 @@ impl<V: Vfs> LogHistory<V> {
             .map(|(id, _)| id)
             .unwrap_or_default();
         let oldest_present = listing.segments.first().copied().unwrap_or(0);
-        // Files move only this way, so none escapes both listings.
+        // Files only move into the history, so listing the history last misses no file.
         let kept = unless_missing(list(&vfs, &dir.join(HISTORY)))?;
         for (all, more) in [
             (&mut listing.segments, kept.segments),
@@ -94,7 +118,8 @@ impl<V: Vfs> LogHistory<V> {
         })
     }
 
-    /// The positions at which a reading can begin, ascending: the checkpoints, and the start while the log has it.
+    /// Returns the positions at which reading can begin, ascending: the checkpoints, and the start of the log unless it
+    /// has been deleted.
     pub fn beginnings(&self) -> Result<Vec<LogPosition>, StorageError> {
         let has_start = self
             .segments()?
@@ -114,8 +139,8 @@ impl<V: Vfs> LogHistory<V> {
             .collect())
     }
 
-    /// Hands over the checkpoint at `from` and the batches up to `until`, while `take` returns `true`. Returns the last position
-    /// that was read. It lies before `until` if the log ends, or if the history has a gap.
+    /// Passes the checkpoint at `from` and the batches up to `until` to `take`, stopping if `take` returns `false`.
+    /// Returns the last position read, which is before `until` if the log ends or the history has a gap.
     pub fn read<E: From<StorageError>>(
         &self,
         from: LogPosition,
@@ -178,7 +203,7 @@ impl<V: Vfs> LogHistory<V> {
         Ok(position)
     }
 
-    /// Hands over each batch whose time is known, with that time in ms since 1970.
+    /// Calls `take` for each batch whose time is known, with that time in ms since 1970.
     pub fn times(&self, mut take: impl FnMut(LogPosition, u64)) -> Result<(), StorageError> {
         self.listing.times.iter().try_for_each(|first| {
             self.at_either(|dir| {
@@ -196,7 +221,7 @@ impl<V: Vfs> LogHistory<V> {
         })
     }
 
-    /// The file of each whole blob.
+    /// Returns the path of each complete blob.
     pub fn blobs(&self) -> Result<BTreeMap<BlobHash, PathBuf>, StorageError> {
         let present = files(&self.vfs, &self.dir.join(BLOBS))?.into_iter();
         let all = present
@@ -207,7 +232,7 @@ impl<V: Vfs> LogHistory<V> {
             .collect())
     }
 
-    /// The bytes in the folder `history`.
+    /// Returns the total size of the files in the directory `history`.
     pub fn kept_bytes(&self) -> Result<u64, StorageError> {
         Ok(self
             .kept_files()?
@@ -216,7 +241,8 @@ impl<V: Vfs> LogHistory<V> {
             .sum())
     }
 
-    /// Deletes the kept files that no state since a time needs. `written_ms` gives the time of a file's last write.
+    /// Deletes the kept files that are not needed to restore any state since the given time.
+    /// `written_ms` gives the time of a file's last write.
     pub fn trim(
         &self,
         since_ms: u64,
@@ -267,7 +293,7 @@ impl<V: Vfs> LogHistory<V> {
         Ok(())
     }
 
-    /// Whether a kept file is one of the listing, and not one that a person has put there.
+    /// Returns whether a file in the history belongs to the listing, rather than having been put there by hand.
     fn was_listed(&self, path: &Path) -> bool {
         let number = path
             .file_stem()
@@ -289,7 +315,7 @@ impl<V: Vfs> LogHistory<V> {
         files(&self.vfs, &self.dir.join(HISTORY))
     }
 
-    /// The history can also have segments of a damaged log that this one has replaced.
+    /// Returns the segments of this log. The history can also contain segments of a damaged log that this log replaced.
     fn segments(&self) -> Result<Vec<Segment>, StorageError> {
         let mut segments = Vec::new();
         for sequence in &self.listing.segments {

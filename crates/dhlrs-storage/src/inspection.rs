@@ -1,4 +1,4 @@
-//! Reading a log without opening it: nothing is put right, nothing is changed.
+//! Inspects a log without opening, repairing or changing it.
 
 use std::path::Path;
 
@@ -12,30 +12,30 @@ use crate::recovery::verify_segment;
 use crate::segment::{Listing, Segment, list, read_segment_header, segment_path};
 use crate::vfs::{Vfs, VfsFile};
 
-/// What the files of one log hold, every byte of them read.
+/// The result of reading every byte of one log's files.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Inspection {
-    /// Segment files.
+    /// The number of segment files.
     pub segments: usize,
-    /// Checkpoint files.
+    /// The number of checkpoint files.
     pub checkpoints: usize,
-    /// Bytes of both.
+    /// The total size of the segment and checkpoint files.
     pub bytes: u64,
-    /// The first batch that the log still holds; 1 in an empty one.
+    /// The first batch that the log still holds; 1 in an empty log.
     pub first: LogPosition,
-    /// The last batch that is whole, as far as the damage lets see.
+    /// The last complete batch that can be found despite any damage.
     pub last: LogPosition,
-    /// What opening will put right, and what costs nothing that was confirmed.
+    /// The repairs that opening the log will make. They lose no confirmed data.
     pub repairs: Vec<Repair>,
-    /// What is damaged, one entry a file: the first place that was found.
+    /// The first corruption found in each damaged file.
     pub damaged: Vec<StorageError>,
     /// The damage at the end of the log that [`DataDir::cut_tail`](crate::DataDir::cut_tail) removes.
     pub loose_tail: Option<LooseTail>,
 }
 
 impl Inspection {
-    /// Notes damage; passes on what the file system reports.
+    /// Records corruption, and propagates file system errors.
     fn note<T>(&mut self, checked: Result<T, StorageError>) -> Result<Option<T>, StorageError> {
         match checked {
             Ok(found) => Ok(Some(found)),
@@ -48,7 +48,7 @@ impl Inspection {
     }
 }
 
-/// Reads every file of the log in `dir`. `read` is told the bytes of each file once it is done.
+/// Reads every file of the log in `dir`. `read` is called with the size of each finished file.
 pub(crate) fn inspect<V: Vfs>(
     vfs: &V,
     dir: &Path,
@@ -88,7 +88,7 @@ pub(crate) fn inspect<V: Vfs>(
                     found.loose_tail = loose_tail::find(vfs, dir)?;
                 }
             }
-            // Its header was damaged.
+            // The segment's header was damaged.
             (None, _) => {}
         }
         found.bytes += bytes;
@@ -116,7 +116,7 @@ pub(crate) fn inspect<V: Vfs>(
         found.damaged.push(StorageError::corrupt(dir, 0, detail));
     }
     if listing.segments.is_empty() && found.damaged.is_empty() {
-        let detail = "this store has a directory and no log files";
+        let detail = "this store has a directory but no log files";
         let missing = StorageError::new(StorageErrorKind::Missing, dir, detail);
         found.damaged.push(missing);
     }
@@ -124,7 +124,7 @@ pub(crate) fn inspect<V: Vfs>(
     Ok(found)
 }
 
-/// The id of the log, and the segments whose headers can be read.
+/// Returns the id of the log, and the segments whose headers can be read.
 fn headers<V: Vfs>(
     vfs: &V,
     dir: &Path,
@@ -163,7 +163,7 @@ fn len_bytes<V: Vfs>(vfs: &V, path: &Path) -> Result<u64, StorageError> {
     len.map_err(|error| StorageError::io("read the length of", path, error))
 }
 
-/// The bytes of all segments and checkpoints in `dir`.
+/// Returns the total size of all segments and checkpoints in `dir`.
 pub(crate) fn log_bytes<V: Vfs>(vfs: &V, dir: &Path) -> Result<u64, StorageError> {
     let listing = list(vfs, dir)?;
     let segments = listing.segments.iter().map(|at| segment_path(dir, *at));

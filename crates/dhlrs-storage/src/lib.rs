@@ -1,7 +1,7 @@
-//! Append log, checkpoints and blobs over a replaceable file system.
+//! An append-only log, checkpoints and blobs on a pluggable file system.
 //!
-//! A [`Log`] keeps batches of opaque records. What [`Log::sync`] confirmed is there after a crash
-//! or a loss of power; a batch is there whole or not at all; damage is reported, never read.
+//! A [`Log`] is a write-ahead log of batches of opaque records. A batch that [`Log::sync`] has confirmed survives a crash or
+//! a power loss. Batches are atomic. Corrupt data is reported as an error and never returned.
 //!
 //! ```
 //! use dhlrs_storage::{Log, LogOptions, MemoryVfs, RecoverFrom, Recovered, Survival};
@@ -25,9 +25,9 @@
 //! # Ok::<(), dhlrs_storage::StorageError>(())
 //! ```
 //!
-//! Synchronous: no tasks, no threads, no clock. All access to files goes through [`Vfs`]:
-//! [`OsVfs`] is the operating system, [`MemoryVfs`] a twin that forgets what was not synced and
-//! fails where it is told to. What the records mean is the affair of `dhlrs-store`.
+//! The crate is synchronous and uses no tasks, threads or clock. All file access goes through [`Vfs`]. [`OsVfs`] uses the
+//! operating system; [`MemoryVfs`] is an in-memory disk for tests, which can lose unsynced data and inject faults.
+//! `dhlrs-store` defines the meaning of the records.
 
 mod attributions;
 mod blobs;
@@ -71,7 +71,7 @@ pub use data_dir::unexpanded_step;
 pub use error::{StorageError, StorageErrorKind};
 pub use frame::Records;
 #[doc(hidden)]
-pub use history::LogHistory;
+pub use history::{KeptHistory, LogHistory};
 pub use inspection::Inspection;
 pub use log::{BATCH_BYTES_MAX, Log, LogOptions, Prunable, PruneCheck, Pruned, Repair};
 pub use loose_tail::LooseTail;

@@ -25,37 +25,37 @@ use crate::segment::{
 use crate::times::Times;
 use crate::vfs::{Vfs, VfsFile};
 
-/// The most that one batch takes on disk: its records, 8 bytes for each, and 37.
+/// The maximum size of a batch on disk: its records, plus 8 bytes per record, plus 37 bytes.
 pub const BATCH_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
-// A larger buffer is given back after the batch that needed it.
+// The maximum buffer size kept between batches. A larger buffer is freed after use.
 const BUFFER_KEPT_BYTES: usize = 1024 * 1024;
 
-/// The log of one store: batches of opaque records in the files of one directory, with
-/// checkpoints that let it forget its beginning.
+/// The log of one store: batches of opaque records in the files of one directory, with checkpoints
+/// that allow old batches to be pruned.
 ///
-/// A batch is recovered whole or not at all, and every batch that [`sync`](Self::sync) confirmed
-/// is. One process at a time may have a directory ([`DataDir`](crate::DataDir) sees to that).
+/// Batches are atomic, and every batch that [`sync`](Self::sync) has confirmed is recovered. Only
+/// one process may use a directory at a time; [`DataDir`](crate::DataDir) enforces this.
 ///
-/// After any write or sync that failed the log is *poisoned*: it refuses writes until
-/// [`reopen`](Self::reopen) has cut it at the last durable batch and gone on in a new file.
+/// A failed write or sync *poisons* the log. It then refuses writes until [`reopen`](Self::reopen)
+/// has truncated it after the last durable batch.
 ///
-/// Every method blocks on the file system, and none does so in the background.
+/// Every method blocks on the file system. No work runs in the background.
 #[derive(Debug)]
 pub struct Log<V: Vfs> {
     vfs: V,
     dir: PathBuf,
     id: [u8; 16],
-    // Made of the id.
+    // The checksum seed, derived from the id.
     seed: u32,
     options: LogOptions,
-    // Invariant: ascending by sequence; the last one is written to. `first` never falls.
+    // Invariant: sorted by sequence number, and `first` never decreases. Appends go to the last segment.
     segments: Vec<Segment>,
     newest: Newest,
     times: Times<V::File>,
     file: V::File,
     len_bytes: u64,
-    // Where batch `durable` ends in the last segment.
+    // The offset at which batch `durable` ends in the last segment.
     durable_bytes: u64,
     end: u64,
     durable: u64,
@@ -72,13 +72,13 @@ pub struct Log<V: Vfs> {
 /// How a [`Log`] lays out its files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogOptions {
-    /// A batch that would make a segment file larger begins a new one. A batch that is larger by
-    /// itself has a file of its own.
+    /// The maximum size of a segment file. A batch that does not fit starts a new segment, and an
+    /// oversized batch gets a segment of its own.
     pub segment_bytes_max: u64,
 }
 
 impl Default for LogOptions {
-    /// 16 MiB a segment.
+    /// Uses segments of 16 MiB.
     fn default() -> Self {
         Self {
             segment_bytes_max: 16 * 1024 * 1024,
@@ -87,13 +87,12 @@ impl Default for LogOptions {
 }
 
 impl<V: Vfs> Log<V> {
-    /// Adds one batch and returns its position. It is durable once [`sync`](Self::sync) says so.
-    /// Without records nothing is written. One write call; no copy but into one buffer.
+    /// Appends one batch and returns its position. It is durable once [`sync`](Self::sync) confirms it. An empty batch writes
+    /// nothing. Costs one write call and one copy into a buffer.
     ///
     /// # Errors
-    /// `TooLarge` changes nothing. Anything else poisons the log, and the batch may or may not be
-    /// found when the directory is opened again by another process; [`reopen`](Self::reopen)
-    /// decides that it is not.
+    /// `TooLarge` changes nothing. Any other error poisons the log. Another process that opens the
+    /// directory may or may not find the batch; [`reopen`](Self::reopen) discards it.
     pub fn append<R: AsRef<[u8]>>(&mut self, records: &[R]) -> Result<LogPosition, StorageError> {
         self.check_poison()?;
         if records.is_empty() {
@@ -127,7 +126,7 @@ impl<V: Vfs> Log<V> {
             self.buffer = Vec::new();
         }
         if written.is_err() && self.deferred.is_some() {
-            // A full disk may stay full for longer than these batches may wait.
+            // Sync the deferred batches now: the disk may stay full beyond their deadline.
             self.sync()?;
         }
         written.map_err(|error| self.poison("append to", error))?;
@@ -136,10 +135,11 @@ impl<V: Vfs> Log<V> {
         Ok(LogPosition(number))
     }
 
-    /// Makes all batches durable, and returns the position of the last. Costs nothing if they are.
+    /// Makes all batches durable, and returns the position of the last batch. Costs nothing if all batches are already
+    /// durable.
     ///
     /// # Errors
-    /// Any error poisons the log; what was appended since the last success is in doubt.
+    /// Any error poisons the log. Batches appended since the last successful sync may or may not be durable.
     pub fn sync(&mut self) -> Result<LogPosition, StorageError> {
         self.check_poison()?;
         if self.durable < self.end {
@@ -160,18 +160,18 @@ impl<V: Vfs> Log<V> {
                 self.note_time();
             }
             if self.deferral.is_in_doubt {
-                // A marker that stays loses nothing, and the next sync tries again.
+                // A leftover marker is harmless, and the next sync retries its removal.
                 let _ = self.deferral.clear(&self.vfs, &self.dir);
             }
         }
         Ok(LogPosition(self.durable))
     }
 
-    /// Whether the file that is being written still has its name, and all that is durable of it. A file that was deleted
-    /// takes writes and syncs as before, and nobody finds them again. Costs one look at the name.
+    /// Checks that the current log file still exists under its name, with all its durable data. Writes and syncs to a deleted
+    /// file still succeed, but the data is lost. Costs one lookup by name.
     ///
     /// # Errors
-    /// `Missing` if the file or its directory was deleted or moved away, `Corrupt` if another, shorter file has the name.
+    /// `Missing` if the file or its directory was deleted or moved away, `Corrupt` if a shorter file has replaced it.
     /// Any error poisons the log.
     pub fn check_file(&mut self) -> Result<(), StorageError> {
         self.check_poison()?;
@@ -180,10 +180,10 @@ impl<V: Vfs> Log<V> {
         found
     }
 
-    /// The same for all files that the log is made of. Costs one look at each name.
+    /// Checks that all files of the log still exist. Costs one lookup per file.
     ///
     /// # Errors
-    /// As those of [`check_file`](Self::check_file).
+    /// Fails like [`check_file`](Self::check_file).
     pub fn check_files(&mut self) -> Result<(), StorageError> {
         self.check_poison()?;
         let found = self.find_files();
@@ -191,24 +191,24 @@ impl<V: Vfs> Log<V> {
         found
     }
 
-    /// Makes a poisoned log writable again: cuts it at its last durable batch, for good, and goes
-    /// on in a new file, or in the last one if that has no batch. Returns that batch's position. A log that is in order is
-    /// only synced.
+    /// Makes a poisoned log writable again. Permanently truncates the log after its last durable batch, and continues
+    /// in a new file, or in the last file if that file contains no batch. Returns the position of the last durable
+    /// batch. A healthy log is only synced.
     ///
-    /// Files that were being written when the log failed are removed, a checkpoint among them: its
-    /// writer fails then, and the checkpoint before it stays.
+    /// Files that were being written when the log failed are removed. If such a file is a checkpoint, its writer fails,
+    /// and the previous checkpoint remains.
     ///
     /// # Errors
-    /// What the file system reports; the log stays poisoned, and this may be called again.
+    /// Any file system error. The log then stays poisoned, and the call may be retried.
     pub fn reopen(&mut self) -> Result<LogPosition, StorageError> {
         if !self.poisoned {
             return self.sync();
         }
-        // What stands there now may be a backup that somebody has just put back.
+        // The directory may now contain a backup that was just restored.
         self.find_files()?;
         let listing = list(&self.vfs, &self.dir)?;
         if !listing.temporary.is_empty() {
-            // First of all: the room that they take may be what is missing.
+            // Delete temporary files first, because the failure may have been a lack of space.
             for name in &listing.temporary {
                 remove(&self.vfs, &self.dir.join(name))?;
             }
@@ -228,14 +228,14 @@ impl<V: Vfs> Log<V> {
         for sequence in listing.segments {
             newest = newest.max(sequence);
             if sequence > last.sequence {
-                // Begun and never used, because the directory could not be synced.
+                // This segment was created but never used, because the directory could not be synced.
                 remove(&self.vfs, &segment_path(&self.dir, sequence))?;
             }
         }
         if let Some(deferred) = self.deferred {
             self.rewrite_deferred(deferred, newest + 1)?;
         } else if self.durable_bytes == SEGMENT_HEADER_BYTES && newest == last.sequence {
-            // On a full disk, a new file for each attempt would use up the room that is left.
+            // On a full disk, a new file for each attempt would use up the remaining space.
             self.file = old;
             self.len_bytes = SEGMENT_HEADER_BYTES;
             self.newest.begun(&self.vfs, &self.dir, newest)?;
@@ -247,14 +247,13 @@ impl<V: Vfs> Log<V> {
         Ok(LogPosition(self.durable))
     }
 
-    /// Reads the log back: the chunks of a checkpoint, then every durable batch after it. What is
-    /// appended later is not in it.
+    /// Reads the log back: the chunks of a checkpoint, then every durable batch after it. Batches appended after this call
+    /// are not included.
     ///
-    /// Cost: the checkpoint is read twice, once to know that it is good.
+    /// Cost: the checkpoint is read twice, the first time to verify it.
     ///
     /// # Errors
-    /// `Corrupt` if no good checkpoint is left from which the log goes on; what the file system
-    /// reports.
+    /// `Corrupt` if no valid checkpoint is left from which the log continues; any file system error.
     pub fn recover(&self, from: RecoverFrom) -> Result<Recovery<V>, StorageError> {
         Recovery::new(
             &self.vfs,
@@ -266,21 +265,20 @@ impl<V: Vfs> Log<V> {
         )
     }
 
-    /// Reads every file of the log to its end, also what no recovery would need, and returns what
-    /// is damaged, one entry a file.
+    /// Reads every file of the log completely, including parts that recovery does not need. Returns one error for each
+    /// damaged file.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn verify(&self) -> Result<Vec<StorageError>, StorageError> {
         verify(&self.vfs, &self.dir, &self.id, &self.segments, self.durable)
     }
 
-    /// Begins a checkpoint of the state after `covers`. The writer is independent of the log,
-    /// which may be appended to meanwhile; one at a time.
+    /// Begins a checkpoint of the state after `covers`. The writer is independent of the log, which may be appended to
+    /// meanwhile. Only one checkpoint may be written at a time.
     ///
     /// # Errors
-    /// `NotDurable` if `covers` was not synced; what the file system reports. The log is not
-    /// poisoned.
+    /// `NotDurable` if `covers` was not synced; any file system error. The log is not poisoned.
     pub fn checkpoint(&self, covers: LogPosition) -> Result<CheckpointWriter<V>, StorageError> {
         if covers.0 > self.durable {
             let kind = StorageErrorKind::NotDurable {
@@ -292,46 +290,46 @@ impl<V: Vfs> Log<V> {
         CheckpointWriter::new(&self.vfs, &self.dir, &self.id, covers)
     }
 
-    /// Lets the next batch begin a new segment. Segments are pruned whole, and [`RecoverFrom::Oldest`] reads all batches
-    /// while the first one is kept. So call this when a checkpoint covers all batches so far.
+    /// Makes the next batch begin a new segment. Segments are pruned whole, and [`RecoverFrom::Oldest`] reads all
+    /// batches while the first segment is kept. So call this when a checkpoint covers all batches so far.
     pub fn end_segment(&mut self) {
         self.is_segment_ended = true;
     }
 
-    /// The last batch that is known to be on disk.
+    /// Returns the last batch that is known to be on disk.
     pub fn durable(&self) -> LogPosition {
         LogPosition(self.durable)
     }
 
-    /// The last batch that was appended.
+    /// Returns the last batch that was appended.
     pub fn end(&self) -> LogPosition {
         LogPosition(self.end)
     }
 
-    /// Whether a failed write or sync keeps the log from being written.
+    /// Returns whether a failed write or sync keeps the log from being written.
     pub fn is_poisoned(&self) -> bool {
         self.poisoned
     }
 
-    /// The id that the log was begun with.
+    /// Returns the id that the log was created with.
     pub fn id(&self) -> [u8; 16] {
         self.id
     }
 
-    /// The directory.
+    /// Returns the path of the log's directory.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// What [`open`](Self::open) put right.
+    /// Returns the repairs that [`open`](Self::open) made.
     pub fn repairs(&self) -> &[Repair] {
         &self.repairs
     }
 
-    /// The positions that checkpoints cover, ascending. None was read.
+    /// Returns the positions that checkpoints cover, ascending. The checkpoints are not read or verified.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn checkpoints(&self) -> Result<Vec<LogPosition>, StorageError> {
         Ok(list(&self.vfs, &self.dir)?
             .checkpoints
@@ -347,7 +345,7 @@ impl<V: Vfs> Log<V> {
     }
 
     fn rotate(&mut self) -> Result<(), StorageError> {
-        // The new file's header says that everything before it is on disk.
+        // Sync first, because the new file's header declares that all earlier batches are on disk.
         self.sync()?;
         let next = self.last().sequence + 1;
         let begun = self.begin_segment(next, self.end);
@@ -386,7 +384,7 @@ impl<V: Vfs> Log<V> {
     fn len_bytes_of(&self, sequence: u64) -> Result<u64, StorageError> {
         let path = segment_path(&self.dir, sequence);
         let found = self.vfs.len_bytes_of(&path);
-        found.map_err(|error| StorageError::io("go on in", &path, error))
+        found.map_err(|error| StorageError::io("continue in", &path, error))
     }
 
     fn find_file(&self) -> Result<(), StorageError> {
@@ -396,7 +394,7 @@ impl<V: Vfs> Log<V> {
             self.len_bytes_of(sequence)?,
         );
         if len_bytes < self.durable_bytes {
-            let detail = "it was cut or replaced while it was written";
+            let detail = "it was truncated or replaced while it was being written";
             return Err(StorageError::corrupt(&path, len_bytes, detail));
         }
         Ok(())
@@ -433,8 +431,8 @@ pub(crate) fn cut_file<V: Vfs>(
         .map_err(|error| StorageError::io("sync", path, error))
 }
 
-/// Makes a directory that is missing, and its name durable; `false` where the file system cannot be
-/// told to. That it is there proves nothing: an earlier attempt may have failed before the sync.
+/// Creates a directory if it is missing, and makes its entry durable. Returns `false` if the file system cannot sync
+/// directories. An existing directory is synced too, because an earlier attempt may have failed before the sync.
 pub(crate) fn make_dir<V: Vfs>(vfs: &V, dir: &Path) -> Result<bool, StorageError> {
     match vfs.create_dir(dir) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {

@@ -1,8 +1,8 @@
-//! The end of a log that cannot be read, and that nothing proves to have been confirmed.
+//! Unreadable data at the end of a log, with no evidence that the data was ever confirmed as durable.
 //!
-//! After a loss of power a file may have its new length without its new bytes, and show what the
-//! disk held there before. Nothing tells that from a confirmed batch that went bad, so no log is cut
-//! there when it opens: a person looks at the tail, and has it removed.
+//! After a power loss, a file may have its new length but contain stale disk content. This is indistinguishable from a
+//! confirmed batch that was corrupted, so opening a log never truncates such a tail. An operator must inspect it and request
+//! its removal.
 
 use std::path::{Path, PathBuf};
 
@@ -15,22 +15,21 @@ use crate::vfs::Vfs;
 
 const TAIL_SUFFIX: &str = "tail";
 
-/// What follows the last readable batch of a log, where no later batch and no checkpoint says that
-/// it was confirmed.
+/// The bytes after the last readable batch of a log, if no later batch or checkpoint shows that they were confirmed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LooseTail {
     /// The last file of the log.
     pub path: PathBuf,
-    /// Where the tail begins in it.
+    /// The file offset at which the tail begins.
     pub offset: u64,
-    /// The bytes from there to the end of the file.
+    /// The number of bytes from `offset` to the end of the file.
     pub bytes: u64,
-    /// Records among them that can be read, and that the log has nowhere else.
+    /// The number of readable records in the tail that exist nowhere else in the log.
     pub records: usize,
 }
 
-/// The loose tail of the log in `dir`; `None` if the log opens, or if what is damaged was confirmed.
+/// Returns the loose tail of the log in `dir`; `None` if the log opens, or if the damaged data was confirmed.
 pub(crate) fn find<V: Vfs>(vfs: &V, dir: &Path) -> Result<Option<LooseTail>, StorageError> {
     let listing = list(vfs, dir)?;
     let Some(last) = listing.segments.last() else {
@@ -78,7 +77,7 @@ pub(crate) fn find<V: Vfs>(vfs: &V, dir: &Path) -> Result<Option<LooseTail>, Sto
     }))
 }
 
-/// Removes the loose tail of the log in `dir`, and returns the file that has its bytes now.
+/// Removes the loose tail of the log in `dir`, and returns the file in which the removed bytes are saved.
 pub(crate) fn cut<V: Vfs>(vfs: &V, dir: &Path) -> Result<Option<PathBuf>, StorageError> {
     let Some(LooseTail { path, offset, .. }) = find(vfs, dir)? else {
         return Ok(None);

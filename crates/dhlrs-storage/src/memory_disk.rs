@@ -1,4 +1,4 @@
-//! What a disk in memory holds, and what of it survives.
+//! The content of an in-memory disk, and the part of it that survives a power loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -11,7 +11,7 @@ use crate::vfs::{VfsCounts, VfsEntry};
 /// The state behind a `MemoryVfs`.
 #[derive(Debug, Clone)]
 pub(crate) struct Disk {
-    // Files opened at another boot are dead.
+    // The current boot. File handles from an earlier boot are invalid.
     pub(crate) boot: u64,
     pub(crate) counts: VfsCounts,
     pub(crate) faults: BTreeMap<u64, Fault>,
@@ -21,7 +21,7 @@ pub(crate) struct Disk {
     next_inode: u64,
     files: BTreeMap<u64, FileState>,
     dirs: BTreeMap<u64, DirState>,
-    // Set by `begin` for the operation that carries it out.
+    // The fault that `begin` has selected for the current operation.
     pending_fault: Option<Fault>,
 }
 
@@ -74,7 +74,7 @@ impl Default for Disk {
 }
 
 impl Disk {
-    /// Counts the operation, and fails it if that was planned.
+    /// Counts the operation, and fails it if a fault is scheduled for it.
     pub(crate) fn begin(&mut self, operation: Operation) -> io::Result<()> {
         self.counts.operations += 1;
         match operation {
@@ -128,7 +128,7 @@ impl Disk {
         }
     }
 
-    /// `None`: the disk has no limit.
+    /// Returns `None` if the disk has no limit.
     pub(crate) fn free_bytes(&self) -> Option<u64> {
         let sizes = self.files.values().map(|file| file.content.len() as u64);
         Some(self.capacity_bytes?.saturating_sub(sizes.sum()))
@@ -230,7 +230,7 @@ impl Disk {
 
     pub(crate) fn link(&mut self, from: &[String], to: &[String]) -> io::Result<()> {
         if self.lacks.contains(&Lack::HardLinks) {
-            // As Linux says it: EPERM.
+            // Linux returns EPERM here.
             return Err(io::ErrorKind::PermissionDenied.into());
         }
         let inode = self.file_at(from)?;
@@ -304,7 +304,7 @@ impl Disk {
     pub(crate) fn sync_dir(&mut self, path: &[String]) -> io::Result<()> {
         let dir = self.dir_at(path)?;
         if self.lacks.contains(&Lack::DirSync) {
-            // As Linux says it: EINVAL.
+            // Linux returns EINVAL here.
             return Err(io::ErrorKind::InvalidInput.into());
         }
         self.save_names(dir)

@@ -1,17 +1,16 @@
-//! A file on a disk in memory, and what of it survives.
+//! A file on an in-memory disk, and the part of it that survives a power loss.
 
 use crate::memory_vfs::SECTOR_BYTES;
 use crate::splitmix::SplitMix64;
 
-/// What the disk holds of this file is `content[..saved]`, with zeros for what is `lost`, then
-/// `cut`.
+/// The durable content of the file is `content[..saved]`, with the `lost` ranges zeroed, followed by `cut`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FileState {
     pub(crate) content: Vec<u8>,
     pub(crate) is_private: bool,
     saved: usize,
     cut: Vec<u8>,
-    // Ranges that a failed sync left clean and unsaved.
+    // Ranges that a failed sync marked clean without persisting them.
     lost: Vec<(usize, usize)>,
     pub(crate) handles: usize,
 }
@@ -19,7 +18,7 @@ pub(crate) struct FileState {
 impl FileState {
     pub(crate) fn truncate(&mut self, len: usize) {
         if len < self.saved {
-            // Cut bytes come back unless a sync confirms the cut.
+            // Truncated bytes reappear after a power loss unless the truncation was synced.
             let mut cut = self.durable_part(len);
             cut.append(&mut self.cut);
             self.cut = cut;
@@ -53,7 +52,7 @@ impl FileState {
         }
     }
 
-    /// `stale` decides what unwritten bytes read as; zeros without it.
+    /// `stale` generates the content of unwritten bytes. Without it, they read as zeros.
     pub(crate) fn power_loss(
         &mut self,
         random: Option<&mut SplitMix64>,
@@ -63,12 +62,12 @@ impl FileState {
         let pending = self.content.get(self.saved..).unwrap_or_default();
         let unwritten = |at: usize| stale.map_or(0, |stale| self.stale_byte(at, stale));
         match random {
-            // The file has its new length, and none of the bytes.
+            // The file has its new length, but none of the new content.
             None if stale.is_some() && self.cut.is_empty() => {
                 left.extend((self.saved..self.content.len()).map(unwritten));
             }
             None => left.extend_from_slice(&self.cut),
-            // Either the cut did not reach the disk, or something after it did.
+            // Either the truncation did not reach the disk, or the truncation and a part of the later writes did.
             Some(random) => {
                 if random.below(2) == 0 {
                     left.extend_from_slice(&self.cut);
@@ -85,7 +84,7 @@ impl FileState {
         self.overwrite(left);
     }
 
-    /// What a sector held before it became this file's: noise, or an older part of a log.
+    /// Returns a byte of a sector's content from before it belonged to this file: noise, or an older part of a log.
     fn stale_byte(&self, at: usize, stale: &SplitMix64) -> u8 {
         let sector = at as u64 / SECTOR_BYTES;
         let mut random = stale.fork(sector);
@@ -96,7 +95,7 @@ impl FileState {
         self.content.get(older as usize).copied().unwrap_or(0xff)
     }
 
-    /// What the disk holds of `content[from..saved]`.
+    /// Returns the durable version of `content[from..saved]`.
     fn durable_part(&self, from: usize) -> Vec<u8> {
         let mut part = self
             .content

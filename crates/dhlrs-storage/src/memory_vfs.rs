@@ -1,4 +1,4 @@
-//! The twin of the operating system: forgets and fails where it is told to.
+//! An in-memory file system with fault injection.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,11 +9,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crate::memory_disk::{Disk, Operation};
 use crate::vfs::{LockAttempt, Readers, Vfs, VfsCounts, VfsEntry, VfsFile};
 
-/// A disk in memory that forgets what was not synced, and fails where it is told to.
+/// An in-memory disk that can lose unsynced data and inject faults.
 ///
-/// It keeps what a program sees apart from what a loss of power leaves. Clones are handles to the
-/// same disk; [`duplicate`](Self::duplicate) makes another disk. Behaviour is a function of the
-/// calls and of the seeds given, so a failing history repeats.
+/// It tracks the data that a program sees separately from the data that survives a power loss. Clones are handles to the same
+/// disk; [`duplicate`](Self::duplicate) creates another disk. Behaviour depends only on the calls and the seeds, so failures
+/// are reproducible.
 ///
 /// ```
 /// use std::path::Path;
@@ -34,7 +34,7 @@ pub struct MemoryVfs {
     disk: Arc<Mutex<Disk>>,
 }
 
-/// A file opened through [`MemoryVfs`]. A loss of power makes it useless: every call fails.
+/// A file opened through [`MemoryVfs`]. After a power loss, every call fails.
 #[derive(Debug)]
 pub struct MemoryFile {
     vfs: MemoryVfs,
@@ -50,68 +50,67 @@ pub struct MemoryLock {
     boot: u64,
 }
 
-/// How one operation is to fail. An operation that the fault does not fit succeeds.
+/// A fault to inject into one operation. If the fault does not apply to the operation, the operation succeeds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Fault {
-    /// `StorageFull` from anything that needs room; nothing happens.
+    /// An operation that needs space fails with `StorageFull`, and has no effect.
     Full,
-    /// An error from any operation. An append has written all of its bytes all the same; other
-    /// operations do nothing; a sync loses what it should have saved, as [`Sync`](Self::Sync).
+    /// An error from any operation. An append still writes all its bytes, a sync loses its data as with [`Sync`](Self::Sync),
+    /// and other operations have no effect.
     Io,
     /// An append writes half of its bytes and fails.
     ShortWrite,
-    /// A sync fails, and what it should have saved counts as clean from then on: it is seen until
-    /// power is lost, and a later sync that succeeds does not save it.
+    /// A sync fails, and its data is marked clean. The data stays readable until a power loss, but a later successful sync
+    /// does not persist it.
     Sync,
 }
 
-/// What a file system may lack.
+/// A capability that a file system may lack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Lack {
-    /// No file has a second name: exFAT, some network mounts.
+    /// Hard links are unsupported, as on exFAT and some network mounts.
     HardLinks,
-    /// Everybody may read every file, whatever was asked for: exFAT, some network mounts.
+    /// Every user can read every file, regardless of the requested mode, as on exFAT and some network mounts.
     Modes,
-    /// A directory cannot be synced. Its names are saved with the next file that is synced.
+    /// A directory cannot be synced. Its entries are persisted with the next file that is synced.
     DirSync,
-    /// After a loss of power the room of bytes that were not synced holds what was there before,
-    /// not zeros: ext4 with `data=writeback`.
+    /// After a power loss, unsynced ranges contain stale data instead of zeros, as on ext4 with `data=writeback`.
     ZeroedTails,
 }
 
-/// What is left after a loss of power.
+/// The data that survives a power loss.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Survival {
-    /// What was synced, nothing else; see [`Lack::ZeroedTails`] for the exception.
+    /// Only synced data; see [`Lack::ZeroedTails`] for the exception.
     SyncedOnly,
-    /// What was synced, and of the rest what the seed picks: names one by one, files up to any
-    /// length with any of their sectors of [`SECTOR_BYTES`] missing (they read as zeros).
+    /// Synced data, plus a random part of the unsynced data, selected by the seed. Each directory entry may survive or
+    /// not. A file may end at any length, and any of its sectors of [`SECTOR_BYTES`] may be missing and read as zeros.
     Torn {
-        /// Decides everything.
+        /// The seed for all random choices.
         seed: u64,
     },
 }
 
-/// The unit that a disk writes whole or not at all.
+/// The unit that a disk writes atomically.
 pub const SECTOR_BYTES: u64 = 512;
 
 impl MemoryVfs {
-    /// An empty disk.
+    /// Returns an empty disk.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes an ability away from the disk, for good.
+    /// Permanently removes a capability from the disk.
     #[must_use]
     pub fn without(self, lack: Lack) -> Self {
         self.disk().lacks.insert(lack);
         self
     }
 
-    /// Another disk that holds the same, durable or not. Planned faults and locks stay behind,
-    /// and no open file belongs to it.
+    /// Copies the disk, including unsynced data. Planned faults, locks and open files are not
+    /// copied.
     pub fn duplicate(&self) -> Self {
         let mut disk = self.disk().clone();
         disk.faults.clear();
@@ -121,43 +120,43 @@ impl MemoryVfs {
         }
     }
 
-    /// Makes the operation with this number fail; see [`VfsCounts::operations`], the next one is
-    /// that + 1.
+    /// Makes the operation with this number fail. The next operation has the number
+    /// [`VfsCounts::operations`] + 1.
     pub fn fail(&self, operation: u64, fault: Fault) {
         self.disk().faults.insert(operation, fault);
     }
 
-    /// Takes back every planned fault that did not come yet.
+    /// Cancels all pending faults.
     pub fn heal(&self) {
         self.disk().faults.clear();
     }
 
-    /// Limits the bytes in all files together; `None` takes the limit away. An append that does
-    /// not fit writes what does, and fails with `StorageFull`.
+    /// Limits the total size of all files; `None` removes the limit. An append that does not fit writes as much as it can,
+    /// and fails with `StorageFull`.
     pub fn set_capacity_bytes(&self, capacity_bytes: Option<u64>) {
         self.disk().capacity_bytes = capacity_bytes;
     }
 
-    /// Cuts the power: what was not synced is gone, open files and locks are dead.
+    /// Simulates a power loss: unsynced data is lost as `survival` specifies, and open files and locks become invalid.
     pub fn power_loss(&self, survival: Survival) {
         self.disk().power_loss(survival);
     }
 
-    /// All of a file, without counting as an operation.
+    /// Reads a whole file. The call is not counted as an operation.
     ///
     /// # Errors
-    /// `NotFound`.
+    /// `NotFound` if the file does not exist.
     pub fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         let mut disk = self.disk();
         let inode = disk.file_at(&parts(path))?;
         Ok(disk.file(inode)?.content.clone())
     }
 
-    /// Replaces all of a file, durably, without counting as an operation: what bit rot, a restored
-    /// backup or a person may do.
+    /// Replaces the content of a file durably. The call is not counted as an operation. This simulates bit rot, a
+    /// restored backup or a manual edit.
     ///
     /// # Errors
-    /// `NotFound`.
+    /// `NotFound` if the file does not exist.
     pub fn overwrite(&self, path: &Path, content: Vec<u8>) -> io::Result<()> {
         let mut disk = self.disk();
         let inode = disk.file_at(&parts(path))?;
@@ -166,7 +165,7 @@ impl MemoryVfs {
     }
 
     fn disk(&self) -> MutexGuard<'_, Disk> {
-        // Each change of the disk is complete when a panic could come, so its state is good.
+        // Ignore poisoning: a panic cannot leave the disk half updated.
         self.disk.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -274,7 +273,8 @@ impl Vfs for MemoryVfs {
         }))
     }
 
-    // No operation: faults are planned by number, and this is asked for at any time.
+    // Not counted as an operation: faults are planned by operation number, and this call can come
+    // at any time.
     fn len_bytes_of(&self, path: &Path) -> io::Result<u64> {
         let mut disk = self.disk();
         let inode = disk.file_at(&parts(path))?;
@@ -296,7 +296,7 @@ impl Vfs for MemoryVfs {
 
 impl fmt::Debug for MemoryVfs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Not what is on it: nobody wants to read that.
+        // Omit the file contents, which would flood the output.
         f.debug_struct("MemoryVfs")
             .field("counts", &self.disk().counts)
             .finish_non_exhaustive()

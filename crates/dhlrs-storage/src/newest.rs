@@ -1,4 +1,5 @@
-//! The marker that names the newest segment of a log. Without it, a log whose last file was deleted would look whole.
+//! The marker that identifies the newest segment of a log. Without the marker, a log whose last file was deleted would
+//! look complete.
 //!
 //! ```text
 //! N.newest   segment N has had its name on disk
@@ -6,8 +7,8 @@
 //! N.backup   the log is a backup that ends with segment N, and no batch has been synced since
 //! ```
 //!
-//! A marker is an empty file, so it needs no room on a full disk. It may lag behind the segments: a loss of power can undo
-//! its last rename, and earlier versions do not know it. It is never ahead of them.
+//! A marker is an empty file, so it needs no space on a full disk. It may lag behind the segments: a loss of power can
+//! undo its last rename, and earlier versions do not update it. The marker is never ahead of the segments.
 
 use std::path::{Path, PathBuf};
 
@@ -67,13 +68,13 @@ impl Marker {
     }
 }
 
-/// The marker of an open log. `None`: it has none yet.
+/// The marker of an open log. `None`: the log has no marker yet.
 #[derive(Debug, Default)]
 pub(crate) struct Newest(Option<Marker>);
 
 impl Newest {
-    /// Takes over the markers of a log that is being opened. A loss is noted on disk first, because the next segment gets
-    /// the number of the missing one.
+    /// Takes over the markers of a log that is being opened. The loss of a segment is recorded on disk first, because
+    /// the next segment reuses the missing segment's number.
     pub(crate) fn open<V: Vfs>(
         vfs: &V,
         dir: &Path,
@@ -97,7 +98,7 @@ impl Newest {
         Ok(newest)
     }
 
-    /// Notes that a segment has its name on disk. The note of a loss or of a backup stays.
+    /// Records that a segment's directory entry is durable. A recorded loss or backup is preserved.
     pub(crate) fn begun<V: Vfs>(
         &mut self,
         vfs: &V,
@@ -110,7 +111,8 @@ impl Newest {
         }
     }
 
-    /// Notes that a batch in a segment is on disk. This ends a noted loss: the batch is the caller's answer to it.
+    /// Records that a batch in a segment is durable. This clears a recorded loss, because the
+    /// caller has handled the loss by writing the batch.
     pub(crate) fn synced<V: Vfs>(
         &mut self,
         vfs: &V,
@@ -131,7 +133,7 @@ impl Newest {
             None => vfs.create(&path).map(drop),
         };
         match put {
-            // The old marker was deleted, or an attempt that was reported as failed has had its effect.
+            // The old marker was deleted, or a rename that was reported as failed actually succeeded.
             Err(error) if error.kind() == std::io::ErrorKind::NotFound && self.0.is_some() => {
                 self.0 = None;
                 return self.put(vfs, dir, marker);
@@ -145,14 +147,15 @@ impl Newest {
     }
 }
 
-/// The error that names the missing newest segment of a log. `None`: it is there, or the log has no segment at all.
+/// Returns the error that identifies the missing newest segment of a log. `None`: the segment exists, or the log has no
+/// segment at all.
 pub(crate) fn missing(dir: &Path, listing: &Listing) -> Option<StorageError> {
     let path = segment_path(dir, lost(listing)?.sequence);
     let detail = "this file is missing; it had the newest changes of the log";
     Some(StorageError::new(StorageErrorKind::Missing, &path, detail))
 }
 
-/// Removes the markers of a log that gives way to a new one.
+/// Removes the markers of a log that is being replaced by a new log.
 pub(crate) fn forget<V: Vfs>(vfs: &V, dir: &Path, listing: &Listing) -> Result<(), StorageError> {
     if listing.markers.is_empty() {
         return Ok(());

@@ -55,7 +55,7 @@ impl OsVfs {
         Self::default()
     }
 
-    /// One that answers [`Vfs::free_bytes`] by this function. The standard library has no such call.
+    /// A handle that implements [`Vfs::free_bytes`] with this function. The standard library has no such call.
     pub fn with_free_bytes(free_bytes: fn(&Path) -> Option<u64>) -> Self {
         Self {
             free_bytes: Some(free_bytes),
@@ -63,7 +63,7 @@ impl OsVfs {
         }
     }
 
-    /// One that changes nothing, and needs no right to: for a backup on a medium that can only be read.
+    /// A handle that changes nothing and needs no write permission, as for a backup on a read-only medium.
     pub fn read_only() -> Self {
         Self {
             is_read_only: true,
@@ -218,15 +218,15 @@ impl Vfs for OsVfs {
         let options = options.read(true).truncate(false);
         let options = options.write(!self.is_read_only).create(!self.is_read_only);
         let mut file = match options.open(path) {
-            // Without the file nobody holds the lock, and here it is not made.
+            // Without the file, no process holds the lock. A read-only handle does not create it.
             Err(error) if self.is_read_only && error.kind() == io::ErrorKind::NotFound => {
                 return Ok(LockAttempt::Held(OsLock { _file: None }));
             }
             file => file?,
         };
         if self.is_read_only {
-            // A network mount gives an exclusive lock only to who may write. One that gives none at
-            // all keeps nobody from reading.
+            // A network mount grants an exclusive lock only to a writer. A mount without any
+            // locks must not prevent reading.
             return Ok(match file.try_lock_shared() {
                 Err(TryLockError::WouldBlock) => LockAttempt::Busy {
                     holder: holder(&mut file),
@@ -343,16 +343,21 @@ fn holder(file: &mut File) -> Option<u32> {
     text.trim().parse().ok()
 }
 
+/// The permission check for every kind of secret file.
 #[cfg(unix)]
 fn readers(path: &Path, may_change: bool) -> io::Result<Readers> {
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 
     let mode = || Ok::<_, io::Error>(fs::metadata(path)?.permissions().mode() & 0o777);
     let found = mode()?;
     if found & 0o077 == 0 {
         return Ok(Readers::Owner);
     }
-    // A file system without modes shows one for all files, takes any other, and forgets it.
+    // Kubernetes gives the pod's `fsGroup` access to Secrets and to all files of a volume.
+    if found & 0o007 == 0 && is_own_group(fs::metadata(path)?.gid()) {
+        return Ok(Readers::OwnGroup);
+    }
+    // A file system without modes reports the same mode for all files, and ignores changes.
     let set = |mode| fs::set_permissions(path, fs::Permissions::from_mode(mode));
     if may_change && set(found & 0o700).is_ok() {
         if mode()? == found {
@@ -361,6 +366,23 @@ fn readers(path: &Path, may_change: bool) -> io::Result<Readers> {
         set(found)?;
     }
     Ok(Readers::Others { mode: found })
+}
+
+/// Whether `group` is the effective group or a supplementary group of this process.
+///
+/// Always `false` without the `/proc` of Linux. That suits macOS, where all users share the group `staff`.
+#[cfg(unix)]
+fn is_own_group(group: u32) -> bool {
+    let status = fs::read("/proc/self/status").unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+    let ids = |field| {
+        let line = status.lines().find_map(|line| line.strip_prefix(field));
+        line.unwrap_or_default().split_whitespace()
+    };
+    let effective = ids("Gid:").nth(1);
+    ids("Groups:")
+        .chain(effective)
+        .any(|id| id.parse() == Ok(group))
 }
 
 /// Windows closes a user's profile to other users. The access lists of files are not read.

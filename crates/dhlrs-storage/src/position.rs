@@ -1,23 +1,23 @@
-//! How far a log has come.
+//! Positions in a log.
 
 use std::fmt;
 
-/// How far a log has come: the number of its last batch, counted from 1; 0 is before the first.
+/// The position of a log: the number of its last batch, counted from 1; 0 is before the first.
 ///
-/// A number that was cut off by [`Log::reopen`](crate::Log::reopen) is given again.
+/// After [`Log::reopen`](crate::Log::reopen) discards a batch, its number is reused.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogPosition(pub(crate) u64);
 
 impl LogPosition {
-    /// Before the first batch.
+    /// The position before the first batch.
     pub const START: Self = Self(0);
 
-    /// The position after this many batches.
+    /// Returns the position after this many batches.
     pub const fn new(batches: u64) -> Self {
         Self(batches)
     }
 
-    /// How many batches lie at or before this position.
+    /// Returns the number of batches at or before this position.
     pub const fn get(self) -> u64 {
         self.0
     }

@@ -1,4 +1,4 @@
-//! Reads the batches of one segment, and tells a write that did not finish from damage.
+//! Reads the batches of one segment, and distinguishes torn writes from corruption.
 
 use std::path::{Path, PathBuf};
 
@@ -19,14 +19,14 @@ pub(crate) struct SegmentReader<V: Vfs> {
     len: u64,
     offset: u64,
     expected: u64,
-    // Holds the file from `buffer_at` on.
+    // The buffered file content, starting at offset `buffer_at`.
     buffer: Vec<u8>,
     buffer_at: u64,
     // The body of the last batch, unmasked.
     body: Vec<u8>,
 }
 
-/// What stands at the reader's offset.
+/// The item found at the reader's offset.
 pub(crate) enum Found {
     /// A batch; the offset has moved past it.
     Frame(FrameHeader),
@@ -63,12 +63,12 @@ impl<V: Vfs> SegmentReader<V> {
         })
     }
 
-    /// Where the next batch begins.
+    /// Returns the offset at which the next batch begins.
     pub(crate) fn offset(&self) -> u64 {
         self.offset
     }
 
-    /// The number that the next batch must have.
+    /// Returns the number that the next batch must have.
     pub(crate) fn expected(&self) -> u64 {
         self.expected
     }
@@ -88,7 +88,7 @@ impl<V: Vfs> SegmentReader<V> {
     }
 
     /// # Errors
-    /// `Corrupt` for what cannot be a write that did not finish.
+    /// Reads the next batch. Fails with `Corrupt` for damage that cannot be a torn write.
     pub(crate) fn next(&mut self) -> Result<Found, StorageError> {
         if self.offset >= self.len {
             return Ok(Found::End);
@@ -129,12 +129,12 @@ impl<V: Vfs> SegmentReader<V> {
         Ok(Found::Frame(header))
     }
 
-    /// The records of the batch that `next` just returned.
+    /// Returns the records of the batch that `next` just returned.
     pub(crate) fn records(&self, header: &FrameHeader) -> Records<'_> {
         Records::new(&self.body, header)
     }
 
-    /// Copies raw bytes, `from..to`.
+    /// Copies the raw bytes in the range `from..to`.
     pub(crate) fn copy(
         &mut self,
         from: u64,
@@ -160,9 +160,9 @@ impl<V: Vfs> SegmentReader<V> {
         StorageError::corrupt(&self.path, offset, detail)
     }
 
-    /// `start..stop` is bad. A write that did not finish leaves the file short or some of its
-    /// sectors at zero, which no sector of a finished one is; and no later batch can name this one
-    /// as durable.
+    /// Decides whether the invalid range `start..stop` is a torn write or corruption. A torn write
+    /// leaves a short file or zeroed sectors, which a finished write never does. In addition, no
+    /// later batch can refer to a torn batch as durable.
     fn judge(
         &mut self,
         start: u64,
@@ -177,8 +177,7 @@ impl<V: Vfs> SegmentReader<V> {
         Ok(Found::Torn)
     }
 
-    /// Whether a sector that holds some of `start..stop` reads as zeros, as far as this frame
-    /// reaches into it.
+    /// Returns whether this frame's part of any sector that overlaps `start..stop` reads as zeros.
     fn has_zero_sector(&mut self, start: u64, stop: u64) -> Result<bool, StorageError> {
         let mut sector = start - start % SECTOR_BYTES;
         while sector < stop {
@@ -192,7 +191,7 @@ impl<V: Vfs> SegmentReader<V> {
         Ok(false)
     }
 
-    /// Whether a batch after `from` was written when the expected one was known to be on disk.
+    /// Returns whether a batch after `from` was written when the expected batch was known to be on disk.
     pub(crate) fn vouched_for(&mut self, from: u64) -> Result<bool, StorageError> {
         let (seed, expected) = (self.seed, self.expected);
         let mut at = from;
@@ -213,14 +212,14 @@ impl<V: Vfs> SegmentReader<V> {
         Ok(false)
     }
 
-    /// What the file holds from `at` on, at most `want` bytes; less only at its end.
+    /// Reads `want` bytes from offset `at`, or fewer at the end of the file.
     fn fill(&mut self, at: u64, want: usize) -> Result<&[u8], StorageError> {
         let left = usize::try_from(self.len.saturating_sub(at)).unwrap_or(usize::MAX);
         let want = want.min(left);
         let held_to = self.buffer_at + self.buffer.len() as u64;
         if at < self.buffer_at || at + want as u64 > held_to {
             let size = want.max(READ_BYTES).min(left);
-            // Nothing of the old window is kept: what is read twice is less than one batch.
+            // Discard the old window. Less than one batch is read twice.
             self.buffer.resize(size, 0);
             self.buffer_at = at;
             let read = self.file.read_at(at, &mut self.buffer);

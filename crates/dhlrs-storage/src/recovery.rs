@@ -13,40 +13,40 @@ use crate::vfs::Vfs;
 /// Which checkpoint a recovery starts at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecoverFrom {
-    /// The newest good one: the least to read.
+    /// The newest valid checkpoint, which leaves the fewest batches to read.
     Newest,
-    /// The oldest good one, or none while the log still has its first batch: the most batches, for
-    /// who wants the changes as well as the state.
+    /// The oldest valid checkpoint, or none if the log still has its first batch. This yields the most batches, for callers
+    /// that need the changes as well as the state.
     Oldest,
 }
 
-/// Reads a log back in pieces of bounded size: the chunks of one checkpoint in order, then batch
-/// after batch. After an error it ends.
+/// Reads a log back in pieces of bounded size: the chunks of one checkpoint in order, then batch after batch. Reading
+/// ends after an error.
 pub struct Recovery<V: Vfs> {
     vfs: V,
     dir: PathBuf,
     seed: u32,
     covers: u64,
     checkpoint: Option<CheckpointReader<V>>,
-    // Those not begun yet, the next one last.
+    // The unread segments, in reverse order.
     segments: Vec<Segment>,
     reader: Option<SegmentReader<V>>,
-    // The number that the next batch must have, whether it is handed out or not.
+    // The number that the next batch must have, whether the batch is returned or skipped.
     expected: u64,
     end: u64,
     skipped: Vec<StorageError>,
 }
 
-/// One piece of a log.
+/// A checkpoint chunk or a batch, read from a log.
 #[derive(Debug, Clone)]
 pub enum Recovered<'a> {
     /// A chunk of the checkpoint.
     Chunk(&'a [u8]),
-    /// A batch after it.
+    /// A batch after the checkpoint.
     Batch {
-        /// Its position.
+        /// The batch's position.
         position: LogPosition,
-        /// Its records.
+        /// The batch's records.
         records: Records<'a>,
     },
 }
@@ -68,7 +68,7 @@ impl<V: Vfs> Recovery<V> {
         let mut skipped = Vec::new();
         let mut base = None;
         for covers in candidates {
-            // An older one cannot be used once its log is pruned.
+            // A checkpoint is unusable once the batches after it are pruned.
             if covers + 1 < log_first {
                 continue;
             }
@@ -106,7 +106,7 @@ impl<V: Vfs> Recovery<V> {
             end: covers,
             skipped,
         };
-        // The state before the first batch is an older one still, if all batches since are there.
+        // If the log still has all its batches, the empty state is the oldest starting point.
         if from == RecoverFrom::Oldest && log_first == 1 && covers > 0 {
             recovery.start_after(0, segments);
             match recovery.read_through() {
@@ -127,7 +127,7 @@ impl<V: Vfs> Recovery<V> {
         Ok(recovery)
     }
 
-    /// Begins at the last segment that begins at or before the first batch wanted.
+    /// Skips to the last segment that begins at or before the first batch after `covers`.
     fn start_after(&mut self, covers: u64, segments: &[Segment]) {
         let start = segments
             .iter()
@@ -144,26 +144,25 @@ impl<V: Vfs> Recovery<V> {
         Ok(())
     }
 
-    /// The position that the checkpoint covers; 0 without one.
+    /// Returns the position that the checkpoint covers, or 0 if there is no checkpoint.
     pub fn covers(&self) -> LogPosition {
         LogPosition(self.covers)
     }
 
-    /// The position after the last batch that this will return.
+    /// Returns the position after the last batch that this recovery will return.
     pub fn end(&self) -> LogPosition {
         LogPosition(self.end)
     }
 
-    /// What is damaged and was passed over: checkpoints, or the log before the oldest one.
+    /// Returns the damaged parts that were skipped: checkpoints, or the log before the oldest checkpoint.
     pub fn skipped(&self) -> &[StorageError] {
         &self.skipped
     }
 
-    /// The next piece; `None` at the end.
+    /// Returns the next chunk or batch, or `None` at the end of the log.
     ///
     /// # Errors
-    /// `Corrupt` with file and offset for what was damaged; `Missing` if the log was pruned
-    /// meanwhile; what the file system reports.
+    /// `Corrupt` with file and offset for damaged data; `Missing` if the log was pruned meanwhile; any file system error.
     pub fn next_piece(&mut self) -> Result<Option<Recovered<'_>>, StorageError> {
         if let Some(checkpoint) = self.checkpoint.as_mut() {
             if checkpoint.advance()? {
@@ -180,7 +179,7 @@ impl<V: Vfs> Recovery<V> {
                 self.begin_segment()?;
                 continue;
             };
-            // A later segment replaces what it has the numbers of.
+            // A later segment supersedes the batches that have the same numbers.
             if self
                 .segments
                 .last()
@@ -226,7 +225,7 @@ impl<V: Vfs> Recovery<V> {
     }
 }
 
-/// Every damaged file of a log.
+/// Returns an error for each damaged file of a log.
 pub(crate) fn verify<V: Vfs>(
     vfs: &V,
     dir: &Path,
@@ -256,7 +255,7 @@ pub(crate) fn verify<V: Vfs>(
     Ok(damaged)
 }
 
-/// Reads a segment up to the batch that the next one begins after.
+/// Verifies a segment up to batch `end`, after which the next segment begins.
 pub(crate) fn verify_segment<V: Vfs>(
     vfs: &V,
     dir: &Path,

@@ -1,6 +1,6 @@
-//! A damaged log: what of it can still be read, and a new one in its place.
+//! Salvages the readable parts of a damaged log, and replaces the log.
 //!
-//! For who gets the rest from somebody else. The damaged files are kept beside the new log under other
+//! This is for stores that can fetch the missing data from a peer. The damaged files are kept beside the new log under other
 //! names.
 
 use std::path::{Path, PathBuf};
@@ -18,29 +18,30 @@ use crate::segment::{
 };
 use crate::vfs::{Vfs, VfsFile};
 
-/// The new log before it has taken the place of the damaged one.
+/// The file name of the new log until it replaces the damaged log.
 const HEALED: &str = "healed";
 const DAMAGED_SUFFIX: &str = "damaged";
 
-/// A piece of a damaged log that is as it was written.
+/// An intact piece of a damaged log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Salvaged<'a> {
-    /// A chunk of a checkpoint, the first one first; the last ones may be missing.
+    /// A chunk of a checkpoint. Chunks come in order, and the last ones may be missing.
     Chunk(&'a [u8]),
-    /// A record, in the order in which they were written; some may be missing.
+    /// A record. Records arrive in write order, but some may be missing.
     Record {
-        /// Its bytes.
+        /// The record's bytes.
         bytes: &'a [u8],
-        /// A checkpoint whose chunks were handed over covers it.
+        /// Whether the salvaged checkpoint covers this record.
         is_covered: bool,
     },
 }
 
-/// Hands over all that can be read of the log in `dir`: the newest checkpoint of which something can be
-/// read, then the records of all segments. Changes nothing. Reads all files, each into memory.
+/// Passes the readable parts of the log in `dir` to the callback: the newest checkpoint that is at
+/// least partly readable, then the records of all segments. Changes nothing, and reads each file
+/// into memory.
 ///
 /// # Errors
-/// What the file system reports. Damage is none.
+/// Any file system error. Corruption is not an error here.
 pub(crate) fn salvage<V: Vfs>(
     vfs: &V,
     dir: &Path,
@@ -101,7 +102,7 @@ fn salvage_checkpoint<V: Vfs>(
     }
 }
 
-/// The records in a part of a segment. After damage the next batch is looked for.
+/// Passes the records in a part of a segment to `take`. After damaged data, scans for the next batch.
 pub(crate) fn salvage_batches(
     bytes: &[u8],
     ids: &[[u8; 16]],
@@ -123,7 +124,7 @@ pub(crate) fn salvage_batches(
         let body = body.get(..header.body_bytes as usize).unwrap_or(body);
         let is_covered = header.number <= covered;
         salvage_body(body, &header, is_covered, take);
-        // What its length says may be wrong only if the header were, which has a checksum.
+        // The length can be trusted, because the header has a checksum.
         at += FRAME_HEADER_BYTES + body.len();
     }
 }
@@ -146,7 +147,7 @@ fn salvage_body(
         if checksum(before, &[&length, bytes]) == stored {
             take(Salvaged::Record { bytes, is_covered });
         }
-        // One that is damaged has left its own checksum, with which the next one begins.
+        // The next checksum is chained from the stored checksum, even if this record is damaged.
         before = stored;
         rest = after;
     }
@@ -162,11 +163,11 @@ fn read_file<V: Vfs>(vfs: &V, path: &Path) -> Result<Vec<u8>, StorageError> {
     Ok(bytes)
 }
 
-/// Writes a log of these batches that takes the place of the damaged one when it is opened next.
-/// Whatever happens on the way, there is one or the other.
+/// Writes these batches as a new log, which replaces the damaged log when it is next opened. A failure leaves either the old
+/// log or the new one.
 ///
 /// # Errors
-/// What the file system reports.
+/// Any file system error.
 pub(crate) fn begin_anew<V: Vfs>(
     vfs: &V,
     dir: &Path,
@@ -191,7 +192,7 @@ pub(crate) fn begin_anew<V: Vfs>(
     Ok(())
 }
 
-/// Puts a log that [`begin_anew`] has written in its place. Says which files had to go elsewhere.
+/// Installs the log that [`begin_anew`] has written, and reports the files that were moved aside.
 pub(crate) fn finish_healing<V: Vfs>(vfs: &V, dir: &Path) -> Result<Vec<Repair>, StorageError> {
     let entries = vfs.list(dir);
     let entries = entries.map_err(|error| StorageError::io("list", dir, error))?;
@@ -225,7 +226,7 @@ pub(crate) fn finish_healing<V: Vfs>(vfs: &V, dir: &Path) -> Result<Vec<Repair>,
     Ok(repairs)
 }
 
-/// A free name beside a file, for what is damaged of it.
+/// Returns an unused name next to a file, under which its damaged content is kept.
 pub(crate) fn aside(path: &Path, suffix: &str, is_taken: impl Fn(&str) -> bool) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let names = (1_u64..).map(|count| match count {

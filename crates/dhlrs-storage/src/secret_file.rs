@@ -1,4 +1,4 @@
-//! A small file that holds a secret: made once, for its owner's eyes.
+//! A small file that holds a secret. It is created once, and only its owner may read it.
 
 use std::ffi::OsString;
 use std::io;
@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use crate::segment::{is_unsupported, sync_name};
 use crate::vfs::{LockAttempt, Readers, Vfs, VfsFile};
 
-/// The most that is read of a secret file.
+/// The maximum number of bytes read from a secret file.
 pub const SECRET_FILE_BYTES_MAX: usize = 1024;
 
-/// What is in a secret file, and who else may read it.
+/// The content of a secret file, and its read permissions.
 ///
 /// ```
 /// use std::path::Path;
@@ -18,7 +18,7 @@ pub const SECRET_FILE_BYTES_MAX: usize = 1024;
 ///
 /// let (disk, path) = (MemoryVfs::new(), Path::new("key"));
 /// SecretFile::make(&disk, path, 7, "a secret")?;
-/// // Whoever was first stays.
+/// // The first writer's file is kept.
 /// SecretFile::make(&disk, path, 8, "another one")?;
 /// let found = SecretFile::load(&disk, path)?.expect("it was made");
 /// assert_eq!((found.bytes, found.readers), (b"a secret".to_vec(), Readers::Owner));
@@ -27,17 +27,17 @@ pub const SECRET_FILE_BYTES_MAX: usize = 1024;
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SecretFile {
-    /// Its first [`SECRET_FILE_BYTES_MAX`] bytes.
+    /// The file's first [`SECRET_FILE_BYTES_MAX`] bytes.
     pub bytes: Vec<u8>,
-    /// Who may read it.
+    /// The users who can read the file.
     pub readers: Readers,
 }
 
 impl SecretFile {
-    /// Reads a secret file; `None` if there is none.
+    /// Reads a secret file. Returns `None` if the file does not exist.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn load<V: Vfs>(vfs: &V, path: &Path) -> io::Result<Option<Self>> {
         let mut file = match vfs.open_to_read(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -50,20 +50,20 @@ impl SecretFile {
         Ok(Some(Self { bytes, readers }))
     }
 
-    /// Writes a secret file where there is none yet. Nobody ever reads half of it, and of several
-    /// processes that do so at once, one wins: load it then.
+    /// Creates a secret file atomically, unless it already exists. If several processes race to create it, one wins, so load
+    /// the file afterwards.
     ///
-    /// `draft` tells these processes apart, and should be random.
+    /// `draft` distinguishes the temporary files of these processes, and should be random.
     ///
     /// # Errors
-    /// `WouldBlock` if another process is about to make the file, and the file system has no hard
-    /// links: try again in a moment. What the file system reports.
+    /// `WouldBlock` if another process is about to create the file, and the file system has no hard links: try again in
+    /// a moment. Any file system error.
     pub fn make<V: Vfs>(vfs: &V, path: &Path, draft: u64, secret: &str) -> io::Result<()> {
         let draft = beside(path, &format!(".{draft:016x}"));
         let made =
             write_draft(vfs, &draft, secret).and_then(|file| publish(vfs, &draft, path, file));
         match vfs.remove(&draft) {
-            // It was renamed.
+            // The draft file no longer exists because it was renamed.
             Err(error) if error.kind() == io::ErrorKind::NotFound => made,
             removed => made.and(removed),
         }
@@ -86,10 +86,10 @@ fn write_draft<V: Vfs>(vfs: &V, draft: &Path, secret: &str) -> io::Result<V::Fil
 }
 
 fn publish<V: Vfs>(vfs: &V, draft: &Path, path: &Path, mut file: V::File) -> io::Result<()> {
-    // A link, not a rename: whoever was first stays.
+    // Link instead of renaming, so that the first writer's file is never replaced.
     match vfs.link(draft, path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(()),
-        // The draft could be made here, so this is how a system without hard links says it.
+        // Creating the draft succeeded, so this error means that the file system has no hard links.
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied || is_unsupported(&error) => {
             rename_first(vfs, draft, path)?;
         }
@@ -98,8 +98,7 @@ fn publish<V: Vfs>(vfs: &V, draft: &Path, path: &Path, mut file: V::File) -> io:
     sync_name(vfs, path, &mut file).map_err(|error| error.into_io())
 }
 
-/// Gives the draft its name unless there is a file of that name; a lock keeps others from doing so
-/// in between.
+/// Renames the draft unless the target exists. A lock makes the check and the rename atomic.
 fn rename_first<V: Vfs>(vfs: &V, draft: &Path, path: &Path) -> io::Result<()> {
     let lock_path = beside(path, ".lock");
     let LockAttempt::Held(lock) = vfs.lock(&lock_path)? else {
@@ -109,13 +108,13 @@ fn rename_first<V: Vfs>(vfs: &V, draft: &Path, path: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => vfs.rename(draft, path)?,
         found => drop(found?),
     }
-    // Only once the file is there: who has opened the lock file before finds that, and is done.
+    // Remove the lock only after the file exists. A process that already opened the lock file then finds the file and stops.
     let _ = vfs.remove(&lock_path);
     drop(lock);
     Ok(())
 }
 
-/// A hidden name in the same directory.
+/// Returns a hidden name in the same directory.
 fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = OsString::from(".");
     name.push(path.file_name().unwrap_or_default());

@@ -1,4 +1,4 @@
-//! The files of a log, and how one comes into being.
+//! The files of a log, and their atomic creation.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,27 +19,27 @@ const TIMES_SUFFIX: &str = ".times";
 pub(crate) const DEFERRED_SUFFIX: &str = ".deferred";
 pub(crate) const TEMPORARY_SUFFIX: &str = ".tmp";
 
-/// What stands at the beginning of a segment file.
+/// The header of a segment file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Segment {
     pub(crate) sequence: u64,
-    /// The number of its first batch. Batches with this number and above in earlier segments do
-    /// not count: this is how a log is cut.
+    /// The number of the segment's first batch. The segment supersedes batches with this or a higher number in earlier
+    /// segments, which is how a log is truncated.
     pub(crate) first: u64,
-    /// Batches up to this number were on disk before this file got its name.
+    /// Batches up to this number were on disk before this file got its final name.
     pub(crate) durable: u64,
 }
 
-/// What a log's directory holds, each sorted.
+/// The files in a log's directory, in sorted lists.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Listing {
     pub(crate) segments: Vec<u64>,
     pub(crate) checkpoints: Vec<u64>,
     pub(crate) temporary: Vec<String>,
     pub(crate) markers: Vec<Marker>,
-    /// The first batch of each file of times.
+    /// The first batch number of each `.times` file.
     pub(crate) times: Vec<u64>,
-    /// The boots of the system in which a process has deferred syncs, and has not closed the log.
+    /// The ids of the system boots during which a process deferred syncs without closing the log.
     pub(crate) deferring_boots: Vec<String>,
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn is_segment_name(name: &str) -> bool {
 pub(crate) fn number(name: &str, suffix: &str) -> Option<u64> {
     let digits = name.strip_suffix(suffix)?;
     let number = digits.parse().ok()?;
-    // One spelling only, so that a name leads back to its file.
+    // Accept only the canonical spelling, so that the file name can be rebuilt from the number.
     (numbered(number, suffix) == name).then_some(number)
 }
 
@@ -93,12 +93,12 @@ pub(crate) fn times_path(dir: &Path, first: u64) -> PathBuf {
     dir.join(numbered(first, TIMES_SUFFIX))
 }
 
-/// Files of one log begin their checksums from its id, so that another log's never fit.
+/// Checksums are seeded with the log's id, so that files of another log fail verification.
 pub(crate) fn seed(id: &[u8; 16]) -> u32 {
     checksum(0, &[id])
 }
 
-/// Magic, version and their own checksum: readable whatever the version changes behind them.
+/// Returns the magic, the version and a checksum of both. Every version can read this prefix.
 pub(crate) fn preamble(magic: [u8; 8]) -> Vec<u8> {
     let mut bytes = magic.to_vec();
     bytes.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
@@ -116,7 +116,7 @@ pub(crate) fn check_preamble(
     let sum = checksum(0, &[whole]);
     let parsed = (fields.take::<8>(), fields.take::<4>(), fields.take::<4>());
     let (Some(found_magic), Some(version), Some(stored)) = parsed else {
-        return Err(StorageError::corrupt(path, 0, "its header is cut off"));
+        return Err(StorageError::corrupt(path, 0, "its header is truncated"));
     };
     if found_magic != magic || u32::from_le_bytes(stored) != sum {
         return Err(StorageError::corrupt(
@@ -179,8 +179,8 @@ pub(crate) fn read_segment_header<V: Vfs>(
     Ok((id, segment))
 }
 
-/// The ids that a log may have by the header of one of its segments: what stands there, and where that does not
-/// match its checksum, what would with one byte changed.
+/// Returns the candidate log ids for a segment header. These are the stored id and, if the checksum fails, any id that
+/// differs in one byte and matches the checksum.
 pub(crate) fn likely_ids(bytes: &[u8]) -> Vec<[u8; 16]> {
     let fields = bytes.get(16..56).and_then(<[u8]>::first_chunk::<40>);
     let stored = bytes.get(56..60).and_then(<[u8]>::first_chunk::<4>);
@@ -201,17 +201,16 @@ pub(crate) fn likely_ids(bytes: &[u8]) -> Vec<[u8; 16]> {
     ids
 }
 
-/// Writes a file under another name, syncs it, and gives it its name: it is there whole or not.
-/// What was written does not outlive a failure, or the publisher: it would keep room that the log
-/// may need.
+/// Creates a file atomically: writes it under a temporary name, syncs it, and renames it. The temporary file is deleted on
+/// failure or drop, because the log may need the space.
 pub(crate) struct Publisher<V: Vfs> {
     path: PathBuf,
-    // Before the name, so that it is closed when that goes.
+    // Declared before the temporary name, so that the file is closed before it is deleted.
     file: V::File,
     temporary: Temporary<V>,
 }
 
-/// The name of a file that nobody needs once this is dropped.
+/// The name of a temporary file, which is deleted on drop.
 struct Temporary<V: Vfs> {
     vfs: V,
     path: PathBuf,
@@ -261,7 +260,7 @@ impl<V: Vfs> Publisher<V> {
 impl<V: Vfs> Drop for Temporary<V> {
     fn drop(&mut self) {
         if !self.is_published {
-            // If it stays, opening the log or reopening it removes it.
+            // If the removal fails, the file is deleted when the log is next opened or reopened.
             let _ = self.vfs.remove(&self.path);
         }
     }
@@ -273,17 +272,18 @@ pub(crate) fn publish<V: Vfs>(vfs: &V, path: &Path, bytes: &[u8]) -> Result<V::F
     publisher.finish()
 }
 
-/// Makes the names in a directory durable; `false` where the file system cannot be told to.
+/// Syncs the entries of a directory. Returns `false` if the file system does not support this.
 pub(crate) fn sync_dir<V: Vfs>(vfs: &V, dir: &Path) -> Result<bool, StorageError> {
     match vfs.sync_dir(dir) {
         Ok(()) => Ok(true),
-        // Any other error may mean that names are lost.
+        // Any other error may mean that directory entries are lost.
         Err(error) if is_unsupported(&error) => Ok(false),
         Err(error) => Err(StorageError::io("sync", dir, error)),
     }
 }
 
-/// Whether a file system does not know an operation: `EINVAL`, `ENOSYS`, `EOPNOTSUPP`.
+/// Returns whether the error means that the file system does not support an operation: `EINVAL`, `ENOSYS`,
+/// `EOPNOTSUPP`.
 pub(crate) fn is_unsupported(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -291,14 +291,15 @@ pub(crate) fn is_unsupported(error: &io::Error) -> bool {
     )
 }
 
-/// Makes the name that a file has just got durable.
+/// Makes a file's new directory entry durable.
 pub(crate) fn sync_name<V: Vfs>(
     vfs: &V,
     path: &Path,
     file: &mut V::File,
 ) -> Result<(), StorageError> {
     if !sync_dir(vfs, path.parent().unwrap_or(Path::new("")))? {
-        // Where a directory cannot be synced, most file systems save the name with the file.
+        // If a directory cannot be synced, sync the file instead: most file systems then persist its directory entry
+        // too.
         file.sync()
             .map_err(|error| StorageError::io("sync", path, error))?;
     }

@@ -1,6 +1,6 @@
-//! SplitMix64 of Steele, Lea and Flood: cheap, and the same for the same seed.
+//! The SplitMix64 random generator of Steele, Lea and Flood. It is fast, and deterministic for a given seed.
 
-/// Well mixed words that follow from a seed. Not a cipher.
+/// A seeded pseudorandom generator. Not cryptographically secure.
 pub(crate) struct SplitMix64(u64);
 
 impl SplitMix64 {
@@ -20,7 +20,7 @@ impl SplitMix64 {
         self.next() % bound.max(1)
     }
 
-    /// Takes what is to come apart from what another number would give.
+    /// Derives a separate random stream for this number.
     pub(crate) fn fork(&self, number: u64) -> Self {
         Self(self.0 ^ number)
     }

@@ -1,6 +1,6 @@
 //! The spool of a store: immutable files with the backlogs of its forwards and publications.
 //!
-//! A file is the preamble, a checksum of its name and content, and the content.
+//! A file consists of the preamble, a checksum of its name and content, and the content.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
@@ -23,7 +23,8 @@ const MAGIC: [u8; 8] = *b"dhlrsspl";
 pub struct SpoolFiles<V: Vfs> {
     vfs: V,
     store_dir: PathBuf,
-    /// The lock of the data directory. A change holds it while it runs, and fails once the directory was given up.
+    /// The lock of the data directory. Each write holds the lock while it runs, and fails if the directory has been
+    /// released.
     lock: Weak<V::Lock>,
 }
 
@@ -33,7 +34,7 @@ pub struct SpoolFiles<V: Vfs> {
 pub struct SpoolInspection {
     /// The number of files.
     pub files: usize,
-    /// Their size in bytes.
+    /// The total size of the files in bytes.
     pub bytes: u64,
     /// The files that do not match their checksums.
     pub damaged: Vec<StorageError>,
@@ -49,7 +50,7 @@ impl<V: Vfs> SpoolFiles<V> {
         }
     }
 
-    /// The names of the whole files, sorted.
+    /// Returns the names of the complete files, sorted.
     pub fn names(&self) -> Result<Vec<String>, StorageError> {
         let paths = files(&self.vfs, &self.dir())?;
         let names = paths.iter().filter_map(|path| path.file_name()?.to_str());
@@ -68,7 +69,7 @@ impl<V: Vfs> SpoolFiles<V> {
             .try_for_each(|path| remove(&self.vfs, path))
     }
 
-    /// Writes a file durably, whole or not at all. Its name matches `[0-9a-z-]+`.
+    /// Writes a file atomically and durably. The name must match `[0-9a-z-]+`.
     pub fn write(&self, name: &str, bytes: &[u8]) -> Result<(), StorageError> {
         let _lock = self.hold()?;
         let path = self.path(name)?;
@@ -81,7 +82,7 @@ impl<V: Vfs> SpoolFiles<V> {
         publisher.finish().map(drop)
     }
 
-    /// The content of a file. It fails as `Missing` or `Corrupt` if the content is lost.
+    /// Returns the content of a file. Fails with `Missing` or `Corrupt` if the content is lost.
     pub fn read(&self, name: &str) -> Result<Vec<u8>, StorageError> {
         let path = self.path(name)?;
         let not_read = |error| StorageError::io("read", &path, error);
@@ -104,7 +105,7 @@ impl<V: Vfs> SpoolFiles<V> {
         Ok(bytes)
     }
 
-    /// Removes files durably. A missing one is no error.
+    /// Removes files durably. A missing file is not an error.
     pub fn remove(&self, names: &[String]) -> Result<(), StorageError> {
         let _lock = self.hold()?;
         let unless_missing = |result: Result<(), StorageError>| match result {
@@ -117,21 +118,22 @@ impl<V: Vfs> SpoolFiles<V> {
         unless_missing(sync_dir(&self.vfs, &self.dir()).map(drop))
     }
 
-    /// The free bytes of the disk. `None`: the file system does not tell.
+    /// Returns the free bytes of the disk. `None`: the file system does not report this.
     pub fn free_bytes(&self) -> Option<u64> {
-        // A new store has no folder yet.
+        // A new store has no directory yet.
         let mut dirs = self.store_dir.ancestors().take(2);
         dirs.find_map(|dir| self.vfs.free_bytes(dir))
     }
 
-    /// Size in bytes of the store's newest checkpoint. `None`: it has none that can be opened.
+    /// Returns the size in bytes of the store's newest checkpoint. `None`: the store has no checkpoint that can be
+    /// opened.
     pub fn checkpoint_bytes(&self) -> Option<u64> {
         let newest = list(&self.vfs, &self.store_dir).ok()?.checkpoints.pop()?;
         self.len_bytes(&checkpoint_path(&self.store_dir, newest))
             .ok()
     }
 
-    /// Size in bytes of all whole files.
+    /// Returns the total size in bytes of all complete files.
     pub fn bytes(&self) -> Result<u64, StorageError> {
         let names = self.names()?;
         names
@@ -140,7 +142,8 @@ impl<V: Vfs> SpoolFiles<V> {
             .sum()
     }
 
-    /// Reads every file, and changes nothing. `read` gets the bytes of each. Damage is part of the answer.
+    /// Reads every file, and changes nothing. `read` is called with the size of each file. Corruption is reported in
+    /// the result.
     pub fn inspect(&self, mut read: impl FnMut(u64)) -> Result<SpoolInspection, StorageError> {
         let mut found = SpoolInspection::default();
         for name in self.names()? {
@@ -182,7 +185,8 @@ impl<V: Vfs> SpoolFiles<V> {
 
     fn hold(&self) -> Result<Arc<V::Lock>, StorageError> {
         self.lock.upgrade().ok_or_else(|| {
-            let cause = io::Error::other("this process does not hold the data directory");
+            let cause =
+                io::Error::other("this process does not hold the lock on the data directory");
             StorageError::io("change", &self.dir(), cause)
         })
     }

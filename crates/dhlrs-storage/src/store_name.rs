@@ -1,17 +1,17 @@
-//! Store names as file names, one to one, on any file system.
+//! A one-to-one mapping from store names to file names that are valid on any file system.
 
-/// The longest store name.
+/// The maximum length of a store name.
 pub const STORE_NAME_BYTES_MAX: usize = 255;
 
-// File systems take 255; escaping makes up to three of one.
+// File systems allow 255 bytes per name, and escaping can triple the length.
 const PART_BYTES_MAX: usize = 200;
-// Ends a part that goes on in the directory below it.
+// The suffix of a directory name that indicates that the store name continues in a subdirectory.
 pub(crate) const GOES_ON: char = '+';
-// Names that Windows keeps for devices.
+// Names that Windows reserves for devices.
 const RESERVED: [&str; 6] = ["aux", "con", "nul", "prn", "com", "lpt"];
 
-/// The names of the nested directories that stand for a store; one unless the name is long.
-/// `None` if the name is empty or too long.
+/// Returns the names of the nested directories for a store. There is only one directory unless the name is long. `None`
+/// if the name is empty or too long.
 pub(crate) fn escape(name: &str) -> Option<Vec<String>> {
     if name.is_empty() || name.len() > STORE_NAME_BYTES_MAX {
         return None;
@@ -20,7 +20,7 @@ pub(crate) fn escape(name: &str) -> Option<Vec<String>> {
     let mut parts = Vec::new();
     let mut part = String::new();
     for (at, byte) in name.bytes().enumerate() {
-        // Capitals too: some file systems hold `A` and `a` for one name.
+        // Escape capitals too, because some file systems are case-insensitive.
         let plain = matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-');
         if plain && !(reserved && at == 0) {
             part.push(char::from(byte));
@@ -36,7 +36,7 @@ pub(crate) fn escape(name: &str) -> Option<Vec<String>> {
     Some(parts)
 }
 
-/// The name that `escape` made these parts of.
+/// Reverses `escape`.
 pub(crate) fn unescape(parts: &[String]) -> Option<String> {
     let mut bytes = Vec::new();
     for part in parts {
@@ -52,7 +52,7 @@ pub(crate) fn unescape(parts: &[String]) -> Option<String> {
         }
     }
     let name = String::from_utf8(bytes).ok()?;
-    // Only what `escape` writes: anything else in there is not ours.
+    // Accept only names that `escape` produces. Other entries do not belong to a store.
     (escape(&name)? == parts).then_some(name)
 }
 

@@ -1,8 +1,8 @@
-//! The times at which the batches of a log were written, for a restore.
+//! The times at which the batches of a log were written, for point-in-time recovery.
 //!
-//! `N.times` belongs to the segment that begins with batch N. An entry has the batch, the time in ms since 1970 and a checksum:
-//! 8, 8 and 4 little-endian bytes. The log does not need these files. So they are never synced, a failed write is no error, and
-//! earlier versions can ignore them.
+//! `N.times` belongs to the segment that begins with batch N. An entry contains the batch number, the time in ms since
+//! 1970 and a checksum: 8, 8 and 4 little-endian bytes. The log does not need these files. So they are never synced, a
+//! failed write is ignored, and earlier versions can ignore them.
 
 use std::io;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::vfs::{Vfs, VfsFile};
 const ENTRY_BYTES: usize = 20;
 const READ_ENTRIES: usize = 8 << 10;
 
-/// The open file of times, with its first batch. `None`: none is open.
+/// The open `.times` file, with its first batch number. `None`: no file is open.
 #[derive(Debug)]
 pub(crate) struct Times<F>(Option<(u64, F)>);
 
@@ -23,7 +23,8 @@ impl<F: VfsFile> Times<F> {
         Self(None)
     }
 
-    /// Notes that a batch of the segment that begins with `first` is acknowledged now. `None`: nothing was written.
+    /// Records the current time as the acknowledgement time of a batch, in the file for the segment that begins with
+    /// `first`. `None`: nothing was written.
     pub(crate) fn note(
         &mut self,
         vfs: &impl Vfs<File = F>,
@@ -53,7 +54,7 @@ fn open<V: Vfs>(vfs: &V, path: &Path) -> io::Result<V::File> {
     Ok(file)
 }
 
-/// Removes the entries after a batch. A power cut can keep the times of batches that it takes.
+/// Removes the entries after a batch. After a power cut, the times of lost batches may still be in the file.
 pub(crate) fn cut_after(vfs: &impl Vfs, path: &Path, batch: u64) -> io::Result<()> {
     let mut file = open(vfs, path)?;
     let mut len_bytes = file.len_bytes()?;
@@ -68,7 +69,7 @@ pub(crate) fn cut_after(vfs: &impl Vfs, path: &Path, batch: u64) -> io::Result<(
     file.truncate(len_bytes)
 }
 
-/// Hands over the batch and the time of each valid entry.
+/// Passes the batch number and the time of each valid entry to the callback.
 pub(crate) fn read(
     file: &mut impl VfsFile,
     seed: u32,
@@ -93,7 +94,7 @@ pub(crate) fn read(
     }
 }
 
-/// Those of these ascending files that end before a batch.
+/// Returns the files that end before `batch`. `firsts` lists the first batch of each file, in ascending order.
 pub(crate) fn before(firsts: &[u64], batch: u64) -> &[u64] {
     &firsts[..firsts
         .partition_point(|first| *first <= batch)

@@ -1,4 +1,4 @@
-//! What storage asks of a file system.
+//! The file system interface that storage uses.
 
 use std::fmt;
 use std::io;
@@ -44,7 +44,7 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
         self.open(path)
     }
 
-    /// Who may read a file.
+    /// The users who can read a file.
     ///
     /// # Errors
     /// `NotFound`; whatever the file system reports.
@@ -75,7 +75,7 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
     /// `NotFound`; whatever the file system reports.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// What a directory holds, sorted by name. Names that are no UTF-8 are left out.
+    /// The entries of a directory, sorted by name. Names that are not UTF-8 are omitted.
     ///
     /// # Errors
     /// `NotFound`; whatever the file system reports.
@@ -98,7 +98,7 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
     /// wait. The lock ends with its holder, however that ends.
     ///
     /// # Errors
-    /// Whatever the file system reports. That somebody else has it is no error.
+    /// Any file system error. A lock that is already held is not an error.
     fn lock(&self, path: &Path) -> io::Result<LockAttempt<Self::Lock>>;
 
     /// The length in bytes of the file that has this name now.
@@ -109,7 +109,7 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
         self.open(path)?.len_bytes()
     }
 
-    /// The bytes that this process may still write on the disk of a directory. `None`: the file system does not tell.
+    /// The bytes that this process may still write on the disk of a directory. `None`: the file system does not report this.
     fn free_bytes(&self, dir: &Path) -> Option<u64> {
         let _ = dir;
         None
@@ -121,7 +121,7 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
         None
     }
 
-    /// A text that is fit for a file name, and differs after each boot of the system. `None`: the system has none.
+    /// A string that is fit for a file name, and differs after each boot of the system. `None`: the system has none.
     #[doc(hidden)]
     fn boot_id(&self) -> Option<String> {
         None
@@ -133,7 +133,7 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
         false
     }
 
-    /// What was done so far through this handle and its clones.
+    /// Counts of the operations made through this handle and its clones.
     fn counts(&self) -> VfsCounts;
 }
 
@@ -142,32 +142,32 @@ pub trait VfsFile: fmt::Debug + Send + 'static {
     /// Writes all of `bytes` at the end of the file.
     ///
     /// # Errors
-    /// Whatever the file system reports. Any part of `bytes` may have been written then.
+    /// Any file system error. Any part of `bytes` may have been written then.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
     /// Reads from `offset` on until `buffer` is full or the file ends; returns how many bytes.
     ///
     /// # Errors
-    /// Whatever the file system reports.
+    /// Any file system error.
     fn read_at(&mut self, offset: u64, buffer: &mut [u8]) -> io::Result<usize>;
 
     /// Cuts the file down to `len_bytes`.
     ///
     /// # Errors
-    /// Whatever the file system reports.
+    /// Any file system error.
     fn truncate(&mut self, len_bytes: u64) -> io::Result<()>;
 
     /// Makes the bytes of the file durable, and its length.
     ///
     /// # Errors
-    /// Whatever the file system reports. A second call that succeeds proves nothing about the
-    /// bytes of the first: the system may have marked them clean.
+    /// Any file system error. After a failure, a successful retry does not prove that the earlier bytes are on disk: the
+    /// operating system may have marked their pages clean.
     fn sync(&mut self) -> io::Result<()>;
 
     /// The length of the file in bytes.
     ///
     /// # Errors
-    /// Whatever the file system reports.
+    /// Any file system error.
     fn len_bytes(&mut self) -> io::Result<u64>;
 }
 
@@ -180,7 +180,7 @@ pub struct VfsEntry {
     pub is_dir: bool,
 }
 
-/// Who may read a file; see [`Vfs::readers`].
+/// The users who can read a file; see [`Vfs::readers`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Readers {
@@ -191,8 +191,10 @@ pub enum Readers {
         /// The permission bits of the file.
         mode: u32,
     },
-    /// The file system keeps no modes: whoever reaches the file may read it.
+    /// The file system has no modes, so any user who can reach the file can read it.
     Unknown,
+    /// The owner, and a group that this process belongs to. Only reported on Linux.
+    OwnGroup,
 }
 
 /// How [`Vfs::lock`] ended.
@@ -200,14 +202,14 @@ pub enum Readers {
 pub enum LockAttempt<L> {
     /// The lock is ours until this is dropped.
     Held(L),
-    /// Somebody else has it.
+    /// The lock is already held.
     Busy {
         /// The process that has it, where that could be read.
         holder: Option<u32>,
     },
 }
 
-/// What was done through a [`Vfs`].
+/// Counts of the operations made through a [`Vfs`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct VfsCounts {
     /// Calls of any kind.

@@ -1,4 +1,5 @@
-//! The two released ports of a store, as conversions to and from its one port. They get no further variants.
+//! The two released input/output interfaces (ports) of a store, implemented as conversions to and from its internal
+//! port. The released ports get no new variants.
 
 pub(crate) mod extended;
 pub(crate) mod plain;
@@ -13,18 +14,19 @@ use crate::port::provenance::Provenance;
 use crate::port::{Input as PortInput, Output as PortOutput, Outputs, Turn};
 
 impl Store {
-    /// Handles one input, and appends the actions that follow from it to `out`, in the order in which they are to be done.
+    /// Handles one input, and appends the resulting actions to `out` in execution order.
     pub fn handle(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
         self.step_plain(now, input, Turn::Ends, out);
     }
 
-    /// Like [`handle`](Self::handle), but a write is not logged and published yet, because further inputs follow at once.
-    /// After the last one, [`next_wake_ms`](Self::next_wake_ms) says whether an [`Input::Tick`] is due.
+    /// Like [`handle`](Self::handle), but a write is not logged and published yet, because further inputs follow at
+    /// once. After the last input, [`next_wake_ms`](Self::next_wake_ms) says whether an [`Input::Tick`] is due.
     pub fn gather(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
         self.step_plain(now, input, Turn::Continues, out);
     }
 
-    /// [`handle`](Self::handle) of the extended port. A driver that uses this port passes all inputs through it.
+    /// Like [`handle`](Self::handle), for the extended port. A driver that uses the extended port must use it for all
+    /// inputs.
     pub fn handle_extended(
         &mut self,
         now: Time,
@@ -34,7 +36,7 @@ impl Store {
         self.step_extended(now, input, Turn::Ends, out);
     }
 
-    /// [`gather`](Self::gather) of the extended port.
+    /// Like [`gather`](Self::gather), for the extended port.
     pub fn gather_extended(
         &mut self,
         now: Time,
@@ -51,7 +53,7 @@ impl Store {
         };
         self.step_into(now, from_plain(input), turn, &mut outputs);
         for output in outputs.list {
-            // Only stores that need the extended port have other outputs.
+            // Only stores that need the extended port produce outputs other than `Plain`.
             if let Some(ExtendedOutput::Plain(output)) = released(output) {
                 out.push(output);
             }
@@ -97,7 +99,7 @@ fn from_extended(input: ExtendedInput) -> PortInput {
     }
 }
 
-/// `None`: the output has a request or a reply that no released type can hold.
+/// Converts an output to its released type. Returns `None` if no released type can represent its request or reply.
 fn released(output: PortOutput) -> Option<ExtendedOutput> {
     Some(convert! { output, PortOutput => Output,
         ExtendedOutput::Plain [

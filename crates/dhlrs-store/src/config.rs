@@ -22,7 +22,7 @@ pub const WINDOW_BYTES_MAX: usize = 64 << 20;
 pub const SNAPSHOT_BYTES_MAX: u64 = 256 << 20;
 /// Default for [`Limits::forward_log_bytes_max`]: bytes of changes that may wait in memory for one forward's target.
 pub const FORWARD_LOG_BYTES_MAX: usize = 256 << 20;
-/// The most forwards of one store.
+/// The maximum number of forwards per store.
 pub const FORWARDS_MAX: usize = 64;
 
 /// A durable trigger: it sends each change below a pattern to another store exactly once.
@@ -30,13 +30,14 @@ pub const FORWARDS_MAX: usize = 64;
 pub struct Forward {
     /// The nodes whose changes are sent.
     pub pattern: Pattern,
-    /// The target. A node's path there is the path of this address, then the steps that follow the pattern's literal leading
-    /// steps.
+    /// The target address. Its path replaces the pattern's literal prefix. For example, with the pattern `orders.**`
+    /// and the target path `copy`, the node `orders.7` is written to `copy.7`.
     pub to: Address,
 }
 
 impl Forward {
-    /// The warning for the start of a process, if the pattern ends in `*`. Such a pattern usually matches records.
+    /// Returns the warning to log at start-up if the pattern ends in `*`. Such a pattern usually matches records, but
+    /// not their content.
     #[doc(hidden)]
     #[must_use]
     pub fn warning(&self) -> Option<String> {
@@ -51,14 +52,15 @@ impl Forward {
         ))
     }
 
-    /// A pattern that matches the content of the matching bags too. `None`: the pattern does so, or asks for attributes.
+    /// Returns a pattern that also matches the content of the matching bags. `None`: the forward's pattern already
+    /// includes the content, or selects attributes.
     pub(crate) fn with_content(&self) -> Option<Pattern> {
         let text = self.pattern.as_str();
         let below = Pattern::parse(&format!("{text}.**")).ok()?;
         if self.pattern.query().is_some() || self.pattern.includes(&below) {
             return None;
         }
-        // This is a pattern only if the last step is `*`.
+        // Appending `*` produces a valid pattern only if the last step is `*`.
         Some(Pattern::parse(&format!("{text}*")).unwrap_or(below))
     }
 }
@@ -67,22 +69,22 @@ impl Forward {
 /// once, whatever the interval.
 pub const GOSSIP_INTERVAL_MS: u64 = 10_000;
 
-/// Default number of events after which the root compacts a store's history.
+/// Default number of events after which the root-key node compacts a store's history.
 pub const MARK_EVENTS: u64 = 1_000;
-/// Default time after which the root compacts history even if there are fewer events, in ms.
+/// Default time in ms after which the root-key node compacts history, even with fewer than `MARK_EVENTS` new events.
 pub const MARK_INTERVAL_MS: u64 = 600_000;
 
-/// Which processes decide what is written to a store.
+/// Which processes order the writes of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Authority {
-    /// One process holds the store and decides. Others reach it by messages.
+    /// One process holds the store and orders all writes. Other processes send it requests.
     Owned,
-    /// Every process that opens the store holds a replica, and can write to it even while it reaches no other.
+    /// Every process that opens the store has a replica, and can write to it even while offline.
     Replicated,
 }
 
 impl Authority {
-    /// The name of the authority in configuration and messages: `owned` or `replicated`.
+    /// Returns the name of the authority in configuration and messages: `owned` or `replicated`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -98,7 +100,7 @@ impl fmt::Display for Authority {
     }
 }
 
-/// The keys with which a process signs its own events and checks those of others.
+/// The keys with which a process signs its own events and verifies the events of other processes.
 #[derive(Clone)]
 pub struct Keys {
     /// Signs events with the key of the process.
@@ -120,45 +122,47 @@ impl fmt::Debug for Keys {
 pub struct Replication {
     /// The keys of the process.
     pub keys: Keys,
-    /// Limits on the feeds and early runs that the replica keeps.
+    /// Limits on the feeds and out-of-order signed event batches that the replica keeps.
     pub limits: FeedLimits,
     /// Interval at which the replica tells its neighbours which events it has, in ms; see [`GOSSIP_INTERVAL_MS`].
     pub gossip_interval_ms: u64,
-    /// The most bytes a second that the replica sends to one neighbour. `None`: the limit of the link applies.
+    /// The maximum bytes per second that the replica sends to one neighbour. `None`: the link's limit applies.
     pub gossip_bytes_per_s: Option<u64>,
-    /// The key that decides which authors may write to the store. `None`: the store has no root, and every process may
-    /// write.
+    /// The key that decides which authors may write to the store. `None`: the store has no root key, and every process
+    /// may write.
     pub root: Option<PublicKey>,
-    /// The configuration for keeping control logs. It has an effect only if its key is `root`. `None`: this process keeps
-    /// none.
+    /// The configuration for acting as the root-key node. It applies only if its key equals `root`. `None`: this
+    /// process writes no control log.
     pub keeper: Option<ControlKeeper>,
-    /// Whether this replica keeps the whole history, even if others compact theirs.
+    /// Whether this replica keeps the whole history, even if other replicas compact their history.
     pub retains_all: bool,
 }
 
-/// The configuration of the process that acts as the root of a store: it decides which authors may write, and compacts
-/// history.
+/// The configuration of the root-key node: the process that decides which authors may write, and that compacts history.
 #[derive(Clone)]
 pub struct ControlKeeper {
     /// Signs with the root key.
     pub signer: Arc<dyn Signer>,
-    /// The keys of neighbours that may ask the root for decisions. Callers from the same machine always may.
+    /// The keys of neighbours that may send control requests to the root-key node. Callers from the same machine are
+    /// always allowed.
     pub admins: Vec<PublicKey>,
-    /// The time that compaction waits for an author before the root ends the author's feed, in ms. `None`: the root never
-    /// ends a feed for that.
+    /// How long compaction waits for an author before the root-key node closes the author's feed, in ms. `None`:
+    /// authors are never evicted automatically.
     pub evict_after_ms: Option<u64>,
-    /// Events after which the root compacts history; a store with many bag nodes needs more. See [`MARK_EVENTS`].
+    /// The number of events after which the root-key node compacts history. The threshold is higher for a store with
+    /// many bag nodes. See [`MARK_EVENTS`].
     pub mark_events: u64,
-    /// Time after which the root compacts history even if there are fewer events, in ms; see [`MARK_INTERVAL_MS`].
+    /// Time in ms after which the root-key node compacts history, even with fewer than `mark_events` new events; see
+    /// [`MARK_INTERVAL_MS`].
     pub mark_interval_ms: u64,
-    /// The time that the root listens for an existing control log before it begins one, in ms. It stops listening as soon as
-    /// a neighbour has said that there is none. 0: it begins at once.
+    /// How long the root-key node listens for an existing control log before it creates a new log, in ms. The wait ends
+    /// early when a neighbour reports that no log exists. 0: no wait.
     pub listen_first_ms: u64,
 }
 
 impl ControlKeeper {
-    /// The defaults with the root key: only callers from the same machine may ask for decisions, and no feed is ended
-    /// because compaction waits for it.
+    /// Returns the default configuration for a root key: only callers from the same machine may send control requests,
+    /// and authors are never evicted automatically.
     #[must_use]
     pub fn new(signer: Arc<dyn Signer>) -> Self {
         Self {
@@ -183,7 +187,7 @@ impl fmt::Debug for ControlKeeper {
 }
 
 impl Replication {
-    /// The default limits and interval, for a store without a root.
+    /// Returns the default limits and gossip interval, for a store without a root key.
     #[must_use]
     pub fn new(keys: Keys) -> Self {
         Self {
@@ -206,22 +210,23 @@ impl Replication {
     }
 }
 
-/// Limits of one store. They hold whatever a peer sends.
+/// The limits of one store. They are enforced regardless of what a peer sends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The most changes that the store keeps so that watches can resume.
+    /// The maximum number of changes that the store keeps so that watches can resume.
     pub window_changes_max: usize,
-    /// The most bytes of changes that the store keeps so that watches can resume.
+    /// The maximum number of bytes of changes that the store keeps so that watches can resume.
     pub window_bytes_max: usize,
-    /// Estimated bytes of memory that the snapshots of unfinished reads may pin. The estimate counts everything replaced
-    /// since the snapshot was taken: values and attributes by their size, and the tree around them by pages. Over the limit,
-    /// the store ends the oldest reads. Trees that are kept to tell late watches of branches may pin a quarter of the limit
-    /// in addition.
+    /// Estimated bytes of memory that the snapshots of unfinished reads may pin. The estimate counts everything
+    /// replaced since the snapshot was taken: values and attributes by their size, and the tree around them by pages.
+    /// Over the limit, the store ends the oldest reads. Trees that are retained to send branch changes to lagging
+    /// watches may pin another quarter of the limit.
     pub snapshot_bytes_max: u64,
-    /// The most bytes of changes that may wait for one forward's target. Over the limit, the forward stops.
+    /// The maximum number of bytes of changes that may wait for one forward's target. Over the limit, the forward
+    /// stops.
     ///
-    /// In a node, the default bounds only stores in memory, whose forwards then give up their oldest changes. Any other value
-    /// replaces the bound of the backlog.
+    /// In a node, the default applies only to in-memory stores, whose forwards drop their oldest changes at the limit.
+    /// Any other value overrides the backlog's size limit.
     pub forward_log_bytes_max: usize,
 }
 
@@ -243,16 +248,16 @@ pub struct Config {
     pub node: NodeName,
     /// The name of the store in this process.
     pub name: StoreName,
-    /// Which processes decide what is written. `None`: the authority that the log names, or owned if the log is new.
+    /// Which processes order the writes. `None`: the authority recorded in the log, or owned if the log is new.
     pub authority: Option<Authority>,
     /// The configuration for a replicated store. `None`: replicated stores cannot be opened.
     pub replication: Option<Replication>,
-    /// Whether the store has a log. Without one, its content ends with the process.
+    /// Whether the store has a log. Without a log, the content is lost when the process exits.
     pub logged: bool,
     /// Whether the log comes from a backup. If so, the store begins a new incarnation and forgets its sessions.
     pub restored: bool,
-    /// 32 random bytes, different for each store and each start. The names of sessions and incarnations are derived from
-    /// them.
+    /// 32 random bytes, different for each store and each start. The ids of sessions and incarnations are derived from
+    /// these bytes.
     pub entropy: [u8; 32],
     /// The patterns whose nodes this process resolves, with their resolvers.
     pub bindings: Bindings,
@@ -260,16 +265,16 @@ pub struct Config {
     pub forwards: Vec<Forward>,
     /// The derived values of the store, at most [`DERIVED_MAX`](crate::DERIVED_MAX), in any order.
     pub derived: Vec<Derived>,
-    /// The views that readers of a replicated store can ask for beside its tree.
-    /// [`FieldRecords`](dhlrs_reducer::FieldRecords) is always there as `records`. If two views have one name, the first is
-    /// used.
+    /// The views that readers of a replicated store can request in addition to its tree.
+    /// [`FieldRecords`](dhlrs_reducer::FieldRecords) is always available as `records`. If two views have the same name,
+    /// the first is used.
     pub views: Vec<KindView>,
     /// The store's limits.
     pub limits: Limits,
 }
 
 impl Config {
-    /// The defaults: an owned store without a log, bindings, forwards or derived values.
+    /// Returns the default configuration: an owned store without a log, bindings, forwards or derived values.
     #[must_use]
     pub fn new(node: NodeName, name: StoreName, entropy: [u8; 32]) -> Self {
         Self {
@@ -288,7 +293,7 @@ impl Config {
         }
     }
 
-    /// The id that replicas of the store share. It has no meaning for an owned store.
+    /// Returns the id that replicas of the store share. It has no meaning for an owned store.
     #[must_use]
     pub fn store_id(&self) -> StoreId {
         let replication = self.replication.as_ref();
@@ -296,7 +301,7 @@ impl Config {
         StoreId::new(self.name.as_str(), root.as_ref())
     }
 
-    /// The store's address.
+    /// Returns the store's address.
     #[must_use]
     pub fn address(&self) -> StoreAddress {
         StoreAddress::new(self.node.clone(), self.name.clone())

@@ -1,4 +1,4 @@
-//! The data that reaches the disk: records, the tickets that carry them, and checkpoints.
+//! The data that reaches the disk: records, the commit groups that carry them, and checkpoints.
 
 pub(crate) mod checkpoint;
 pub(crate) mod chunk;

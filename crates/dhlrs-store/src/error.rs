@@ -7,11 +7,11 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StoreErrorKind {
-    /// The log has data that no store has written. Verify the data directory.
+    /// The log contains data that no store has written. Verify the data directory.
     Corrupt,
     /// A record or a part of a checkpoint exceeds its limit.
     TooLarge,
-    /// The configuration cannot work.
+    /// The configuration is invalid.
     Config,
 }
 
@@ -44,7 +44,7 @@ impl StoreError {
         }
     }
 
-    /// The cause of the error, for code that handles it.
+    /// Returns the cause of the error, for code that handles it.
     #[must_use]
     pub fn kind(&self) -> StoreErrorKind {
         self.kind

@@ -1,6 +1,6 @@
 //! The kinds of store, which differ in the way that a write is decided: owned, replicated, ruled, strong and mirror.
 //!
-//! Each kind has a module with everything that only it needs. [`Kind`] passes each call on to the right one.
+//! Each kind has a module for its specific logic. [`Kind`] dispatches each call to the right module.
 
 #[doc(hidden)]
 pub mod cluster_layout;
@@ -51,7 +51,7 @@ use crate::write::commit::{Committer, Replay};
 use crate::write::order::Ordered;
 use crate::write::room::Room;
 
-/// The kind of a store, with the state that only this kind has. The log decides it.
+/// The kind of a store, with the state that only this kind has. The log determines the kind.
 #[derive(Debug, Default)]
 pub(crate) enum Kind {
     #[default]
@@ -62,7 +62,7 @@ pub(crate) enum Kind {
     Mirror(Native<Mirror>),
 }
 
-/// Names a kind of store. The public [`Authority`] and the word in messages follow from it.
+/// Identifies a kind of store. The public [`Authority`] and the kind's name in messages are derived from this value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KindName {
     Owned,
@@ -73,7 +73,7 @@ pub(crate) enum KindName {
 }
 
 impl KindName {
-    /// The kind that the store was to be opened as. `None`: any.
+    /// Returns the kind that was requested when opening the store. `None`: any kind is accepted.
     fn asked(config: &Config, setup: &Setup) -> Option<Self> {
         if setup.ruling.is_some() {
             return Some(Self::Ruled);
@@ -89,8 +89,8 @@ impl KindName {
 
     pub(crate) const fn authority(self) -> Authority {
         match self {
-            // One process holds a rule store, even though its rules write there. One process at a time judges for a
-            // strong store.
+            // A rule store counts as owned, because it exists in only one process. A strong store counts as owned too,
+            // because only one process at a time validates its writes.
             Self::Owned | Self::Ruled | Self::Strong | Self::Mirror => Authority::Owned,
             Self::Replicated => Authority::Replicated,
         }
@@ -108,7 +108,7 @@ impl fmt::Display for KindName {
     }
 }
 
-/// The parts of a store beside its kind. Each kind borrows those that it needs.
+/// The kind-independent parts of a store. Each kind borrows the parts that it needs.
 #[derive(Debug)]
 pub(crate) struct Context<'a> {
     pub(crate) state: &'a mut State,
@@ -154,7 +154,7 @@ impl Kind {
         }
     }
 
-    /// Gives a new log the configured kind.
+    /// Initialises a new log with the configured kind.
     pub(crate) fn create(&mut self, state: &mut State, setup: &Setup) {
         if state.config.authority == Some(Authority::Replicated) {
             let root = (state.config.replication.as_ref()).and_then(|replication| replication.root);
@@ -170,7 +170,7 @@ impl Kind {
         }
     }
 
-    /// Gives the functions of the process to a replica that was just made or restored, and shows their results in head.
+    /// Passes the process's merge functions to a newly created or restored replica, and writes their results to head.
     pub(crate) fn use_policies(&mut self, policies: &Policies, head: &mut Head) {
         if let Self::Replicated(own) = self {
             let reducer = &mut own.replica.reducer;
@@ -187,7 +187,7 @@ impl Kind {
         }
     }
 
-    /// Checks that a log with records is one of the configured kind, name and root.
+    /// Checks that a non-empty log matches the configured kind, name and root key.
     pub(crate) fn check(&self, state: &State, setup: &Setup) -> Result<(), StoreError> {
         if state.head.incarnation.is_none() {
             return Ok(());
@@ -203,19 +203,19 @@ impl Kind {
         let Some(replica) = self.replica() else {
             return Ok(());
         };
-        // Without a configured kind, the store is opened as the log says.
+        // Without a configured kind, the store is opened as the kind recorded in the log.
         if asked.is_none() || replica.id == state.config.store_id() {
             return Ok(());
         }
         let log = replica.feeds.set().control();
         let what = match log.map(|log| log.root()) {
             Some(root) => format!(
-                "the store was made with the root key {root}, or under another name: open it with root={root} and the name \
-                 that it was made with"
+                "the store was created with the root key {root}, or under another name: open it with root={root} and the \
+                 name that it was created with"
             ),
             None => {
-                "the store was made under another name, or without a root key: open it as it was made. To change either, \
-                 export the store, delete its folder in stores/, and import it"
+                "the store was created under another name, or without a root key: open it as it was created. To change \
+                 either, export the store, delete its directory in stores/, and import it"
                     .to_owned()
             }
         };
@@ -236,7 +236,7 @@ impl Kind {
         }
     }
 
-    /// The standing of head. `None`: this kind has none.
+    /// Returns head's completeness and freshness. `None`: this kind does not track them.
     pub(crate) fn standing(&self) -> Option<Standing> {
         match self {
             Self::Ruled(own) => Some(own.standing()),
@@ -266,14 +266,14 @@ impl Kind {
         }
     }
 
-    /// Hands the outcome of a call to the rules that made it.
+    /// Passes the outcome of a function call to the rules that requested the call.
     pub(crate) fn called(&mut self, errand: ErrandId, outcome: Outcome) {
         if let Self::Ruled(own) = self {
             own.settled(errand, outcome);
         }
     }
 
-    /// The replica of a replicated store. `None`: the store is not replicated.
+    /// Returns the replica of a replicated store. `None`: the store is not replicated.
     pub(crate) fn replica(&self) -> Option<&Replica> {
         match self {
             Self::Replicated(own) => Some(&own.replica),
@@ -289,7 +289,7 @@ impl Kind {
         }
     }
 
-    /// Judges an intent against head, and applies it there as `revision`.
+    /// Validates an intent against head, and applies the intent to head as `revision`.
     pub(crate) fn order(
         &mut self,
         cx: &mut Context<'_>,
@@ -302,23 +302,28 @@ impl Kind {
         match self {
             Self::Owned => owned::order(cx.state, intent, extras, revision, room),
             Self::Replicated(_) if Extra::ttls(extras).next().is_some() => {
-                let message = "a replicated store has no expiry and no locks, because one wrong clock would delete for everybody: use `rm --where`, or an owned or a strong store";
+                let message = "a replicated store does not support expiry or locks, because one wrong clock would delete data on all replicas: use `rm --where`, or an owned or a strong store";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
             Self::Ruled(_) | Self::Mirror(_) if Extra::ttls(extras).next().is_some() => {
                 Err(Refusal::new(
                     RefusalKind::Invalid,
-                    "this store follows others: set the time to live there",
+                    "this store is derived from other stores: set the TTL in the source store",
                 ))
             }
             Self::Replicated(_) if cx.state.is_read_only => {
                 Err(Refusal::read_only_copy(&cx.state.address))
             }
-            Self::Replicated(own) => {
-                own.order(cx.state, now, caller, (intent, extras), revision, room)
-            }
+            Self::Replicated(own) => own.order(
+                &mut cx.replica(),
+                now,
+                caller,
+                (intent, extras),
+                revision,
+                room,
+            ),
             Self::Ruled(_) if Extra::adds(extras).next().is_some() => {
-                let message = "rules make the nodes of this store: add in a store that they read";
+                let message = "rules produce the nodes of this store: apply the add in a store that the rules read";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
             Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision, room),
@@ -327,7 +332,7 @@ impl Kind {
         }
     }
 
-    /// Takes the runs that a replica has signed for an intent, once the record of the intent is logged.
+    /// Records the event batches that a replica has signed for an intent, once the record of the intent is logged.
     pub(crate) fn note_signed(&mut self, cx: &mut Context<'_>, now: Time, runs: Vec<Run>) {
         if let Self::Replicated(own) = self {
             own.note_signed(&mut cx.replica(), now, runs);
@@ -348,7 +353,8 @@ impl Kind {
         }
     }
 
-    /// Prepares the gathering ticket to be sealed: signs own events, and applies the ends of feeds if a checkpoint is due.
+    /// Prepares the open commit group to be sealed: signs local events, and applies pending feed closures if a
+    /// checkpoint is due.
     pub(crate) fn seal(&mut self, cx: &mut Context<'_>, now: Time, with_checkpoint: bool) {
         if let Self::Replicated(own) = self {
             if with_checkpoint {
@@ -359,7 +365,8 @@ impl Kind {
         }
     }
 
-    /// Sends own runs that are on disk now, and makes the calls of rules whose records are on disk.
+    /// Sends this replica's signed event batches that are now on disk, and executes the rule calls whose records are on
+    /// disk.
     pub(crate) fn durable(
         &mut self,
         cx: &mut Context<'_>,
@@ -374,7 +381,7 @@ impl Kind {
         }
     }
 
-    /// Handles news of a neighbour.
+    /// Handles a message or link event from a neighbour.
     pub(crate) fn message(
         &mut self,
         cx: &mut Context<'_>,
@@ -402,7 +409,7 @@ impl Kind {
         }
     }
 
-    /// Takes the answer to a request that the kind has made.
+    /// Handles the answer to an outgoing request of this store kind.
     pub(crate) fn errand_done(
         &mut self,
         cx: &mut Context<'_>,
@@ -419,13 +426,14 @@ impl Kind {
             Self::Ruled(ruled) => {
                 ruled.answered(now, (errand, &result), out);
             }
-            // A mirror asks anew when its store opens.
+            // A mirror polls again when its store opens.
             Self::Mirror(_) if !cx.state.is_open() => {}
             Self::Mirror(mirror) => mirror.take_answer(cx.state, now, errand, result, out),
         }
     }
 
-    /// Takes over the state that was read from the log. What the process has learned of its neighbours since it began stays.
+    /// Adopts the state that was read from the log. Keeps the information about neighbours that the process has gathered
+    /// since it started.
     pub(crate) fn take_up(&mut self, read: Self) {
         match (&mut *self, read) {
             (Self::Replicated(own), Self::Replicated(read)) => own.replica = read.replica,
@@ -433,21 +441,22 @@ impl Kind {
         }
     }
 
-    /// Begins anew after a backup was restored, or after the process has moved to another machine.
+    /// Resets the kind-specific state after a backup was restored, or after the process has moved to another machine.
     pub(crate) fn restored(&mut self, cx: &mut Context<'_>, now: Time, out: &mut Outputs) {
         if let Self::Replicated(own) = self {
             own.restored(&mut cx.replica(), now, out);
         }
     }
 
-    /// Begins the work of an open store.
+    /// Starts the kind-specific work once the store is open.
     pub(crate) fn opened(&mut self, cx: &mut Context<'_>, now: Time, out: &mut Outputs) {
         match self {
             Self::Owned | Self::Strong(_) => {}
             Self::Replicated(own) => own.opened(&mut cx.replica(), now, out),
             Self::Ruled(own) => own.opened(&cx.rules()),
             Self::Mirror(own) => {
-                // Rules must not see the single revisions of an answer.
+                // A mirror may apply one answer from its source as several revisions. Rules must not see the
+                // intermediate revisions.
                 cx.serving.readers.backlog = Default::default();
                 own.opened(cx.state, now, cx.setup.mirroring.as_ref());
             }
@@ -460,7 +469,7 @@ impl Kind {
         }
     }
 
-    /// Notes the time after each input.
+    /// Records the time after each input.
     pub(crate) fn note_time(&mut self, now: Time) {
         match self {
             Self::Owned | Self::Strong(_) | Self::Mirror(_) => {}
@@ -469,19 +478,21 @@ impl Kind {
         }
     }
 
-    /// Monotonic time in ms at which [`tick`](Self::tick) has something to do. `None`: there is nothing to wait for.
+    /// Returns the monotonic time in ms at which [`tick`](Self::tick) has something to do. `None`: there is nothing to
+    /// wait for.
     pub(crate) fn next_wake_ms(&self, state: &State, neighbours: &Neighbours) -> Option<u64> {
         match self {
             Self::Owned | Self::Strong(_) => None,
             Self::Replicated(own) => own.next_wake_ms(state, neighbours),
-            // While the store is fenced or its ticket is full, the rules cannot continue.
+            // The rules cannot continue while the store is closed after a log failure (fenced), or while its commit
+            // group is full.
             Self::Ruled(own) if state.is_open() && !state.tickets.is_full() => own.next_wake_ms(),
             Self::Ruled(_) => None,
             Self::Mirror(own) => own.next_wake_ms().filter(|_| state.is_open()),
         }
     }
 
-    /// Answers a request that concerns more than the present tree.
+    /// Answers a request that concerns more than the current tree.
     pub(crate) fn ask(
         &mut self,
         cx: &mut Context<'_>,
@@ -509,7 +520,7 @@ impl Kind {
         }
     }
 
-    /// The part of a checkpoint that only this kind has.
+    /// Returns the part of a checkpoint that only this kind has.
     pub(crate) fn image(&self) -> KindImage {
         match self {
             Self::Owned | Self::Strong(_) => KindImage::Owned,
@@ -522,7 +533,8 @@ impl Kind {
         }
     }
 
-    /// The bytes of history that a checkpoint holds beside the tree: the runs of a replica.
+    /// Returns the bytes of history that a checkpoint holds in addition to the tree: the signed event batches of a
+    /// replica.
     pub(crate) fn history_bytes(&self) -> usize {
         self.replica().map_or(0, |replica| replica.run_bytes)
     }
@@ -548,7 +560,7 @@ impl Replay for Kind {
             | Record::Merged { .. } => match self {
                 Self::Replicated(own) => own.replica.replay(head, record),
                 _ => {
-                    let what = "events in the log of a store that is not replicated";
+                    let what = "found events in the log of a store that is not replicated";
                     Err(StoreError::new(StoreErrorKind::Corrupt, what))
                 }
             },
@@ -576,14 +588,14 @@ impl Replay for Kind {
     }
 }
 
-/// The configuration of a replica.
+/// Returns the configuration of a replica.
 ///
 /// # Errors
 ///
-/// [`Config`](StoreErrorKind::Config) if the process has none.
+/// [`Config`](StoreErrorKind::Config) if the process has no replication configuration.
 pub(crate) fn keys(replication: Option<&Replication>) -> Result<&Replication, StoreError> {
     replication.ok_or_else(|| {
-        let what = "the store is replicated, and `Config::replication` is missing";
+        let what = "the store is replicated, but `Config::replication` is missing";
         StoreError::new(StoreErrorKind::Config, what)
     })
 }

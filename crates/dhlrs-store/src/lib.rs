@@ -1,4 +1,4 @@
-//! One store of a reactive tree, as a state machine without IO. Every change passes the same five steps.
+//! One store of a reactive tree, as a sans-IO state machine. Every change goes through the same five steps.
 //!
 //! The steps are *intent* → *order* → *log* → *apply* → *notify*. [`Store`] takes an [`Input`]
 //! and returns actions as [`Output`]s. The program that drives it does the disk IO, reads the clock and runs the resolvers.
@@ -35,8 +35,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! No IO, no clock, no random source. Sessions, revisions and limits are described at the types below. Messages are in
-//! `dhlrs-wire`; `dhlrs-engine` runs many stores.
+//! This crate uses no IO, clock or random source. The documentation of its types describes sessions, revisions and limits.
+//! `dhlrs-wire` defines the messages, and `dhlrs-engine` runs many stores in one process.
 
 mod compat;
 mod config;
@@ -84,18 +84,32 @@ pub use error::{StoreError, StoreErrorKind};
 pub use kinds::cluster_layout;
 pub use kinds::mirror::Mirroring;
 #[doc(hidden)]
+pub use kinds::past::blob_scan::BlobScan;
+#[doc(hidden)]
+pub use kinds::past::trail::{BranchChange, Trail};
+#[doc(hidden)]
 pub use kinds::past::{PastReader, PastStore};
 pub use kinds::replicated::control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, TopicCheckpoint};
+#[doc(hidden)]
+pub use kinds::replicated::old_copy::OldCopy;
 pub use kinds::replicated::salvage::Salvage;
 pub use kinds::ruled::allowed::{check_writes, rules_read};
 pub use kinds::ruled::evaluation::EVALUATION_BYTES_MAX;
 pub use kinds::ruled::facts::rules_facts;
+#[doc(hidden)]
+pub use kinds::ruled::restores::{RESTORED_WITH_REACTIONS, RESTORED_WITHOUT_REACTIONS};
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
+#[doc(hidden)]
+pub use machine::returning::ReturnProgress;
+#[doc(hidden)]
+pub use machine::standing::CutOff;
 #[doc(hidden)]
 pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
 #[doc(hidden)]
 pub use port::attribution::{AttributedSpan, AttributionBatch, AttributionSource};
+#[doc(hidden)]
+pub use port::kept_log::{LogPiece, LogSource};
 pub use port::provenance::{Provenance, Upstream};
 #[doc(hidden)]
 pub use port::strong::{GroupFacts, Role, StrongInput, StrongOutput};

@@ -3,17 +3,21 @@
 mod attributions;
 mod backlogs;
 mod derived;
+mod drafted;
 mod expiry;
 mod inspection;
 mod links;
+mod locks;
 mod named_blobs;
 mod notify;
 mod publications;
 mod questions;
 mod recover;
 mod requests;
+pub(crate) mod returning;
 mod searches;
 mod sources;
+pub(crate) mod standing;
 mod status;
 mod strong;
 mod syncing;
@@ -62,7 +66,7 @@ pub struct Store {
     kind: Kind,
     neighbours: Neighbours,
     setup: Setup,
-    /// The present reading of the log. It is empty while the store is open.
+    /// The state of the log recovery in progress. Empty while the store is open.
     recovery: Box<Recovery>,
 }
 
@@ -71,18 +75,19 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// [`Config`](StoreErrorKind::Config) if a replica that keeps the control log is to retain all history, if there are
-    /// more forwards than [`FORWARDS_MAX`](crate::FORWARDS_MAX), or if a derived value cannot be defined. In the last case,
-    /// the source is a [`DefinitionError`](crate::DefinitionError).
+    /// [`Config`](StoreErrorKind::Config) if a replica that keeps the control log is to retain all history, if there
+    /// are more forwards than [`FORWARDS_MAX`](crate::FORWARDS_MAX), or if a derived value cannot be defined. In the
+    /// last case, the error's source is a [`DefinitionError`](crate::DefinitionError).
     pub fn new(config: Config, resolvers: Resolvers) -> Result<Self, StoreError> {
         Self::with(config, resolvers, Setup::default())
     }
 
-    /// Creates a store whose nodes are made by rules. [`Output::Reads`](crate::Output::Reads) names the stores whose trees it needs.
+    /// Creates a store whose nodes are produced by rules. [`Output::Reads`](crate::Output::Reads) lists the stores
+    /// whose trees it needs.
     ///
     /// # Errors
     ///
-    /// Those of [`new`](Self::new).
+    /// The errors of [`new`](Self::new).
     pub fn ruled(config: Config, resolvers: Resolvers, ruling: Ruling) -> Result<Self, StoreError> {
         let ruling = Some(ruling);
         Self::with(
@@ -95,11 +100,12 @@ impl Store {
         )
     }
 
-    /// Like [`ruled`](Self::ruled), for rules that all members of the strong store `leader_of` run. Its leader reacts.
+    /// Like [`ruled`](Self::ruled), for rules that all members of the strong store `leader_of` run. That store's leader
+    /// executes the reactions.
     ///
     /// # Errors
     ///
-    /// Those of [`new`](Self::new).
+    /// The errors of [`new`](Self::new).
     #[doc(hidden)]
     pub fn ruled_by_leader(
         config: Config,
@@ -119,13 +125,13 @@ impl Store {
         )
     }
 
-    /// Creates a read-only copy of another store. It asks by [`ExtendedOutput::Errand`](crate::ExtendedOutput::Errand), so it needs a driver of the
-    /// extended port.
+    /// Creates a read-only copy of another store. The mirror polls its source through
+    /// [`ExtendedOutput::Errand`](crate::ExtendedOutput::Errand), so it needs a driver of the extended port.
     ///
     /// # Errors
     ///
-    /// Those of [`new`](Self::new), and [`Config`](StoreErrorKind::Config) if the path has other steps than labels, if the
-    /// store is its own original, or if it has over 16 addresses.
+    /// The errors of [`new`](Self::new), and [`Config`](StoreErrorKind::Config) if the path has steps other than
+    /// labels, if the store is its own source, or if it has over 16 addresses.
     pub fn mirror(
         config: Config,
         resolvers: Resolvers,
@@ -147,7 +153,7 @@ impl Store {
         if config.forwards.len() > config::FORWARDS_MAX {
             let found = config.forwards.len();
             let limit = config::FORWARDS_MAX;
-            let what = format!("too many forwards of one store: {found}, limit {limit}");
+            let what = format!("too many forwards for one store: {found}, limit {limit}");
             return Err(StoreError::new(StoreErrorKind::Config, what));
         }
         let replication = config.replication.as_ref();
@@ -187,7 +193,7 @@ impl Store {
         Ok(store)
     }
 
-    /// Whether one of these places has changed since a revision. This includes changes that readers do not see yet.
+    /// Whether one of these paths has changed since a revision. This includes changes that readers do not see yet.
     #[must_use]
     pub fn has_changed(&self, since: u64, places: &[Pattern]) -> bool {
         let concerns = |change: &Change| places.iter().any(|place| touches(place, change));
@@ -199,73 +205,74 @@ impl Store {
                 .any(|batch| batch.changes.list.iter().any(concerns))
     }
 
-    /// Lets this process continue the feed of the process before it, in a replicated store without a root. This is for
-    /// programs that start anew for each measurement. Call it before the log is read. The caller promises that the log is
-    /// never restored from a backup or copied: two processes that continue one feed fork it.
+    /// Lets this process continue the feed of the previous process, in a replicated store without a root key. This is
+    /// for programs that restart for each measurement. Call it before the log is read. The caller promises that the log
+    /// is never restored from a backup or copied: two processes that continue one feed fork it.
     pub fn continue_feed(&mut self) {
         self.state.continues_feed = true;
     }
 
-    /// Like [`continue_feed`](Self::continue_feed), and adds continue their shares too. Each takes two events.
+    /// Like [`continue_feed`](Self::continue_feed), but counter additions also continue the previous process's shares.
+    /// Each addition needs two events.
     #[doc(hidden)]
     pub fn continue_feed_and_shares(&mut self) {
         (self.state.continues_feed, self.state.continues_shares) = (true, true);
     }
 
-    /// Sets whether a replicated store refuses writes, because its peers would not take them.
+    /// Sets whether a replicated store refuses writes, because its peers would not accept them.
     #[doc(hidden)]
     pub const fn set_read_only(&mut self, is_read_only: bool) {
         self.state.is_read_only = is_read_only;
     }
 
-    /// Gives a replicated store the functions of the program's own merge policies. Call it before the log is read.
+    /// Registers the program's custom merge functions with a replicated store. Call it before the log is read.
     pub fn set_policies(&mut self, policies: Policies) {
         self.kind.use_policies(&policies, &mut self.state.head);
         self.state.policies = policies;
     }
 
-    /// The triggers of the store, to subscribe and unsubscribe callbacks.
+    /// Returns the store's triggers, so that callbacks can be subscribed and unsubscribed.
     pub fn triggers_mut(&mut self) -> &mut Triggers {
         &mut self.serving.triggers
     }
 
-    /// The resolvers of the store, to register more.
+    /// Returns the store's resolvers, so that more resolvers can be registered.
     pub fn resolvers_mut(&mut self) -> &mut Resolvers {
         &mut self.serving.resolvers
     }
 
-    /// The tree that readers see. `O(1)`.
+    /// Returns the tree that readers see. `O(1)`.
     #[must_use]
     pub fn published(&self) -> &Snapshot {
         &self.state.published.tree
     }
 
-    /// The revision of [`published`](Self::published).
+    /// Returns the revision of [`published`](Self::published).
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.state.revision()
     }
 
-    /// The store's address.
+    /// Returns the store's address.
     #[must_use]
     pub fn address(&self) -> &StoreAddress {
         &self.state.address
     }
 
-    /// The id that replicas of the store share. It has no meaning for an owned store.
+    /// Returns the id that replicas of the store share. It has no meaning for an owned store.
     #[must_use]
     pub fn id(&self) -> StoreId {
         let replica = self.kind.replica();
         replica.map_or_else(|| self.state.config.store_id(), |replica| replica.id)
     }
 
-    /// Whether the store takes writes.
+    /// Whether the store accepts writes.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.state.is_open()
     }
 
-    /// Handles one input, and appends the actions that follow from it to `out`, in the order in which they are to be done.
+    /// Handles one input, and appends the resulting actions to `out` in execution order.
     #[doc(hidden)]
     pub fn step(&mut self, now: Time, input: Input, turn: Turn, out: &mut Vec<Output>) {
         let mut outputs = Outputs {
@@ -285,13 +292,13 @@ impl Store {
             }
         );
         if turn == Turn::Continues && !is_write && !self.state.config.logged {
-            // Without a log, a read sees all writes before it.
+            // Without a log, a read sees all earlier writes.
             self.go_on(now, out);
         }
-        self.state.head.deadlines.now = now;
+        self.state.head.deadlines.note_time(now);
         self.serving.forwards.now = now;
         self.take(now, input, out);
-        // A full ticket would refuse the next write.
+        // A full commit group would refuse the next write.
         if turn == Turn::Ends || !is_write || !self.is_open() || self.state.tickets.is_full() {
             self.finish(now, out);
         }
@@ -362,7 +369,7 @@ impl Store {
                 self.with_kind(|kind, cx| kind.errand_done(cx, now, errand, result, out));
             }
             Input::Gossip(gossip) => self.gossip(now, gossip, out),
-            // A store asks for all these trees again when it opens.
+            // A store asks for all source trees again when it opens.
             Input::Source(..) if !state.is_open() => {}
             Input::Source(source, provenance) => self.kind.source(now, *source, provenance),
             Input::SlowLink(link) => self.change_link(now, link, |met| met.is_slow = true),
@@ -406,10 +413,11 @@ impl Store {
         }
     }
 
-    /// Monotonic time in ms at which the store needs the next [`Input::Tick`](crate::Input::Tick). `None`: it waits for other inputs only.
+    /// Returns the monotonic time in ms at which the store needs the next [`Input::Tick`](crate::Input::Tick). `None`:
+    /// it waits for other inputs only.
     #[must_use]
     pub fn next_wake_ms(&self) -> Option<u64> {
-        // Changes may have gathered since the last input, for example by a new derived value.
+        // Changes may have accumulated since the last input, for example from a new derived value.
         let now = (self.is_open() && self.state.tickets.is_due()).then_some(0);
         let serving = self.serving.next_wake_ms(&self.state);
         let kind = self.kind.next_wake_ms(&self.state, &self.neighbours);
@@ -425,11 +433,12 @@ impl Store {
         .min()
     }
 
-    /// Seals and releases tickets until one is on its way to the disk, or none is left.
+    /// Seals and releases commit groups until one is being written to disk, or none is left.
     fn go_on(&mut self, now: Time, out: &mut Outputs) {
-        // Until the log has been read, head may differ from the state on disk, so none of it may be shown.
+        // Until the log has been read, head may differ from the state on disk, so head must not be published.
         while self.is_open() {
             self.execute_emitted(now, out);
+            self.hand_over_locks(now, out);
             self.follow_rules(now, out);
             if let Some(standing) = self.kind.standing() {
                 self.state.tickets.note_standing(standing);
@@ -502,15 +511,16 @@ impl Store {
 
     fn checkpoint_is_due(&self) -> bool {
         let (state, history_bytes) = (&self.state, self.kind.history_bytes());
-        // The Raft group of a strong store decides that.
+        // In a strong store, the Raft group decides when to take a checkpoint.
         self.kind.strong().is_none() && state.checkpoint.is_due(&state.config, history_bytes)
     }
 
-    /// Drops the older checkpoint if it is no longer needed. A restart needs it to refill the window, until the window has
-    /// moved past the newer one. A backlog needs it until the spool has the changes from between the two.
+    /// Drops the older checkpoint if it is no longer needed. A restart needs that checkpoint to refill the replay
+    /// window, until the window has moved past the newer checkpoint. A backlog needs the older checkpoint until the
+    /// spool has the changes between the two checkpoints.
     fn prune_if_possible(&mut self, out: &mut Outputs) {
         let (serving, head) = (&self.serving, &self.state.head);
-        // Renewals fill the log, and do not move the window.
+        // TTL renewals fill the log without advancing the replay window.
         let is_overlong = head.deadlines.was_used
             && self.state.checkpoint.bytes_since / 2 > self.state.config.limits.window_bytes_max;
         let is_needed = |newest| {
@@ -518,7 +528,7 @@ impl Store {
             !is_overlong && serving.watches.oldest() <= newest
                 || slowest().is_some_and(|slowest| slowest < newest)
         };
-        // A power cut must not take back the cursors that let the log go.
+        // A power cut must not roll back the cursors that allowed the log to be pruned.
         if self.state.tickets.unsynced.is_none() && self.state.checkpoint.prune(is_needed) {
             out.push(Output::Prune);
         }
@@ -540,7 +550,7 @@ impl Store {
     }
 
     fn forwarding(&mut self) -> Forwarding<'_> {
-        // A replica has to examine all its links for the answer.
+        // A replica has to examine all its links to find out whether it lacks events.
         let is_asked = self.kind.replica().is_none() || self.serving.forwards.wants_comparison();
         let is_incomplete = (is_asked && !self.serving.forwards.is_empty())
             .then(|| !self.is_complete() || self.lacks_events());

@@ -1,16 +1,17 @@
-//! Faults that tests plant in writes, replicas, strong stores, mirrors and linked rules, to show that they would find them.
+//! Faults that tests inject into writes, replicas, strong stores, mirrors and linked rules, to show that the tests detect
+//! them.
 
 /// A mistake that an implementation could make.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StrongFault {
-    /// A member judges before an empty entry has settled the earlier ones.
+    /// A member validates writes before an empty entry has settled the earlier entries.
     NoEmptyEntry,
-    /// A member proposes a ticket of an earlier lead.
+    /// A member proposes a commit group of an earlier leadership term.
     OldTicketProposed,
-    /// A former leader keeps the counters of the tickets that it takes back.
+    /// A former leader keeps the counters of the commit groups that it rolls back.
     CountersKept,
-    /// A read uses the local copy at once.
+    /// A read uses the local replica without the leader's confirmation.
     ReadUnconfirmed,
     /// A process with a wiped disk gets its former member id.
     MemberIdReused,
@@ -22,13 +23,13 @@ thread_local! {
 }
 
 impl StrongFault {
-    /// Plants the fault in all code that runs on this thread.
+    /// Injects the fault in all code that runs on this thread.
     #[cfg(feature = "_planted-faults")]
     pub fn plant(self) {
         PLANTED.set(Some(self));
     }
 
-    /// Whether the fault is planted on this thread. Without the feature `_planted-faults`, none is.
+    /// Whether the fault is injected on this thread. Without the feature `_planted-faults`, this is always `false`.
     #[must_use]
     pub fn is_planted(self) -> bool {
         #[cfg(feature = "_planted-faults")]
@@ -38,11 +39,11 @@ impl StrongFault {
     }
 }
 
-/// A mistake that the judging of writes could make.
+/// A bug that write validation could have.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteFault {
-    /// A single edit, or the events of a replica, may exceed a record of the log.
+    /// A single edit, or the events of a replica, may exceed the size limit of a log record.
     SizeUnchecked,
     /// A replica clears each bag that a branch replaces.
     BagCleared,
@@ -54,13 +55,13 @@ thread_local! {
 }
 
 impl WriteFault {
-    /// Plants the fault in all code that runs on this thread.
+    /// Injects the fault in all code that runs on this thread.
     #[cfg(feature = "_planted-faults")]
     pub fn plant(self) {
         PLANTED_IN_WRITES.set(Some(self));
     }
 
-    /// Whether the fault is planted on this thread. Without the feature `_planted-faults`, none is.
+    /// Whether the fault is injected on this thread. Without the feature `_planted-faults`, this is always `false`.
     #[must_use]
     pub fn is_planted(self) -> bool {
         #[cfg(feature = "_planted-faults")]
@@ -76,21 +77,21 @@ impl WriteFault {
 pub enum MirrorFault {
     /// A mirror without a copy gives rules its empty tree.
     IncompleteIsEmpty,
-    /// Rules see each revision of an answer that has several.
+    /// Rules see the intermediate revisions of an answer that spans several revisions.
     HalfAnAnswer,
-    /// The original leaves out the first revision after `since`.
+    /// The source leaves out the first revision after `since`.
     SinceTooHigh,
-    /// The original does not name the path that a move has left.
+    /// The source does not report the old path of a moved node.
     OldPathKept,
-    /// A mirror's age does not include that of its original.
+    /// A mirror's age does not include the age of its source.
     OriginalsAgeIgnored,
-    /// A new age counts before its revisions are published.
+    /// A new age takes effect before its revisions are published.
     AgeTooEarly,
     /// A new leader reacts without waiting for the newest facts and records.
     LeaderDoesNotWait,
     /// A call begins before a fenced write is committed.
     CallUnfenced,
-    /// Rules take each state of a source without waiting for the rule stores that they read.
+    /// Rules take each snapshot of a source without waiting for the rule stores that they read.
     RulesOutOfStep,
 }
 
@@ -100,13 +101,13 @@ thread_local! {
 }
 
 impl MirrorFault {
-    /// Plants the fault in all code that runs on this thread.
+    /// Injects the fault in all code that runs on this thread.
     #[cfg(feature = "_planted-faults")]
     pub fn plant(self) {
         PLANTED_IN_MIRRORS.set(Some(self));
     }
 
-    /// Whether the fault is planted on this thread. Without the feature `_planted-faults`, none is.
+    /// Whether the fault is injected on this thread. Without the feature `_planted-faults`, this is always `false`.
     #[must_use]
     pub fn is_planted(self) -> bool {
         #[cfg(feature = "_planted-faults")]
@@ -116,11 +117,11 @@ impl MirrorFault {
     }
 }
 
-/// A mistake that a replica could make when it continues from the checkpoint of a Mark.
+/// A mistake that a replica could make when it continues from the checkpoint of a compaction point.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinFault {
-    /// Own events count as part of the Mark once any neighbour has heard of them.
+    /// Local events are treated as part of the compaction point once any neighbour has heard of them.
     HeardIsListed,
 }
 
@@ -130,13 +131,13 @@ thread_local! {
 }
 
 impl JoinFault {
-    /// Plants the fault in all code that runs on this thread.
+    /// Injects the fault in all code that runs on this thread.
     #[cfg(feature = "_planted-faults")]
     pub fn plant(self) {
         PLANTED_IN_JOINS.set(Some(self));
     }
 
-    /// Whether the fault is planted on this thread. Without the feature `_planted-faults`, none is.
+    /// Whether the fault is injected on this thread. Without the feature `_planted-faults`, this is always `false`.
     #[must_use]
     pub fn is_planted(self) -> bool {
         #[cfg(feature = "_planted-faults")]

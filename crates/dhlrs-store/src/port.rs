@@ -1,6 +1,7 @@
 //! The store's interface: all its inputs and outputs. `compat` has the released forms, which describe each field.
 
 pub(crate) mod attribution;
+pub(crate) mod kept_log;
 pub(crate) mod long_read;
 pub(crate) mod provenance;
 pub(crate) mod spool;
@@ -30,13 +31,13 @@ use crate::request::{Caller, ErrandId, RequestId};
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum Input {
-    /// A part of the log, at opening and after a failed sync. The last part opens the store.
+    /// A part of the log, read when the store opens or after a failed sync. The store opens after the last part.
     Recovered { chunk: Recovered, last: bool },
     /// A request, answered by exactly one [`Output::Answer`] unless it is cancelled first.
     Request {
         id: RequestId,
         caller: Caller,
-        /// The principal that the history names for a write. `None`: this process makes the request for itself.
+        /// The principal that the history records for a write. `None`: this process makes the request for itself.
         principal: Option<Arc<Principal>>,
         timeout_ms: u64,
         request: AnyRequest,
@@ -45,36 +46,37 @@ pub enum Input {
     Cancel(RequestId),
     /// The receiver of a watch has room for more changes.
     Credit { id: RequestId, changes: u32 },
-    /// The ticket is on disk.
+    /// The commit group is on disk.
     Durable { ticket: u64 },
-    /// A write or sync of the log failed, so the ticket may or may not be on disk. The store is fenced until its log is
+    /// A write or sync of the log failed, so the commit group may or may not be on disk. The store is fenced until its log is
     /// recovered.
     PersistFailed { message: String },
     /// The attempt to write a checkpoint has ended.
     ///
-    /// While the log is read for the first time, hand this over once behind the records that the newest checkpoint covers,
-    /// unless the reading began at that checkpoint.
+    /// During the first read of the log, send this input once after the records that the newest checkpoint covers,
+    /// unless the read started at that checkpoint.
     Checkpointed { is_written: bool },
-    /// A resolver has ended.
+    /// A resolver call has finished.
     Resolved {
         flight: FlightId,
         result: Result<Content, ResolveError>,
     },
     /// The answer to a request that the store itself has made.
     ErrandDone { errand: ErrandId, result: AnyAnswer },
-    /// News of a neighbour that may hold a replica of the same store.
+    /// A message or link event from a neighbour that may hold a replica of the same store.
     Gossip(Gossip),
     /// The newest tree of a store that this store's rules read ([`Output::Reads`]).
     Source(Box<Source>, Provenance),
-    /// The link that [`Gossip::Opened`] has just named is slow.
+    /// The link that [`Gossip::Opened`] has just reported is slow.
     SlowLink(FeedLinkId),
-    /// The neighbour at this link may write only these paths. Its events are dropped unless its grant lies in one of them.
+    /// The neighbour at this link may write only these paths. Its events are dropped unless its grant lies within one
+    /// of the paths.
     LimitedLink(FeedLinkId, Vec<Path<'static>>),
-    /// A slow link is still carrying messages, so a replica repeats nothing over it for this time.
+    /// A slow link is still carrying messages, so a replica resends nothing over it for the next `for_ms` ms.
     BusyLink { link: FeedLinkId, for_ms: u64 },
     /// The result of an [`Output::Work`].
     Worked(Worked),
-    /// A message of the Raft group of a strong store.
+    /// A message from the Raft group of a strong store.
     Strong(StrongInput),
     /// A [`Reacting::Call`] has ended.
     Called { errand: ErrandId, outcome: Outcome },
@@ -86,7 +88,7 @@ pub enum Input {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Turn {
-    /// Further inputs follow. After the last one, the driver passes a tick if one is due.
+    /// Further inputs follow. After the last input, the driver passes a tick if one is due.
     Continues,
     #[default]
     Ends,
@@ -110,43 +112,43 @@ pub struct Source {
 /// A reaction of a rule store.
 #[derive(Clone, Debug)]
 pub enum Reacting {
-    /// Write to a store of this process, then hand over [`Input::ErrandDone`](crate::Input::ErrandDone).
+    /// Write to a store of this process, then pass in [`Input::ErrandDone`](crate::Input::ErrandDone).
     Write {
-        /// The name under which the answer comes back.
+        /// The request id, which the answer carries.
         errand: ErrandId,
         /// The store to write to.
         store: StoreName,
         /// The edits. Either all are applied, or none.
         edits: Vec<GuardedEdit>,
-        /// The newest revision of that store that the rules have seen.
+        /// The newest revision of the target store that the rules have seen.
         revision: u64,
-        /// The places that the rules have read there. The write is valid only if none of them has changed since `revision`
-        /// ([`Store::has_changed`](crate::Store::has_changed)).
+        /// The paths that the rules have read in the target store. The write is valid only if none of them has changed
+        /// since `revision` ([`Store::has_changed`](crate::Store::has_changed)).
         reads: Vec<Pattern>,
         /// The reason for the write, which subscribers see with the change.
         reason: String,
-        /// The subscribers that the change has passed on its way.
+        /// The subscribers that the change has already passed through.
         cause: Vec<SubscriberId>,
     },
-    /// Call a function, then hand over [`Input::Called`](crate::Input::Called).
+    /// Call a function, then pass in [`Input::Called`](crate::Input::Called).
     Call {
-        /// The name under which the outcome comes back.
+        /// The call id, which the outcome carries.
         errand: ErrandId,
         /// The name of the function.
         function: String,
-        /// Identifies the call. A repetition of the call has the same key, so that the function can recognise it.
+        /// Identifies the call. A retry of the call has the same key, so that the function can detect the duplicate.
         key: String,
-        /// The arguments of the function, beside the key.
+        /// The arguments of the function, excluding the key.
         arguments: Fields,
     },
 }
 
-/// News of a neighbour, for a replica. An owned store ignores it.
+/// A message or link event from a neighbour, for a replica. An owned store ignores this input.
 #[derive(Clone, Debug)]
 pub enum Gossip {
     /// A link to the neighbour is up.
     Opened {
-        /// Names the link. The process chooses it when it hands the link over, and never uses it twice.
+        /// The link id. The process chooses the id when it reports the link, and never reuses it.
         link: FeedLinkId,
         /// The limits of the link.
         options: LinkOptions,
@@ -155,7 +157,7 @@ pub enum Gossip {
     },
     /// The link is down, and messages in flight are lost.
     Closed {
-        /// The name of the link.
+        /// The link id.
         link: FeedLinkId,
     },
     /// The neighbour's wall clock differs from the local one, measured when the link came up.
@@ -169,7 +171,7 @@ pub enum Gossip {
     Received {
         /// The link over which the message came.
         link: FeedLinkId,
-        /// The message, as the neighbour's replica has made it in [`Output::Gossip`](crate::Output::Gossip).
+        /// The message, as produced by the neighbour's replica in [`Output::Gossip`](crate::Output::Gossip).
         bytes: Vec<u8>,
     },
 }
@@ -196,17 +198,17 @@ pub enum Recovered {
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum Output {
-    /// Append these records to the log as one unit, sync if `syncs` is set, then hand over [`Input::Durable`]. At most
-    /// one ticket is in flight.
+    /// Append these records to the log as one unit, sync if `syncs` is set, then pass in [`Input::Durable`]. At most
+    /// one commit group is in flight.
     Persist {
         ticket: u64,
         records: Vec<Vec<u8>>,
         syncs: bool,
         attributions: AttributionBatch,
     },
-    /// Write this checkpoint, then hand over [`Input::Checkpointed`].
+    /// Write this checkpoint, then pass in [`Input::Checkpointed`].
     Checkpoint { ticket: u64, image: Box<Image> },
-    /// Delete every checkpoint but the newest, and the log before the newest.
+    /// Delete all checkpoints except the newest, and the part of the log that precedes the newest checkpoint.
     Prune,
     /// A new tree is published: readers see it from now on.
     Published { tree: Snapshot, revision: Revision },
@@ -214,7 +216,7 @@ pub enum Output {
     Answer { id: RequestId, result: AnyAnswer },
     /// The next part of a watch's stream.
     Deliver { id: RequestId, delivery: Delivery },
-    /// Call a resolver, then hand over [`Input::Resolved`].
+    /// Call a resolver, then pass in [`Input::Resolved`].
     Resolve { flight: FlightId, call: Call },
     /// Stop this call of a resolver: no read waits for its result any more.
     CancelResolve(FlightId),
@@ -234,28 +236,28 @@ pub enum Output {
     },
     /// Send a message to a neighbour if the link has room for it. The replica sends lost messages again.
     Gossip { link: FeedLinkId, bytes: Vec<u8> },
-    /// A warning for the person who runs the process.
+    /// A warning for the operator.
     Warning(String),
-    /// The stores that the rules of this store read. Hand over their trees as [`Input::Source`], now and whenever they
-    /// change.
+    /// The stores that the rules of this store read. Pass in their trees as [`Input::Source`], now and whenever the
+    /// trees change.
     Reads(BTreeSet<StoreName>),
     /// The newest published tree of this store, for the rules of other stores.
     Shown(Box<Source>, Provenance),
-    /// Carry out the reaction of a rule.
+    /// Execute the reaction of a rule.
     React(Box<Reacting>),
     /// A line that a rule writes to the process's log.
     Log(String),
-    /// Run this in another thread, and pass its result to [`Input::Worked`].
+    /// Run this job in another thread, and pass its result to [`Input::Worked`].
     Work(Work),
-    /// The answer to this request follows an [`Output::Work`], so it can take longer than a usual timeout.
+    /// The answer to this request waits for an [`Output::Work`], so it can take longer than a usual timeout.
     Prolonged(RequestId),
-    /// Write the records of rules to a strong store of this process, then hand over [`Input::ErrandDone`].
+    /// Write the records of rules to a strong store of this process, then pass in [`Input::ErrandDone`].
     Records {
         errand: ErrandId,
         store: StoreName,
-        /// The edits, of which each may fail alone.
+        /// The edits. Each edit may fail independently.
         edits: Vec<GuardedEdit>,
-        /// The condition of the whole write. `None`: this write is the fence.
+        /// The precondition of the whole write. `None`: this write sets the fence that later writes check.
         fence: Option<Extra>,
     },
     /// A message to the Raft group of a strong store.
@@ -272,7 +274,8 @@ impl From<StrongOutput> for Output {
 #[derive(Debug, Default)]
 pub(crate) struct Outputs {
     pub(crate) list: Vec<Output>,
-    /// Whether the driver calls [`Store::handle`](crate::Store::handle). It then runs no work, and sends no list of writes.
+    /// Whether the driver calls [`Store::handle`](crate::Store::handle). Such a driver runs no background work, and
+    /// sends no batched writes.
     pub(crate) has_plain_driver: bool,
 }
 

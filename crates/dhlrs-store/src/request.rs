@@ -1,19 +1,20 @@
-//! The names of requests, and their callers.
+//! Request ids and callers.
 
 use dhlrs_feed::FeedId;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{ControlRequest, DraftsRequest, HistoryCursor, HistoryRequest, Read};
 
-/// Names a request within the process. The process chooses it when it hands the request over, and never uses it twice.
+/// Identifies a request within the process. The process chooses the id when it submits the request, and never reuses
+/// it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
-/// Names a request that the store itself has made.
+/// Identifies a request that the store itself has made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ErrandId(pub u64);
 
-/// The process that makes a request, and how its request came here.
+/// The process that makes a request, and how its request reached this process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
     /// The name of the process that makes the request.
@@ -21,14 +22,14 @@ pub struct Caller {
     /// The key of the neighbour over which the request came, which vouches for `source`. `None`: the request comes from
     /// within this process and needs no session.
     pub neighbour: Option<PublicKey>,
-    /// Whether the neighbour itself makes the request, and does not pass on that of a process behind it.
+    /// Whether the neighbour itself makes the request, rather than relaying another process's request.
     pub is_neighbour: bool,
     /// Whether the caller runs on the same machine, or has the rights of such a caller.
     pub is_here: bool,
 }
 
 impl Caller {
-    /// The caller for requests that this process itself makes.
+    /// Returns the caller for requests that this process itself makes.
     #[must_use]
     pub const fn own(source: NodeName) -> Self {
         Self {
@@ -43,7 +44,7 @@ impl Caller {
 /// A request whose answer depends on the kind of the store.
 #[derive(Debug)]
 pub(crate) enum KindRequest {
-    /// A read of another tree than the present one.
+    /// A read of a tree other than the current tree.
     Read(Box<Read>),
     Feeds {
         after: Option<FeedId>,

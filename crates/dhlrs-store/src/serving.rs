@@ -1,8 +1,9 @@
-//! The parts that show the tree to others: reads, watches, resolvers, derived values and forwards.
+//! The parts that serve the tree to readers: reads, watches, resolvers, derived values and forwards.
 
 pub(crate) mod derivations;
 pub(crate) mod deriving;
 pub(crate) mod forward;
+pub(crate) mod locks;
 pub(crate) mod questions;
 pub(crate) mod readers;
 pub(crate) mod reads;
@@ -24,6 +25,7 @@ use crate::serving::derivations::Derivations;
 use crate::serving::deriving::Deriving;
 use crate::serving::forward::forwarding::Forwarding;
 use crate::serving::forward::{Duty, Forwards};
+use crate::serving::locks::LockQueues;
 use crate::serving::questions::Questions;
 use crate::serving::readers::Readers;
 use crate::serving::reads::Reads;
@@ -46,6 +48,7 @@ pub(crate) struct Serving {
     pub(crate) readers: Readers,
     pub(crate) questions: Questions,
     pub(crate) searches: Searches,
+    pub(crate) locks: LockQueues,
 }
 
 impl Serving {
@@ -62,6 +65,7 @@ impl Serving {
             readers: Readers::default(),
             questions: Questions::default(),
             searches: Searches::default(),
+            locks: LockQueues::default(),
         }
     }
 
@@ -91,13 +95,13 @@ impl Serving {
         }
     }
 
-    /// Whether a forward, or the rules of another store, need the trees around each revision.
+    /// Whether a forward, or the rules of another store, need the trees before and after each revision.
     pub(crate) fn wants_trees(&self) -> bool {
         self.readers.may_be_read || !self.forwards.is_empty()
     }
 
-    /// Takes a revision that was published before this process began. It fills the window and the backlogs, and no subscriber
-    /// is notified.
+    /// Handles a revision that was published before this process started. The revision is added to the replay window
+    /// and the backlogs, and no subscriber is notified.
     pub(crate) fn refill(&mut self, head: &Head, batch: Batch) {
         self.forwards
             .refill(head, &batch.changes, batch.trees.as_ref());
@@ -117,7 +121,7 @@ impl Serving {
             .refill(changes, lost.departed, inside, replaced);
     }
 
-    /// Ends a watch, or a read or a question that waits.
+    /// Cancels a watch, a waiting read or a waiting poll.
     pub(crate) fn cancel(
         &mut self,
         state: &mut State,
@@ -127,23 +131,27 @@ impl Serving {
     ) {
         self.watches.end(id);
         self.searches.cancel(id);
+        self.locks.cancel(id);
         self.questions.waiting.remove(&id);
         self.resolving(state).stop_waiting(now, id, out);
     }
 
     pub(crate) fn tick(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
         self.reads.expire(now);
+        self.locks.tick(now.monotonic_ms, out);
         self.resolving(state).resolver_tick(now, out);
         self.resolving(state).waiting_tick(now, out);
     }
 
-    /// Monotonic time in ms at which [`tick`](Self::tick) or a forward has something to do. `None`: there is nothing to wait for.
+    /// Returns the monotonic time in ms at which [`tick`](Self::tick) or a forward has something to do. `None`: there
+    /// is nothing to wait for.
     pub(crate) fn next_wake_ms(&self, state: &State) -> Option<u64> {
         [
             self.resolvers.next_wake(),
             self.waiting.next_deadline_ms(),
             self.reads.next_deadline_ms(),
             self.questions.next_deadline_ms(),
+            self.locks.next_wake_ms(),
             // While the log is read again, no cursor can be logged, even if it is due.
             self.forwards.next_wake_ms().filter(|_| state.is_open()),
         ]

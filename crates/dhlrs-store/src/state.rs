@@ -1,4 +1,5 @@
-//! The state that every kind of store has: head, the published tree, and the tickets between them.
+//! The state that every kind of store has: the newest tree (head), the published tree, and the commit groups between
+//! them.
 
 pub(crate) mod attributions;
 pub(crate) mod deadlines;
@@ -8,6 +9,8 @@ pub(crate) mod keys;
 pub(crate) mod names;
 pub(crate) mod schedule;
 pub(crate) mod session;
+
+use std::sync::Arc;
 
 use dhlrs_bag::Snapshot;
 use dhlrs_path::StoreAddress;
@@ -19,6 +22,7 @@ use crate::durable::checkpoint::Checkpointing;
 use crate::durable::record::Record;
 use crate::durable::standing::Standing;
 use crate::durable::ticket::Tickets;
+use crate::port::kept_log::LogSource;
 use crate::port::{Output, Outputs, Source};
 use crate::request::{ErrandId, RequestId};
 use crate::state::attributions::Attributions;
@@ -26,7 +30,7 @@ use crate::state::emitted::Emitted;
 use crate::state::head::Head;
 use crate::state::names::Names;
 
-/// The trees of a store, and the changes on their way from one to the other.
+/// A store's head and published tree, and the changes that are in head but not yet published.
 #[derive(Debug)]
 pub(crate) struct State {
     pub(crate) config: Config,
@@ -35,31 +39,35 @@ pub(crate) struct State {
     pub(crate) head: Head,
     pub(crate) published: Published,
     pub(crate) tickets: Tickets,
-    /// Sessions whose end is not logged yet. It is logged with the next record, so that it needs no sync of its own. If it is
-    /// lost, the session is forgotten later.
+    /// Sessions whose closure is not logged yet. A closure is logged with the next record, so that it needs no separate
+    /// sync. If a closure is lost, the session is evicted later.
     pub(crate) closed_sessions: Vec<[u8; 16]>,
     pub(crate) emitted: Emitted,
     pub(crate) attributions: Attributions,
+    /// The retained log files. `None`: the driver keeps no history.
+    pub(crate) kept_log: Option<Arc<dyn LogSource>>,
     pub(crate) checkpoint: Checkpointing,
-    /// An internal error, for which the store takes no more writes until its log has been read again. `None`: there is none.
+    /// The internal error, if any, that makes the store refuse writes until its log has been read again.
     pub(crate) defect: Option<String>,
-    /// The incarnation that this life of the process begins. `None`: it has begun none yet.
+    /// The incarnation that this run of the process has started, if any.
     pub(crate) begins: Option<Incarnation>,
-    /// Whether a power cut before this process may have taken released tickets.
+    /// Whether released commit groups may have been lost in a power loss before this process started.
     pub(crate) follows_power_cut: bool,
     /// Whether this process has already read the log to its end.
     pub(crate) was_open: bool,
     /// Whether the program has promised that the log is never restored or copied, so that the process may continue the last
     /// feed.
     pub(crate) continues_feed: bool,
-    /// Whether adds continue the shares of earlier processes with the same feed.
+    /// Whether counter additions update the per-writer totals (shares) that earlier processes wrote to the same feed.
     pub(crate) continues_shares: bool,
+    /// Whether a replica that waits for a feed saves writes as drafts.
+    pub(crate) saves_drafts: bool,
     /// Whether a replica refuses writes.
     pub(crate) is_read_only: bool,
     /// The functions that merge concurrent values of a replica.
     pub(crate) policies: Policies,
     pub(crate) names: Names,
-    /// The number of the last outgoing request.
+    /// The sequence number of the last outgoing request.
     last_errand: u64,
 }
 
@@ -68,11 +76,11 @@ pub(crate) struct State {
 pub(crate) struct Published {
     pub(crate) tree: Snapshot,
     pub(crate) revision: u64,
-    /// It has a meaning only for a mirror and a rule store.
+    /// The tree's completeness and freshness. Meaningful only for mirrors and rule stores.
     pub(crate) standing: Standing,
 }
 
-/// Whether a store takes writes.
+/// Whether a store accepts writes.
 #[derive(Debug)]
 pub(crate) enum Phase {
     /// The log is being read for the first time.
@@ -101,6 +109,7 @@ impl State {
             closed_sessions: Vec::new(),
             emitted: Emitted::default(),
             attributions: Attributions::default(),
+            kept_log: None,
             checkpoint: Checkpointing::default(),
             defect: None,
             begins: None,
@@ -108,6 +117,7 @@ impl State {
             was_open: false,
             continues_feed: false,
             continues_shares: false,
+            saves_drafts: false,
             is_read_only: false,
             policies: Policies::default(),
             names: Names::new(config.entropy),
@@ -116,7 +126,7 @@ impl State {
         }
     }
 
-    /// Whether the store has no tree to show yet.
+    /// Whether the store has no tree to serve yet.
     pub(crate) fn is_opening(&self) -> bool {
         matches!(self.phase, Phase::Opening)
     }
@@ -132,13 +142,13 @@ impl State {
         }
     }
 
-    /// The last published revision that a power cut cannot take back.
+    /// Returns the last published revision that a power cut cannot roll back.
     pub(crate) fn synced_revision(&self) -> u64 {
         let unsynced = self.tickets.unsynced.as_ref();
         unsynced.map_or(self.published.revision, |unsynced| unsynced.after_revision)
     }
 
-    /// The published tree for rules, without its last revisions.
+    /// Returns the published tree as a source for rules, with an empty list of new revisions.
     pub(crate) fn published_source(&self) -> Source {
         Source {
             store: self.config.name.clone(),
@@ -149,14 +159,15 @@ impl State {
         }
     }
 
-    /// Whether the gathering ticket has room for one more request. If not, the request is refused at once, and out of turn.
+    /// Whether the open commit group has room for one more request. If not, the request is refused at once, ahead of
+    /// the answers to earlier requests.
     pub(crate) fn takes_more(&self, id: RequestId, out: &mut Outputs) -> bool {
         let refusal = if !self.is_open() {
             self.unavailable()
         } else if self.tickets.is_full() || !self.emitted.is_empty() {
             Refusal::new(
                 RefusalKind::Overloaded,
-                "too many changes wait for the disk",
+                "too many changes are waiting for the disk",
             )
         } else {
             return true;
@@ -166,7 +177,7 @@ impl State {
         false
     }
 
-    /// Adds a record to the gathering ticket, if the store has a log.
+    /// Adds a record to the open commit group, if the store has a log.
     pub(crate) fn log(&mut self, record: &Record) {
         if !self.config.logged {
             return;
@@ -176,8 +187,8 @@ impl State {
         }
         match record.encode() {
             Ok(bytes) => self.tickets.log(bytes),
-            // Each write was measured by a `Room`, so this is an internal error. A change that cannot be logged must not be
-            // acknowledged.
+            // `Room` has already checked the size of each write, so this is an internal error. A change that cannot be
+            // logged must not be acknowledged.
             Err(error) => self.defect = Some(error.to_string()),
         }
     }
@@ -190,13 +201,13 @@ impl State {
         }
     }
 
-    /// 64 random bits, which are unpredictable and differ at each call.
+    /// Returns 64 random bits, which are unpredictable and differ at each call.
     pub(crate) fn random(&mut self) -> u64 {
         self.names.random()
     }
 
-    /// The incarnation that this process begins. It is the same at each call: even if a failed sync has lost its record,
-    /// other processes may have seen it.
+    /// Returns the incarnation that this process begins. Every call returns the same value, because other processes may
+    /// have seen the incarnation even if a failed sync has lost its log record.
     pub(crate) fn new_incarnation(&mut self) -> Incarnation {
         if let Some(incarnation) = self.begins {
             return incarnation;
@@ -206,27 +217,27 @@ impl State {
         incarnation
     }
 
-    /// Names an outgoing request.
+    /// Allocates an id for an outgoing request.
     pub(crate) const fn next_errand(&mut self) -> ErrandId {
         self.last_errand += 1;
         ErrandId(self.last_errand)
     }
 
-    /// Handles a request for a checkpoint. The answer comes when one is on disk.
+    /// Handles a request for a checkpoint. The answer is sent when the checkpoint is on disk.
     pub(crate) fn ask_for_checkpoint(&mut self, id: RequestId, out: &mut Outputs) {
         if !self.takes_more(id, out) {
             return;
         }
         match self.checkpoint.ask(&self.config, id, self.head.revision) {
             Some(result) => self.tickets.answer(id, result),
-            // A checkpoint is taken only with a ticket that goes to disk, so the ticket needs a record.
+            // A checkpoint is taken only with a commit group that goes to disk, so the commit group needs a record.
             None => self.log(&Record::Materialised(Vec::new())),
         }
     }
 
-    /// Closes the store for writes after a failed sync, until head has been rebuilt from the log. The requests in the ticket
-    /// that was on its way to the disk have an unknown outcome. Those in the gathering ticket have certainly not been
-    /// applied.
+    /// Closes the store for writes after a failed sync, until head has been rebuilt from the log. The requests in the
+    /// commit group that was being written to disk have an unknown outcome. The requests in the open commit group have
+    /// certainly not been applied.
     pub(crate) fn fence(&mut self, why: String, out: &mut Outputs) {
         self.attributions.give_up();
         self.phase = Phase::Fenced { why };
@@ -234,7 +245,7 @@ impl State {
         out.push(Output::Warning(self.why_unavailable()));
     }
 
-    /// Drops both tickets, and answers their requests with this refusal.
+    /// Drops both commit groups, and answers their requests with this refusal.
     pub(crate) fn give_up_tickets(&mut self, unavailable: &Refusal, out: &mut Outputs) {
         let (out_ticket, gathering) = self.tickets.fail();
         for (id, _) in out_ticket.into_iter().flat_map(|ticket| ticket.answers) {
@@ -254,7 +265,8 @@ impl State {
         self.checkpoint.under_way = false;
     }
 
-    /// The refusal while the store takes no writes. It uses no counter of a session, so the caller can retry the request.
+    /// Returns the refusal for a store that currently accepts no writes. The refusal consumes no session counter, so
+    /// the caller can retry the request.
     pub(crate) fn unavailable(&self) -> Refusal {
         Refusal::new(RefusalKind::Unavailable, self.why_unavailable())
     }
@@ -265,7 +277,7 @@ impl State {
             Phase::Opening => format!("{store} is still reading its log: try again soon"),
             Phase::Open => format!("{store} is open"),
             Phase::Fenced { why } => {
-                format!("{store} takes no writes until its log is open again: {why}")
+                format!("{store} accepts no writes until its log is open again: {why}")
             }
         }
     }

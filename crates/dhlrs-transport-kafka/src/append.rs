@@ -8,10 +8,10 @@ use dhlrs_transport::{Place, Position, Record};
 use crate::client::{Fault, Producer, Refused};
 use crate::message::message;
 
-/// Pause before the next attempt while the records of other calls fill the queue.
+/// The retry delay in ms while the send queue is full of records from other calls.
 const FULL_QUEUE_MS: u64 = 10;
 
-/// Appends records in their order. After an error, none that is not stored yet will be.
+/// Appends records in order. After an error, records that have not been stored yet are discarded.
 pub(crate) async fn append(producer: &Producer, records: Vec<Record>) -> Result<Position, Fault> {
     let outcome = tokio::select! {
         outcome = deliver(producer, records) => outcome,
@@ -26,8 +26,8 @@ pub(crate) async fn append(producer: &Producer, records: Vec<Record>) -> Result<
 async fn deliver(producer: &Producer, records: Vec<Record>) -> Result<Position, Fault> {
     let mut waiting = VecDeque::with_capacity(records.len());
     let mut places: Vec<Place> = Vec::with_capacity(records.len());
-    // The client library sends what is in its queue after some milliseconds, so that records which take long to prepare would
-    // travel in many small requests.
+    // Prepare all records first. The client library flushes its queue after a few milliseconds, so preparing records
+    // while sending would produce many small requests.
     let prepared = records
         .iter()
         .map(|record| producer.prepare(&message(record)));

@@ -1,4 +1,4 @@
-//! The only module that knows librdkafka, so that another client can take its place.
+//! The only module that uses librdkafka, so that the client library can be replaced.
 
 mod admin;
 mod consumer;
@@ -20,16 +20,19 @@ pub(crate) use consumer::{Consumer, Incoming, Layout};
 pub(crate) use fault::{Fault, FaultKind};
 pub(crate) use producer::{Producer, Refused};
 
-/// Time for one request to the broker, in ms.
+/// The timeout of one request to the broker, in ms.
 pub(crate) const REQUEST_MS_MAX: u64 = 10_000;
 
-/// Time for a connection with its first answer, in ms. With TLS and a login, that takes eight round trips.
+/// The timeout for connecting and receiving the first response, in ms. With TLS and a login, that takes eight round
+/// trips.
 const CONNECT_MS_MAX: u64 = 20_000;
 
-/// The first wait for metadata in ms. Between two waits, a client looks whether its connection has failed.
+/// The timeout of the first metadata request, in ms. Between requests, the client checks whether its connection has
+/// failed.
 const CONNECT_STEP_MS: u64 = 100;
 
-/// The waits for metadata. An answer counts only within the wait of its question, so they grow.
+/// Returns the timeouts of successive metadata requests. They increase, because a response that arrives after its
+/// request's timeout is discarded.
 fn connect_steps() -> impl Iterator<Item = Duration> {
     let (start, limit) = (Instant::now(), Duration::from_millis(CONNECT_MS_MAX));
     let steps_ms = (0..).map(|attempt: u32| CONNECT_STEP_MS << (attempt / 2).min(5));
@@ -38,7 +41,7 @@ fn connect_steps() -> impl Iterator<Item = Duration> {
         .take_while(move |_| start.elapsed() < limit)
 }
 
-/// Properties of librdkafka by name.
+/// librdkafka properties, as name-value pairs.
 pub(crate) type Properties = Vec<(String, String)>;
 
 /// A record as the broker keeps it.
@@ -49,7 +52,7 @@ pub(crate) struct Outgoing<'a> {
     pub(crate) body: Option<&'a [u8]>,
 }
 
-/// A message that has come.
+/// A received message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Message {
     pub(crate) key: Option<Vec<u8>>,
@@ -57,7 +60,7 @@ pub(crate) struct Message {
     pub(crate) body: Option<Bytes>,
 }
 
-/// What the linked librdkafka can do, as in `ssl`, `sasl_scram` and `sasl_gssapi`.
+/// Returns the features of the linked librdkafka, such as `ssl`, `sasl_scram` and `sasl_gssapi`.
 pub(crate) fn features() -> Result<Vec<String>, Fault> {
     let config = ClientConfig::new().create_native_config()?;
     let list = config.get("builtin.features")?;
@@ -66,17 +69,17 @@ pub(crate) fn features() -> Result<Vec<String>, Fault> {
 }
 
 fn config(properties: &[(String, String)], own: &[(&str, &str)]) -> ClientConfig {
-    // Left to itself, OpenSSL frees its state at the exit of the process, and the threads of a client that is still open
-    // or closing crash on it. They use it without TLS too, for random numbers. This call turns that clean-up off.
+    // Disable OpenSSL's clean-up at process exit. Otherwise the threads of a client that is still open or closing would
+    // crash on the freed state. These threads use OpenSSL for random numbers even without TLS.
     #[cfg(feature = "tls")]
     openssl_sys::init();
     let mut config = ClientConfig::new();
-    // `Events` reads lost connections from the log.
+    // `Events` detects lost connections from librdkafka's log messages.
     config.set_log_level(RDKafkaLogLevel::Info);
     for (name, value) in properties {
         config.set(name, value);
     }
-    // Such a topic would have the defaults of the broker.
+    // An auto-created topic would get the broker's default settings.
     config.set("allow.auto.create.topics", "false");
     for (name, value) in own {
         config.set(*name, *value);
@@ -84,8 +87,8 @@ fn config(properties: &[(String, String)], own: &[(&str, &str)]) -> ClientConfig
     config
 }
 
-/// A client that is closed on a thread of its own when the last one drops it: that can take minutes,
-/// and a runtime that ends would wait for one of its threads.
+/// Closes a client on a dedicated thread when the last reference is dropped. Closing can take minutes, which would
+/// delay the runtime's shutdown if it ran on a runtime thread.
 struct Closing<T: Send + 'static>(Option<T>);
 
 impl<T: Send + 'static> Closing<T> {
@@ -94,7 +97,7 @@ impl<T: Send + 'static> Closing<T> {
     }
 
     fn get(&self) -> Result<&T, Fault> {
-        // Empty only while it is dropped.
+        // The option is `None` only during `drop`.
         self.0.as_ref().ok_or_else(Fault::lost)
     }
 }
@@ -103,12 +106,12 @@ impl<T: Send + 'static> Drop for Closing<T> {
     fn drop(&mut self) {
         let client = self.0.take();
         let closing = thread::Builder::new().name("kafka-close".to_owned());
-        // Without a thread the client was dropped here, with the closure.
+        // If the thread cannot be spawned, the closure is dropped, which closes the client on this thread.
         let _ = closing.spawn(move || drop(client));
     }
 }
 
-/// Asks a client on a thread that may block.
+/// Runs a blocking client call on the blocking thread pool.
 async fn ask<T, A>(
     client: &Arc<Closing<T>>,
     question: impl FnOnce(&T) -> Result<A, Fault> + Send + 'static,

@@ -1,4 +1,4 @@
-//! Faults of the client, in the words of a transport.
+//! Converts client faults into transport errors.
 
 use dhlrs_transport::{Credentials, TransportError, TransportErrorKind, TransportUrl};
 
@@ -15,7 +15,10 @@ pub(crate) fn failed(url: &TransportUrl, fault: Fault) -> TransportError {
     let text = fault.text;
     let login = || Credentials::remedy(url, DEFAULT_PORT);
     let (kind, why) = match fault.kind {
-        FaultKind::Lost => (Closed, format!("{text}; read on after the last position")),
+        FaultKind::Lost => (
+            Closed,
+            format!("{text}; resume reading after the last position"),
+        ),
         FaultKind::WantsTls => (
             WrongProtocol,
             format!("{text}; if the broker expects TLS, write kafka+tls://"),
@@ -26,18 +29,20 @@ pub(crate) fn failed(url: &TransportUrl, fault: Fault) -> TransportError {
         ),
         FaultKind::Certificate => (
             Denied,
-            format!("the broker's certificate is not trusted; name its CA with --tls-ca: {text}"),
+            format!(
+                "the broker's certificate is not trusted; specify its CA with --tls-ca: {text}"
+            ),
         ),
         FaultKind::Login => (
             Denied,
             format!("the broker refuses the login; {}: {text}", login()),
         ),
-        // A broker that is shutting down does so, too; so the next attempt may succeed.
+        // A broker that is shutting down also disconnects, so the next attempt may succeed.
         FaultKind::HungUp => (
             Unavailable,
-            format!("{text}; if the broker wants a login, {}", login()),
+            format!("{text}; if the broker needs a login, {}", login()),
         ),
-        FaultKind::Forbidden => (Denied, format!("the user lacks a right: {text}")),
+        FaultKind::Forbidden => (Denied, format!("the user lacks a permission: {text}")),
         FaultKind::BadProperty => (BadOptions, text),
         FaultKind::TooLarge => (RecordTooLarge, text),
         FaultKind::Refused | FaultKind::TopicExists => (Unsupported, text),
@@ -52,10 +57,10 @@ pub(crate) fn failed(url: &TransportUrl, fault: Fault) -> TransportError {
 }
 
 impl Source {
-    /// Why an append has failed after records were sent.
+    /// Returns the error for an append that failed after records were sent.
     pub(crate) fn unacknowledged(&self, fault: Fault) -> TransportError {
         match fault.kind {
-            // Who may not write has written nothing.
+            // An unauthorised write has certainly stored nothing.
             FaultKind::Forbidden => self.failed(fault),
             _ => {
                 let detail = format!("{}: some records may be stored: {}", self.url, fault.text);
@@ -65,7 +70,7 @@ impl Source {
     }
 }
 
-/// The topic is missing, and the user may not create it.
+/// Returns the error for a missing topic that the user may not create.
 pub(crate) fn may_not_create(url: &TransportUrl, settings: &[(&str, &str)]) -> TransportError {
     let name = url.path().trim_start_matches('/');
     let mut command = format!("kafka-topics.sh --create --topic {name} --partitions 1");

@@ -1,4 +1,4 @@
-//! What a topic keeps: the settings of a new one, and whether those of an existing one fit.
+//! Topic retention: the settings of a new topic, and the compatibility check of an existing topic.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,17 @@ use dhlrs_transport::{
 
 const COMMANDS_KEPT_MS: i64 = 7 * 24 * 3_600 * 1_000;
 
-/// Bytes of a batch at most, if the broker does not tell.
+/// The maximum size of a batch in bytes, if the broker does not report its limit.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// Bytes of a topic's name at most.
+/// The maximum length of a topic name in bytes.
 const NAME_BYTES_MAX: usize = 249;
 
-/// The copies of a new topic, if the cluster has so many brokers.
+/// The replication factor of a new topic, if the cluster has enough brokers.
 pub(crate) const COPIES: usize = 3;
 
-/// The settings of a topic that is created for this use. It gets one partition, so that its records have one order.
+/// Returns the settings for a new topic with this purpose. A new topic has one partition, so that its records are
+/// totally ordered.
 pub(crate) fn created(keeps: Keeps) -> Vec<(&'static str, &'static str)> {
     let own: &[_] = match keeps {
         Keeps::Publication => &[("cleanup.policy", "compact")],
@@ -27,7 +28,7 @@ pub(crate) fn created(keeps: Keeps) -> Vec<(&'static str, &'static str)> {
             ("retention.ms", "600000"),
             ("segment.ms", "600000"),
         ],
-        // Also for uses that are not known here yet: everything.
+        // Keep all records. This is also the default for purposes added in the future.
         _ => &[
             ("cleanup.policy", "delete"),
             ("retention.ms", "-1"),
@@ -38,19 +39,19 @@ pub(crate) fn created(keeps: Keeps) -> Vec<(&'static str, &'static str)> {
     [&[("message.timestamp.type", "LogAppendTime")], own].concat()
 }
 
-/// An existing topic beside its use.
+/// The result of checking an existing topic against its intended use.
 #[derive(Debug)]
 pub(crate) struct Fit {
-    /// Bytes of a batch at most.
+    /// The maximum size of a batch in bytes.
     pub(crate) batch_bytes_max: usize,
     /// Whether each record needs a key.
     pub(crate) is_compacted: bool,
-    /// Settings that do not fit, one sentence each.
+    /// One warning sentence for each setting that is unsuitable for the intended use.
     pub(crate) warnings: Vec<String>,
 }
 
 impl Fit {
-    /// `settings` is empty if the user may not read them.
+    /// `settings` is empty if the user may not read the topic's settings.
     pub(crate) fn new(
         url: &TransportUrl,
         keeps: Keeps,
@@ -61,7 +62,7 @@ impl Fit {
         let partitions_max = u32::try_from(POSITION_PARTITIONS_MAX).unwrap_or(u32::MAX);
         if partitions > partitions_max {
             let detail =
-                format!("{url}: a topic of {partitions} partitions, limit {partitions_max}");
+                format!("{url}: the topic has {partitions} partitions, limit {partitions_max}");
             return Err(TransportError::new(TransportErrorKind::Unsupported, detail));
         }
         let get = |name: &str| settings.get(name).map(String::as_str);
@@ -78,7 +79,8 @@ impl Fit {
         };
         if is_compacted && ![Keeps::Publication, Keeps::Commands].contains(&retention) {
             let what = "drops all but the last record of each key";
-            // With `delete` alone, the broker's default retention of a week would begin to apply.
+            // If only the policy were changed to `delete`, the broker's default retention of a week would begin to
+            // apply.
             let setting = match retention {
                 Keeps::Links => "cleanup.policy=delete",
                 _ => "cleanup.policy=delete,retention.ms=-1,retention.bytes=-1",
@@ -103,18 +105,18 @@ impl Fit {
         // A publication without compaction would lose values.
         if is_compacted && retention == Keeps::Commands {
             drops.push(format!(
-                "the topic drops all but the last record of each key. That is right if a store publishes to it; if none \
-                 does, change it with `kafka-configs.sh --alter --topic {name} --add-config cleanup.policy=delete`"
+                "the topic drops all but the last record of each key. This is correct if a store publishes to the topic; \
+                 otherwise, change the setting with `kafka-configs.sh --alter --topic {name} --add-config cleanup.policy=delete`"
             ));
         }
         if keeps == Keeps::Replicas {
             let misfit = match drops.first() {
-                // Every replica would append again what the topic has dropped.
+                // Every replica would re-append the records that the topic has dropped.
                 Some(first) => Some(format!(
-                    "a replicated store needs every record, and {first}"
+                    "a replicated store needs every record, but {first}"
                 )),
                 None if partitions != 1 => Some(format!(
-                    "a replicated store needs a topic with one partition, and this one has \
+                    "a replicated store needs a topic with one partition, but this topic has \
                      {partitions}: choose another topic"
                 )),
                 None => None,
@@ -145,7 +147,7 @@ impl Fit {
     }
 }
 
-/// The name of the topic at `url`.
+/// Returns the name of the topic at `url`.
 pub(crate) fn topic_name(url: &TransportUrl) -> Result<&str, TransportError> {
     let name = url.topic()?;
     let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
@@ -156,7 +158,7 @@ pub(crate) fn topic_name(url: &TransportUrl) -> Result<&str, TransportError> {
     Err(TransportError::new(
         TransportErrorKind::BadUrl,
         format!(
-            "{url}: a topic on Kafka has letters, digits, . _ and -, at most {NAME_BYTES_MAX} bytes"
+            "{url}: a topic on Kafka must have only letters, digits, . _ and -, at most {NAME_BYTES_MAX} bytes"
         ),
     ))
 }
@@ -201,7 +203,7 @@ mod tests {
             );
         }
         let error = fit(Keeps::Replicas, 4, &created(Keeps::Replicas)).unwrap_err();
-        assert!(error.contains("this one has 4"), "{error}");
+        assert!(error.contains("this topic has 4"), "{error}");
     }
 
     #[test]

@@ -23,19 +23,19 @@
 //! # }
 //! ```
 //!
-//! The order is by key: a key is in the partition where the Java client puts it. `last` is not
-//! checked. A compacted topic takes no record without a key. If an append to several partitions fails,
-//! any of its records may be there; in one partition it is the first ones.
+//! Records are ordered per key, and keys are partitioned as by the Java client. An append does not check its
+//! precondition `last`. A compacted topic rejects records without a key. If an append to several partitions fails, any
+//! of its records may have been stored; within each partition, the stored records are a prefix.
 //!
-//! Links share the topic `dhlrs.REALM`. Each end of a link reads all of it, so Kafka suits few nodes.
+//! Links share the topic `dhlrs.REALM`. Each end of a link reads the whole topic, so Kafka suits only a small number of
+//! nodes.
 //!
-//! The client is librdkafka, which is compiled with this crate.
-//! The feature `tls` adds TLS and passwords by SCRAM, `kerberos` adds
-//! Kerberos.
+//! The client is librdkafka, which is compiled with this crate. The feature `tls` adds TLS and SCRAM authentication,
+//! and `kerberos` adds Kerberos.
 //!
-//! With `tls`, the transport initializes OpenSSL so that it frees nothing at the exit of the process:
-//! threads of librdkafka may still use it then. This works only if nothing has used OpenSSL before. A
-//! program that does calls `openssl_sys::init()` first; the crate `openssl` does so by itself.
+//! With `tls`, the transport initialises OpenSSL without its clean-up at process exit, because librdkafka threads may
+//! still be using it then. This works only if OpenSSL has not been used yet. If your program uses OpenSSL earlier, call
+//! `openssl_sys::init()` first; the `openssl` crate does this automatically.
 
 mod append;
 mod builder;

@@ -10,24 +10,24 @@ use crate::client::Properties;
 
 pub(crate) const DEFAULT_PORT: u16 = 9092;
 
-/// Properties that a user may set otherwise.
+/// Default properties, which the user may override.
 const DEFAULTS: &[(&str, &str)] = &[
     ("client.id", "dhlrs"),
-    // Nobody joins the group. The client library wants its name.
+    // No consumer joins the group, but the client library requires a name.
     ("group.id", "dhlrs"),
-    // The broker says this late that a topic has no more records.
+    // The delay before the broker reports that a topic has no more records.
     ("fetch.wait.max.ms", "100"),
-    // Records of one append are in the queue within less than that.
+    // This delay is long enough to queue the records of one append.
     ("linger.ms", "1"),
     ("message.timeout.ms", "30000"),
-    // A producer waits so long for a topic that was deleted.
+    // How long a producer waits before it reports a deleted topic.
     ("topic.metadata.propagation.max.ms", "5000"),
     ("socket.timeout.ms", "10000"),
     ("queue.buffering.max.kbytes", "65536"),
     ("queued.max.messages.kbytes", "16384"),
 ];
 
-/// Properties on which the promises of a topic rest.
+/// The properties on which the guarantees of a topic depend.
 const OURS: &[&str] = &[
     "acks",
     "auto.offset.reset",
@@ -42,7 +42,7 @@ const OURS: &[&str] = &[
     "transactional.id",
 ];
 
-/// What every connection of a transport needs.
+/// The options shared by all connections of a transport.
 #[derive(Default)]
 pub(crate) struct Options {
     pub(crate) credentials: Credentials,
@@ -50,7 +50,7 @@ pub(crate) struct Options {
     pub(crate) servers: KnownServers,
 }
 
-/// The properties for the server of `url`. `features` are those of the linked librdkafka.
+/// Returns the properties for the server of `url`. `features` lists the features of the linked librdkafka.
 pub(crate) fn properties(
     url: &TransportUrl,
     options: &Options,
@@ -72,7 +72,7 @@ pub(crate) fn properties(
         return bad(&format!("dhlrs sets {name:?} itself; leave it out"));
     }
     if given.get("security.protocol").is_some() {
-        return bad("kafka:// and kafka+tls:// say the \"security.protocol\"; leave it out");
+        return bad("kafka:// and kafka+tls:// determine the \"security.protocol\"; leave it out");
     }
     let mechanism = given.get("sasl.mechanism").or(given.get("sasl.mechanisms"));
     match mechanism {
@@ -104,22 +104,23 @@ pub(crate) fn properties(
     for (name, value) in DEFAULTS {
         add(name, (*value).to_owned());
     }
-    // Of two values for one name, the later one counts.
+    // If a name occurs twice, the later value wins.
     for (name, value) in given.iter() {
         add(name, value.to_owned());
     }
     Ok(properties)
 }
 
-/// Changes the default so that each record leaves at once. A request over a link would wait twice for further records.
+/// Changes the default `linger.ms` so that each record is sent immediately. Otherwise both a request and its response
+/// over a link would be delayed for batching.
 pub(crate) fn without_linger(properties: &mut Properties) {
-    // The default comes before a value of the user.
+    // The first occurrence is the default. A user-supplied value comes later, and still overrides it.
     if let Some((_, value)) = properties.iter_mut().find(|(name, _)| name == "linger.ms") {
         "0".clone_into(value);
     }
 }
 
-/// `HOST:PORT`.
+/// Returns the URL's server as `HOST:PORT`.
 pub(crate) fn server(url: &TransportUrl) -> String {
     let port = url.port().unwrap_or(DEFAULT_PORT);
     url.clone().with_port(port).authority().to_string()

@@ -1,4 +1,4 @@
-//! A mailbox as one key in the topic of a realm.
+//! Implements a mailbox as one record key in the realm's topic.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -23,15 +23,15 @@ impl KafkaMailbox {
         address: &str,
         options: &Options,
     ) -> Result<Self, TransportError> {
-        // `dhlrs.REALM`.
+        // The topic name is `dhlrs.REALM`.
         let name: Vec<&str> = address.split('.').take(2).collect();
         let url = url.with_topic(&name.join("."))?;
         let topic = KafkaTopic::open(&url, Keeps::Links, options).await?;
         let body_bytes_max = topic.body_bytes_max();
         if body_bytes_max < DATAGRAM_BYTES_MAX {
             let detail = format!(
-                "{url}: the topic takes records of {body_bytes_max} bytes, and links need {DATAGRAM_BYTES_MAX}: raise \
-                 its `max.message.bytes`"
+                "{url}: the topic accepts records of at most {body_bytes_max} bytes, but links need \
+                 {DATAGRAM_BYTES_MAX}: raise its `max.message.bytes`"
             );
             return Err(TransportError::new(TransportErrorKind::Unsupported, detail));
         }
@@ -58,7 +58,7 @@ impl Mailbox for KafkaMailbox {
     async fn recv(&self) -> Result<Bytes, TransportError> {
         let mut records = self.records.lock().await;
         loop {
-            // A channel notices a gap by its offsets.
+            // Ignore gaps: a channel detects lost data from its own stream offsets.
             if let Reading::Record { record, .. } = records.next().await?
                 && record.key.as_ref() == Some(&self.key)
             {

@@ -1,4 +1,4 @@
-//! Records as messages: CloudEvents in binary mode.
+//! Converts between records and Kafka messages, using CloudEvents binary mode.
 
 use std::borrow::Cow;
 
@@ -7,7 +7,7 @@ use dhlrs_transport::Record;
 use crate::client::{Message, Outgoing};
 
 const PREFIX: &str = "ce_";
-/// The one attribute with a header name of its own.
+/// The only attribute whose header name is not derived from the attribute name.
 const CONTENT_TYPE: (&str, &str) = ("datacontenttype", "content-type");
 
 pub(crate) fn message(record: &Record) -> Outgoing<'_> {
@@ -21,7 +21,7 @@ pub(crate) fn message(record: &Record) -> Outgoing<'_> {
     }
 }
 
-/// Those that each event has are not put together again for each.
+/// The headers that every event has use constant names, to avoid rebuilding them.
 fn header_name(attribute: &str) -> Cow<'static, str> {
     Cow::Borrowed(match attribute {
         "datacontenttype" => CONTENT_TYPE.1,
@@ -35,7 +35,7 @@ fn header_name(attribute: &str) -> Cow<'static, str> {
     })
 }
 
-/// The record of a message. A key or an attribute that is not text makes it unreadable.
+/// Converts a message to a record. The record is marked as unreadable if its key or an attribute is not valid text.
 pub(crate) fn record(message: Message) -> Record {
     let mut record = Record {
         body: message.body,

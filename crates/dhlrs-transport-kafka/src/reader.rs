@@ -1,4 +1,4 @@
-//! Reading a topic to its end and beyond.
+//! Reads a topic's existing records, and then waits for new records.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,8 +16,8 @@ use crate::source::{Bounds, Source};
 
 use TransportErrorKind::{Closed, Conflict};
 
-/// After this time without a record the reader looks whether the topic has some: a consumer can stay
-/// silent after it has connected again.
+/// After this many ms without a record, the reader checks whether the topic has unread records. A consumer can stall
+/// after reconnecting.
 const SILENCE_MS_MAX: u64 = 10_000;
 
 /// Reads from `from`, over a new connection.
@@ -84,13 +84,13 @@ pub(crate) struct Reader {
     source: Arc<Source>,
     consumer: Consumer,
     partitions: Vec<Partition>,
-    // Covers what was read.
+    // The position after the records read so far.
     position: Position,
-    // What the next calls return first.
+    // Buffered readings, which the next calls return first.
     ready: VecDeque<Reading>,
-    // Whether the caller knows that everything was read.
+    // Whether `Reading::End` has already been reported to the caller.
     is_end_told: bool,
-    // When the last record or the last end came.
+    // When the last record or end-of-partition event arrived.
     heard: Instant,
     // When the partitions were counted last.
     counted: Instant,
@@ -100,8 +100,8 @@ pub(crate) struct Reader {
 struct Partition {
     // The offset to read next.
     next: u64,
-    // Where the partition ended when this consumer began. Up to there it has read everything once
-    // it says so, even if the last offsets hold no record.
+    // The end of the partition when this consumer began. Once the consumer reports the end, it has read everything up
+    // to this offset, even if the last offsets hold no record.
     end: u64,
     is_at_end: bool,
 }
@@ -116,7 +116,7 @@ impl Partition {
     }
 }
 
-/// The position before the next record of each partition, whose time is unknown.
+/// Returns the position before the next record of each partition, whose time is unknown.
 fn before(partitions: &[Partition]) -> Position {
     let place = |(partition, known): (u32, &Partition)| {
         known.next.checked_sub(1).map(|offset| Place {
@@ -189,7 +189,7 @@ impl Reader {
         self.partitions.get_mut(usize::try_from(partition).ok()?)
     }
 
-    /// Ends the reading if partitions were added: the next one reads them too.
+    /// Fails the read if partitions were added, so that the next read includes the new partitions.
     async fn count_partitions(&mut self) -> Result<(), TransportError> {
         let layout = self.consumer.layout().await;
         let partitions = layout
@@ -207,8 +207,7 @@ impl Reader {
         ))
     }
 
-    /// Looks where the topic stands, and goes on with another consumer if this one has missed
-    /// something.
+    /// Checks the state of the topic, and replaces the consumer if the consumer has missed records.
     async fn look_after(&mut self) -> Result<(), TransportError> {
         let partitions = u32::try_from(self.partitions.len()).unwrap_or(u32::MAX);
         let bounds = self.source.bounds(&self.consumer, partitions).await?;
@@ -219,7 +218,7 @@ impl Reader {
         for (known, bounds) in partitions.iter_mut().zip(bounds) {
             if known.next > bounds.high {
                 let detail = format!(
-                    "{}: the broker was rolled back; look at the last position",
+                    "{}: the broker was rolled back; check the last position",
                     self.source.url
                 );
                 return Err(TransportError::new(Closed, detail));
@@ -232,7 +231,7 @@ impl Reader {
             return Ok(());
         }
         let connected = Consumer::connect(&self.source.properties, &self.source.topic).await;
-        // From here on nothing waits, so a dropped future changes all or nothing.
+        // There is no await after this point, so cancellation cannot leave the state half updated.
         self.consumer = connected.map_err(|fault| self.source.failed(fault))?.0;
         self.partitions = partitions;
         if is_gap {
@@ -256,7 +255,7 @@ impl Records for Reader {
             let incoming = tokio::select! {
                 incoming = self.consumer.next() => Some(incoming),
                 () = sleep_until(self.counted + silence) => continue,
-                // The silence may be that of the caller, who has not asked for long.
+                // The silence may only mean that the caller has not polled for a long time.
                 () = sleep_until(self.heard + silence) => self.consumer.ready().await,
             };
             match incoming {
@@ -274,10 +273,10 @@ impl Records for Reader {
     }
 }
 
-/// The records with a key up to where the topic ended at the beginning.
+/// Yields the keyed records that the topic contained when the read began.
 pub(crate) struct Latest {
     reader: Reader,
-    // Behind the last record, by partition.
+    // For each partition, the offset after its last record.
     ends: Vec<u64>,
     position: Position,
 }
@@ -295,7 +294,7 @@ impl Records for Latest {
                     let position = self.position.clone();
                     return Ok(Reading::Record { position, record });
                 }
-                // A record without a key, or one that was deleted under the reader.
+                // Skip records without a key, and records that were deleted during the read.
                 _ => {}
             }
         }
@@ -329,7 +328,7 @@ mod tests {
         let mut reader = read(&source, ReadFrom::Start).await.unwrap();
         assert_eq!(reader.next().await.unwrap(), Reading::End);
 
-        // Without a partition, nothing comes any more.
+        // A consumer without assigned partitions receives no more records.
         reader.consumer.assign(&[]).unwrap();
         let record = Record::default();
         let position = topic.append(vec![record.clone()], None).await.unwrap();

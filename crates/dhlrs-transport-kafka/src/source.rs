@@ -1,4 +1,4 @@
-//! Where the calls of a topic get their connections.
+//! Opens the connections that topic operations use.
 
 use std::sync::Arc;
 
@@ -17,12 +17,12 @@ pub(crate) struct Source {
     pub(crate) properties: Properties,
 }
 
-/// The offsets that one partition has.
+/// The offset range of one partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
-    /// Of the oldest record.
+    /// The offset of the oldest record.
     pub(crate) low: u64,
-    /// Behind the newest one.
+    /// The offset after the newest record.
     pub(crate) high: u64,
 }
 
@@ -31,7 +31,7 @@ impl Source {
         failed(&self.url, fault)
     }
 
-    /// A new connection, and the bounds of each partition.
+    /// Opens a new connection, and returns it with the offset range of each partition.
     pub(crate) async fn open(&self) -> Result<(Consumer, Vec<Bounds>), TransportError> {
         let connected = Consumer::connect(&self.properties, &self.topic).await;
         let (consumer, layout) = connected.map_err(|fault| self.failed(fault))?;
@@ -57,7 +57,7 @@ impl Source {
         Ok(all)
     }
 
-    /// The position of the last record of each partition.
+    /// Returns the position of the last record of each partition.
     pub(crate) async fn newest(
         &self,
         consumer: &Consumer,
@@ -110,7 +110,7 @@ impl Source {
         Ok(Look::Stands(records))
     }
 
-    /// The records at these offsets, at most one for each partition. Deleted ones are missing.
+    /// Returns the records at these offsets, at most one for each partition. Deleted records are omitted.
     pub(crate) async fn records_at(
         &self,
         consumer: &Consumer,
@@ -172,7 +172,7 @@ impl Source {
         Err(TransportError::new(Malformed, detail))
     }
 
-    /// Checks that the topic has the partitions of a position.
+    /// Checks that every partition in a position exists in the topic.
     pub(crate) fn check(
         &self,
         position: &Position,
@@ -183,7 +183,7 @@ impl Source {
             return Ok(());
         }
         let detail = format!(
-            "{}: {position} is a position in another topic; this one has {partitions} partitions",
+            "{}: {position} is a position in another topic; this topic has {partitions} partitions",
             self.url
         );
         Err(TransportError::new(Malformed, detail))

@@ -16,11 +16,10 @@ use crate::login::{Options, properties, without_linger};
 use crate::source::Source;
 use crate::{append, reader};
 
-/// Bytes of a batch beside the body of its only record: its headers, its key and the numbers before
-/// each of them.
+/// The maximum overhead of a single-record batch in bytes: the record's headers, its key and their length prefixes.
 const OVERHEAD_BYTES_MAX: usize = 12 << 10;
 
-/// Attempts to find a topic that was just created, which its brokers learn of one by one.
+/// The maximum number of attempts to find a newly created topic. Brokers learn of a new topic one by one.
 const CREATED_ATTEMPTS_MAX: u32 = 50;
 const CREATED_PAUSE_MS: u64 = 100;
 
@@ -28,7 +27,7 @@ pub(crate) struct KafkaTopic {
     source: Arc<Source>,
     fit: Fit,
     partitions: u32,
-    // The topic ends with this connection.
+    // When this connection is lost, the topic handle is closed.
     producer: Producer,
 }
 
@@ -60,10 +59,10 @@ impl KafkaTopic {
         let mut fit = Fit::new(url, keeps, partitions, &settings)?;
         if (1..layout.brokers.len().min(fit::COPIES)).contains(&layout.copies) {
             let state = match layout.copies {
-                1 => "one copy, and is away or lost with that broker of the cluster",
-                _ => "two copies, and may stop when one of their brokers is away",
+                1 => "one replica, and is unavailable or lost with that broker of the cluster",
+                _ => "two replicas, and may stop when one of their brokers is unreachable",
             };
-            let remedy = "add copies with `kafka-reassign-partitions.sh`";
+            let remedy = "add replicas with `kafka-reassign-partitions.sh`";
             fit.warnings
                 .push(format!("the topic has {state}; {remedy}"));
         }
@@ -79,14 +78,14 @@ impl KafkaTopic {
         Ok(topic)
     }
 
-    /// Makes a call over a connection of its own, unless the topic has ended.
+    /// Runs an operation over a separate connection. Fails if the topic handle is closed.
     async fn call<T>(
         &self,
         call: impl Future<Output = Result<T, TransportError>>,
     ) -> Result<T, TransportError> {
         self.check_connection()?;
         let outcome = call.await;
-        // The call may have met a broker that has restarted meanwhile.
+        // Check again: the broker may have restarted during the operation.
         self.check_connection()?;
         outcome
     }
@@ -116,7 +115,7 @@ impl KafkaTopic {
 }
 
 impl Source {
-    /// The number of partitions of the topic, which is created if it is missing.
+    /// Returns the number of partitions of the topic, which is created if it is missing.
     async fn find_or_create(&self, keeps: Keeps) -> Result<(u32, Layout), TransportError> {
         let find = async || {
             let found = Consumer::connect(&self.properties, &self.topic).await;
@@ -135,7 +134,7 @@ impl Source {
         let admin = Admin::new(&self.properties).map_err(|fault| self.failed(fault))?;
         match admin.create(&self.topic, copies, &settings).await {
             Ok(()) => {}
-            // Another node has created it in this moment.
+            // Another node created the topic concurrently.
             Err(fault) if fault.kind == FaultKind::TopicExists => {}
             Err(fault) if fault.kind == FaultKind::Forbidden => {
                 return Err(may_not_create(&self.url, &settings));
@@ -149,7 +148,7 @@ impl Source {
             }
             tokio::time::sleep(std::time::Duration::from_millis(CREATED_PAUSE_MS)).await;
         }
-        let why = "the broker has created the topic and does not show it yet";
+        let why = "the broker has created the topic but does not list it yet";
         Err(self.failed(Fault::new(FaultKind::Unreachable, why)))
     }
 }
@@ -228,7 +227,7 @@ impl Topic for KafkaTopic {
 
     async fn keeps_any(&self, upto: &Position) -> Result<bool, TransportError> {
         let (_, bounds) = self.call(self.source.open()).await?;
-        // Compaction leaves the bounds as they are.
+        // Compaction does not change a partition's offset range.
         let is_kept = |place: &Place| {
             let bounds = bounds.get(usize::try_from(place.partition).unwrap_or(usize::MAX));
             bounds.is_some_and(|bounds| (bounds.low..bounds.high).contains(&place.offset))

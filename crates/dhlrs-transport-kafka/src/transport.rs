@@ -1,4 +1,4 @@
-//! The transport itself.
+//! The `Transport` implementation for Kafka.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,12 +24,12 @@ pub struct KafkaTransport {
 }
 
 impl KafkaTransport {
-    /// A transport without credentials that trusts the system's CAs.
+    /// Creates a transport without credentials that trusts the system's CAs.
     pub fn new() -> Self {
         Self::from_options(Arc::new(Options::default()))
     }
 
-    /// Begins to collect options.
+    /// Returns a builder for configuring the transport.
     pub fn builder() -> KafkaBuilder {
         KafkaBuilder::default()
     }
@@ -85,7 +85,7 @@ impl PubSub for KafkaTransport {
 
 fn check_scheme(url: &TransportUrl) -> Result<&TransportUrl, TransportError> {
     if !["kafka", "kafka+tls"].contains(&url.scheme()) {
-        let detail = format!("{url}: this transport serves kafka:// and kafka+tls:// only");
+        let detail = format!("{url}: this transport supports kafka:// and kafka+tls:// only");
         return Err(TransportError::new(BadUrl, detail));
     }
     Ok(url)

@@ -1,4 +1,4 @@
-//! Appending records, many in flight.
+//! Appends records, pipelining many of them at a time.
 
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
@@ -20,9 +20,9 @@ use crate::subject;
 
 use TransportErrorKind::{Conflict, Duplicate, Unacknowledged};
 
-/// Records that are sent before the first of them is acknowledged.
+/// The maximum number of sent but unacknowledged records.
 const IN_FLIGHT_MAX: usize = 1_024;
-/// The pauses before the retries of a first record that no stream has received.
+/// The retry delays in ms for a first record that no stream has received.
 const RETRY_PAUSES_MS: [u64; 4] = [10, 50, 250, 1_000];
 
 pub(crate) async fn append(
@@ -47,7 +47,7 @@ pub(crate) async fn append(
     let mut chain = last.map(|last| Chain::new(opened, last));
     for record in records {
         let mut headers = message::headers(&record);
-        // Whoever appends anywhere may have several records of one id, such as commands of one sender.
+        // An unconditional append may have several records with one id, such as commands from one sender.
         if let Some(chain) = &mut chain {
             chain.link(message::message_id(&record), &mut headers);
         }
@@ -68,10 +68,10 @@ pub(crate) async fn append(
         sending.acknowledge(last).await?;
     }
     let newest = sending.newest.unwrap_or_default();
-    // The acknowledgement does not tell the time, and the message may be trimmed already.
+    // The acknowledgement does not include the time, and the message may be trimmed already.
     let found = stored::at(opened, newest).await;
     let found = found.map_err(|err| {
-        let detail = format!("the records are stored, and their position is unknown: {err}");
+        let detail = format!("the records are stored, but their position is unknown: {err}");
         TransportError::caused_by(Unacknowledged, detail, err)
     })?;
     Ok(Position::from(match found {
@@ -84,12 +84,13 @@ pub(crate) async fn append(
     }))
 }
 
-/// Makes the server refuse each record that does not follow the one before. The first follows a
-/// sequence number, the others an id: a number alone would let them follow a refused first one.
+/// Makes the server reject any record that does not directly follow its predecessor. The first record expects a
+/// sequence number, and later records expect the predecessor's id. With sequence numbers only, later records could be
+/// accepted even if the first record was rejected.
 struct Chain {
     last_sequence: Option<u64>,
     last_id: String,
-    // Of this call alone, for records without an id.
+    // A prefix unique to this call, for records without an id.
     prefix: String,
     records: u64,
 }
@@ -99,7 +100,7 @@ impl Chain {
         Self {
             last_sequence: Some(last.offset),
             last_id: String::new(),
-            // The library makes its inboxes unique by random digits.
+            // Inbox names from the library contain random digits, so they make unique prefixes.
             prefix: opened.session.client().new_inbox(),
             records: 0,
         }
@@ -126,8 +127,9 @@ struct Sending<'a> {
 }
 
 impl Sending<'_> {
-    /// Sends a record alone. A server reports a stream that another program creates before that stream listens.
-    /// Until then it stores nothing, so a retry neither doubles nor overtakes a record.
+    /// Sends the first record without pipelining, with retries. A server can report a stream that another program is
+    /// creating before the stream accepts messages. Nothing is stored until then, so a retry cannot duplicate or
+    /// reorder records.
     async fn send_first(
         &mut self,
         subject: String,
@@ -182,8 +184,7 @@ impl Sending<'_> {
     fn note(&mut self, outcome: Answer, last: Option<Place>) -> Result<(), TransportError> {
         match outcome {
             Ok(acknowledged) if acknowledged.duplicate => {
-                let why =
-                    "the server has dropped a record, because it has had one with the same id";
+                let why = "the server has dropped a record, because it has already received a record with the same id";
                 Err(self.error(Duplicate, why))
             }
             Ok(acknowledged) => {
@@ -213,7 +214,8 @@ impl Sending<'_> {
     }
 
     fn moved(&self, last: u64) -> TransportError {
-        let why = format!("the topic does not end at record {last}: another program appends");
+        let why =
+            format!("the topic does not end at record {last}: another program is appending to it");
         self.error(Conflict, &why)
     }
 

@@ -8,7 +8,7 @@ use dhlrs_transport::{Credentials, TransportError, TransportErrorKind};
 use crate::NatsTransport;
 use crate::session::Options;
 
-/// Collects the options of a [`NatsTransport`].
+/// A builder for a [`NatsTransport`].
 #[derive(Clone, Debug, Default)]
 pub struct NatsBuilder {
     credentials: Credentials,
@@ -16,27 +16,27 @@ pub struct NatsBuilder {
 }
 
 impl NatsBuilder {
-    /// The credentials for the servers: `user` and `password`, or `token`, or `creds` with the path of a file that `nsc` has
-    /// written.
+    /// Sets the credentials for the servers: `user` and `password`, or `token`, or `creds` with the path of a file that
+    /// `nsc` has written.
     #[must_use]
     pub fn credentials(mut self, credentials: Credentials) -> Self {
         self.credentials = credentials;
         self
     }
 
-    /// A PEM file with the CAs that `nats+tls://` connections trust, instead of those of the system.
-    /// It is read at each connection.
+    /// Sets a PEM file with the CAs that `nats+tls://` connections trust, instead of the system's CAs. The file is read
+    /// for each connection.
     #[must_use]
     pub fn tls_ca(mut self, file: impl Into<PathBuf>) -> Self {
         self.tls_ca = Some(file.into());
         self
     }
 
-    /// Checks the options.
+    /// Validates the options and builds the transport.
     ///
     /// # Errors
     ///
-    /// `BadOptions` if the file of CAs has none.
+    /// Returns `BadOptions` if the CA file contains no certificate.
     pub fn build(self) -> Result<NatsTransport, TransportError> {
         if let Some(file) = &self.tls_ca {
             dhlrs_dial::ca_file(file).map_err(|err| {

@@ -1,4 +1,4 @@
-//! Errors of the client library, in the words of a transport.
+//! Converts errors of the client library into transport errors.
 
 use std::error::Error;
 use std::io;
@@ -13,7 +13,7 @@ use crate::session::{DEFAULT_PORT, Session};
 
 use TransportErrorKind::{BadOptions, Closed, Denied, Unavailable, Unsupported, WrongProtocol};
 
-/// Why a connection did not come about.
+/// Returns the error for a failed connection attempt.
 pub(crate) fn connect_failed(url: &TransportUrl, err: ConnectError) -> TransportError {
     let tls = url.scheme() == "nats+tls";
     let (kind, why) = match err.kind() {
@@ -23,7 +23,7 @@ pub(crate) fn connect_failed(url: &TransportUrl, err: ConnectError) -> Transport
         }
         ConnectErrorKind::Tls | ConnectErrorKind::Io => match tls_error(&err) {
             Some(rustls::Error::InvalidCertificate(why)) => {
-                let why = distrust(url.host(), why, "name it with --tls-ca");
+                let why = distrust(url.host(), why, "specify it with --tls-ca");
                 let hint = if tls {
                     ""
                 } else {
@@ -47,13 +47,13 @@ pub(crate) fn connect_failed(url: &TransportUrl, err: ConnectError) -> Transport
     TransportError::caused_by(kind, format!("{url}: {why}"), err)
 }
 
-/// The answer of a topic after its connection.
+/// Returns the error for using a topic after its connection was lost.
 pub(crate) fn lost(url: &TransportUrl) -> TransportError {
     let detail = format!("{url}: the connection was lost; open the topic again");
     TransportError::new(Closed, detail)
 }
 
-/// Why a request to JetStream has no answer, which ends the connection.
+/// Returns the error for an unanswered JetStream request. Such a failure closes the connection.
 pub(crate) fn request_failed(
     url: &TransportUrl,
     session: &Session,
@@ -72,7 +72,7 @@ pub(crate) fn request_failed(
         let why = "JetStream does not answer: its servers have no leader, or the `domain` of the credentials is wrong";
         (Unavailable, why.to_owned())
     } else if no_responders {
-        let why = "the server has no JetStream, which keeps topics; start it with `--jetstream`";
+        let why = "the server has no JetStream, which topics require; start it with `--jetstream`";
         (Unsupported, why.to_owned())
     } else {
         (Closed, format!("{}; open the topic again", cause(&err)))
@@ -80,14 +80,14 @@ pub(crate) fn request_failed(
     TransportError::caused_by(kind, format!("{url}: {why}"), err)
 }
 
-/// The server has refused a request of this account.
+/// Returns the error for a request that the account lacks permission for.
 pub(crate) fn lacks_right(url: &TransportUrl, session: &Session) -> TransportError {
     let refusal = session.refusal().unwrap_or_default();
-    let detail = format!("{url}: the account lacks a right: {refusal}");
+    let detail = format!("{url}: the account lacks a permission: {refusal}");
     TransportError::new(Denied, detail)
 }
 
-/// JetStream's answer, if it is an error.
+/// Converts a JetStream error response into a transport error.
 pub(crate) fn refused(url: &TransportUrl, err: jetstream::Error) -> TransportError {
     let (kind, hint) = match err.error_code() {
         ErrorCode::JETSTREAM_NOT_ENABLED | ErrorCode::JETSTREAM_NOT_ENABLED_FOR_ACCOUNT => (
@@ -96,7 +96,7 @@ pub(crate) fn refused(url: &TransportUrl, err: jetstream::Error) -> TransportErr
         ),
         ErrorCode::STREAM_SUBJECT_OVERLAP => (
             BadOptions,
-            "; another stream has subjects of this topic: choose another topic",
+            "; another stream already uses subjects of this topic: choose another topic",
         ),
         _ => (Unavailable, ""),
     };
@@ -112,7 +112,7 @@ fn tls_error<'a>(err: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
     })
 }
 
-/// The text of the innermost error: the ones around it say less.
+/// Returns the message of the innermost error, which is the most specific.
 fn cause(err: &(dyn Error + 'static)) -> String {
     chain(err)
         .last()

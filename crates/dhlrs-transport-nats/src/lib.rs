@@ -24,8 +24,8 @@
 //! # }
 //! ```
 //!
-//! A topic is a JetStream stream, kept in files, with the subjects `TOPIC.>`. `$KV.NAME` is the
-//! key-value bucket NAME. The order is total, and `last` is checked.
+//! A topic is a file-backed JetStream stream with the subjects `TOPIC.>`. `$KV.NAME` is the key-value bucket NAME.
+//! Records are totally ordered, and an append checks its precondition `last`.
 //!
 //! Links use the subjects `dhlrs.REALM.>`, and need no JetStream.
 

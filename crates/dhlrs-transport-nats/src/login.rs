@@ -1,4 +1,4 @@
-//! What the table of a server in `--credentials` says.
+//! The login settings for one server, from its table in the `--credentials` file.
 
 use async_nats::{Auth, AuthError, ConnectOptions};
 use dhlrs_transport::{ServerCredentials, TransportError, TransportErrorKind, TransportUrl};
@@ -15,7 +15,7 @@ const PROPERTIES: &[&str] = &[
     "handshake_first",
 ];
 
-/// How a node proves itself to a server.
+/// How a node authenticates to a server.
 pub(crate) enum Login {
     Anonymous,
     Password {
@@ -23,7 +23,7 @@ pub(crate) enum Login {
         password: String,
     },
     Token(String),
-    /// A signed account of the user, and the key that it names.
+    /// The user's signed JWT, and the key that the JWT refers to.
     Jwt {
         jwt: String,
         key: Box<KeyPair>,
@@ -31,7 +31,7 @@ pub(crate) enum Login {
 }
 
 impl Login {
-    /// Reads the file that `creds` names.
+    /// Builds the login from the settings, reading the `creds` file if one is specified.
     pub(crate) async fn new(
         url: &TransportUrl,
         credentials: &ServerCredentials,
@@ -52,7 +52,7 @@ impl Login {
                     bad(url, &why)
                 })?;
                 Self::from_creds(&text).ok_or_else(|| {
-                    let why = "is not one that `nsc generate creds` writes";
+                    let why = "is not in the format that `nsc generate creds` writes";
                     bad(url, &format!("the file {path:?} of `creds` {why}"))
                 })
             }
@@ -63,8 +63,8 @@ impl Login {
         }
     }
 
-    /// The file has two blocks of one line, each after a `-----BEGIN` line: a JWT and the seed of
-    /// a key.
+    /// Parses a credentials file, which contains two one-line blocks, each after a `-----BEGIN` line: a JWT and the
+    /// seed of a key.
     fn from_creds(text: &str) -> Option<Self> {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         let lines: Vec<&str> = lines.collect();
@@ -96,7 +96,7 @@ impl Login {
     }
 }
 
-/// Adds the certificate of the client, and the choice to begin with TLS.
+/// Adds the client certificate, and the option to start the connection with the TLS handshake.
 pub(crate) fn with_tls(
     mut connect: ConnectOptions,
     url: &TransportUrl,
@@ -126,7 +126,7 @@ pub(crate) fn with_tls(
         Some("true") if tls => Ok(connect.tls_first()),
         _ => Err(bad(
             url,
-            "`handshake_first` is true or false, and needs nats+tls://",
+            "`handshake_first` must be true or false, and needs nats+tls://",
         )),
     }
 }

@@ -32,12 +32,13 @@ impl NatsMailbox {
         let payload_bytes_max = client.server_info().max_payload;
         if payload_bytes_max < DATAGRAM_BYTES_MAX {
             let detail = format!(
-                "{url}: the server takes messages of {payload_bytes_max} bytes, and links need {DATAGRAM_BYTES_MAX}: \
-                 raise its `max_payload`"
+                "{url}: the server accepts messages of at most {payload_bytes_max} bytes, but \
+                 links need {DATAGRAM_BYTES_MAX}: raise its `max_payload`"
             );
             return Err(TransportError::new(TransportErrorKind::Unsupported, detail));
         }
-        // The server handles the commands of one connection in order, so this comes before any publication.
+        // The server handles the commands of one connection in order, so the subscription takes effect before any
+        // publication.
         let messages = client.subscribe(subject.to_owned()).await;
         Ok(Self {
             messages: Mutex::new(messages.map_err(|cause| lost(url, cause))?),
@@ -47,7 +48,8 @@ impl NatsMailbox {
         })
     }
 
-    /// Runs a call of the client library, which itself reports neither a missing right nor a lost connection.
+    /// Runs a client library call, and fails on a missing permission or a lost connection. The call itself reports
+    /// neither.
     async fn call<T>(
         &self,
         call: impl Future<Output = Result<T, TransportError>>,
@@ -56,7 +58,7 @@ impl NatsMailbox {
             biased;
             outcome = call => outcome,
             () = self.session.refused() => Err(lacks_right(&self.url, &self.session)),
-            () = self.session.lost() => Err(lost(&self.url, "the server is gone")),
+            () = self.session.lost() => Err(lost(&self.url, "the server has disconnected")),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Records as messages: CloudEvents in headers, as the binding for HTTP spells them.
+//! Converts between records and NATS messages. CloudEvents attributes become headers, as in the HTTP binding.
 
 use std::borrow::Cow;
 
@@ -14,8 +14,8 @@ const OPERATION: &str = "KV-Operation";
 const DELETE: &str = "DEL";
 const PURGE: &str = "PURGE";
 
-/// Bytes of all headers of a message at most, beside the body: the headers and the key of a
-/// record, each byte as three, the names, and the headers of JetStream.
+/// The maximum size of a message's headers in bytes. This covers the record's headers and key (escaping can triple
+/// their size), the header names, and JetStream's own headers.
 pub(crate) const OVERHEAD_BYTES_MAX: usize = 32 << 10;
 
 pub(crate) fn headers(record: &Record) -> HeaderMap {
@@ -32,12 +32,12 @@ pub(crate) fn headers(record: &Record) -> HeaderMap {
     headers
 }
 
-/// What the server knows a record by, if it has an id: it stores a message once, however often it is sent within two minutes.
+/// Returns the deduplication id of a record that has an id. The server drops duplicates that arrive within two minutes.
 pub(crate) fn message_id(record: &Record) -> Option<String> {
     record.header("id").map(escape)
 }
 
-/// The names of what each event has are not put together again for each.
+/// Constant names for the headers that every event has, to avoid rebuilding them.
 fn known_name(attribute: &str) -> Option<HeaderName> {
     Some(HeaderName::from_static(match attribute {
         "specversion" => "ce-specversion",
@@ -51,7 +51,7 @@ fn known_name(attribute: &str) -> Option<HeaderName> {
     }))
 }
 
-/// The record of a message with this subject after `TOPIC.`.
+/// Converts a message to a record. `subject` is the part of the subject after `TOPIC.`.
 pub(crate) fn record(subject: &str, headers: Option<&HeaderMap>, body: Bytes) -> Record {
     let operation = headers.and_then(|headers| headers.get(OPERATION));
     let is_removal = operation.is_some_and(|found| [DELETE, PURGE].contains(&found.as_str()));
@@ -59,7 +59,7 @@ pub(crate) fn record(subject: &str, headers: Option<&HeaderMap>, body: Bytes) ->
     let attributes = found.filter_map(|(name, values)| {
         // Some libraries write `Ce-Type`.
         let name = AsRef::<str>::as_ref(name).to_ascii_lowercase();
-        // An event in structured mode has no other header.
+        // A CloudEvent in structured mode has only the `content-type` header.
         let name = if name == "content-type" {
             "datacontenttype"
         } else {
@@ -97,7 +97,7 @@ fn escape(value: &str) -> String {
     escaped
 }
 
-/// Text that is no escape stands for itself.
+/// Text that is not a valid escape is kept as it is.
 fn unescape(value: &str) -> String {
     let mut bytes = Vec::with_capacity(value.len());
     let mut rest = value.as_bytes();
@@ -105,7 +105,7 @@ fn unescape(value: &str) -> String {
         let digits = after.split_first_chunk::<2>().filter(|_| byte == b'%');
         let found = digits.and_then(|(digits, after)| {
             let digits = std::str::from_utf8(digits).ok()?;
-            // `from_str_radix` takes "+3".
+            // `from_str_radix` would accept "+3".
             let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
             let byte = u8::from_str_radix(digits, 16).ok().filter(|_| is_hex)?;
             Some((byte, after))

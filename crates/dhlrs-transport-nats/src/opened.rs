@@ -1,4 +1,4 @@
-//! The stream of a topic over one connection.
+//! A topic's JetStream stream, opened over one connection.
 
 use std::sync::atomic::AtomicBool;
 
@@ -14,13 +14,13 @@ use crate::stream::{Misfits, Names, has_subjects, settings};
 
 use TransportErrorKind::{BadOptions, Unsupported};
 
-/// The copies of a new stream in a cluster, if it has so many servers.
+/// The replication factor of a new stream in a cluster, if there are enough servers.
 const COPIES: usize = 3;
 
-/// The stream of a topic over one connection.
+/// A topic's JetStream stream, opened over one connection.
 pub(crate) struct Opened {
     pub(crate) url: TransportUrl,
-    /// `TOPIC.`, before each key.
+    /// The subject prefix `TOPIC.`, which precedes each key.
     pub(crate) prefix: String,
     pub(crate) keeps: Keeps,
     pub(crate) session: Session,
@@ -55,15 +55,15 @@ impl Opened {
         if keeps == Keeps::Replicas
             && let Some(first) = drops.first()
         {
-            // Every replica would append again what the topic has dropped.
-            let detail = format!("{url}: a replicated store needs every record, and {first}");
+            // Every replica would re-append the records that the topic has dropped.
+            let detail = format!("{url}: a replicated store needs every record, but {first}");
             return Err(TransportError::new(Unsupported, detail));
         }
         drops.extend(weak);
         if is_clustered(&session) && info.config.num_replicas < COPIES {
             let state = match info.config.num_replicas {
-                2 => "two copies, and stops when one of their servers is away",
-                _ => "one copy, and is away or lost with that server of the cluster",
+                2 => "two replicas, and stops when one of their servers is unreachable",
+                _ => "one replica, and is unavailable or lost with that server of the cluster",
             };
             drops.push(format!(
                 "the topic has {state}; change that with `nats stream \
@@ -87,7 +87,7 @@ impl Opened {
         info.map_err(|err| self.failed(err))
     }
 
-    /// Where the stream ends.
+    /// Returns the position of the end of the stream.
     pub(crate) async fn newest(&self) -> Result<Position, TransportError> {
         let state = self.info().await?.state;
         if state.last_sequence == 0 {
@@ -108,7 +108,7 @@ impl Opened {
     }
 }
 
-/// The stream of a topic, which is created if it is missing.
+/// Returns the stream of a topic, which is created if it is missing.
 async fn stream(
     url: &TransportUrl,
     session: &Session,
@@ -147,7 +147,7 @@ async fn stream(
         }
     };
     match err.kind() {
-        // If another node creates the stream at the same time, the server names either reason.
+        // If another node creates the stream at the same time, the server may report either of these errors.
         CreateStreamErrorKind::JetStream(err)
             if matches!(
                 err.error_code(),
@@ -174,9 +174,9 @@ fn lacks_servers(kind: &CreateStreamErrorKind) -> bool {
     matches!(kind, CreateStreamErrorKind::JetStream(err) if codes.contains(&err.error_code()))
 }
 
-/// The place of message `sequence`.
+/// Returns the position of message `sequence`.
 pub(crate) fn place(sequence: u64, time: DateTime) -> Place {
-    // A stream that has lost its last message may name the year 1.
+    // A stream that has lost its last message may report a time in the year 1.
     let time_ms = u64::try_from(time.unix_timestamp_nanos() / 1_000_000).unwrap_or(0);
     Place {
         partition: 0,

@@ -1,4 +1,4 @@
-//! Reading with a consumer that is deleted afterwards, because positions are kept by the caller.
+//! Reads through a temporary consumer. No durable consumer is needed, because the caller stores the position.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,19 +19,19 @@ use crate::stored::{self, Commands};
 
 use TransportErrorKind::{Conflict, Malformed, Unavailable};
 
-/// Records that the server sends ahead of the reader.
+/// The maximum number of records that the reader prefetches.
 pub(crate) const AHEAD_RECORDS_MAX: usize = 500;
-/// Bytes that the server sends ahead of the reader, or one record if that is longer.
+/// The maximum number of bytes that the reader prefetches. A single larger record is still fetched.
 const AHEAD_BYTES_MAX: usize = 8 << 20;
 const HEARTBEAT_MS: u64 = 5_000;
 const PULL_MS: u64 = 30_000;
-/// The server forgets a reader that has asked for nothing in this time.
+/// The server deletes a consumer that has been inactive for this many ms.
 const FORGOTTEN_MS: u64 = 120_000;
-/// After this time without a record, the reader asks whether it is at the end. The count that comes
-/// with each record is wrong if others are deleted later.
+/// After this many ms without a record, the reader asks the server whether any records remain. The pending count in
+/// each message becomes wrong if records are deleted afterwards.
 const QUIET_MS: u64 = 500;
 
-/// Where a reading begins.
+/// The starting position of a read.
 pub(crate) enum Start {
     First,
     /// After the record with this number.
@@ -108,11 +108,11 @@ struct Reader {
     opened: Arc<Opened>,
     consumer: Consumer<Config>,
     messages: Messages,
-    // Number of messages that this consumer has got.
+    // Number of messages that this consumer has received.
     received: u64,
-    // Whether the caller knows that nothing is left.
+    // Whether the end of the stream has already been reported to the caller.
     at_end: bool,
-    // Records that the server had left after the last one.
+    // The number of records still pending at the server when the last record was sent.
     pending: u64,
 }
 
@@ -137,7 +137,7 @@ impl Reader {
             ConsumerErrorKind::JetStream(err) => opened.refused(err),
             _ => opened.failed(err),
         })?;
-        // A limit below one record would stop the reader at it.
+        // The byte limit must fit the largest record, or the reader would stall at that record.
         let record_bytes_max = opened.session.client().max_payload().saturating_mul(2);
         let messages = consumer
             .stream()
@@ -159,7 +159,7 @@ impl Reader {
         })
     }
 
-    /// The next message, or `None` once at the end.
+    /// Returns the next message. Returns `None` once each time the reader reaches the end.
     async fn next(&mut self) -> Result<Option<Message>, TransportError> {
         loop {
             if self.pending == 0 && !self.at_end {
@@ -178,7 +178,7 @@ impl Reader {
         }
     }
 
-    /// How many records are left, also on their way.
+    /// Asks the server how many records remain, including records in transit.
     async fn ask_pending(&self) -> Result<u64, TransportError> {
         let info = self.consumer.get_info().await;
         let info = info.map_err(|err| self.opened.failed(err))?;
@@ -197,7 +197,7 @@ impl Reader {
         E: std::error::Error + Send + Sync + 'static,
     {
         let ended = |why: String| {
-            let why = format!("{why}; read on after the last position");
+            let why = format!("{why}; resume reading after the last position");
             error(&self.opened, Unavailable, &why)
         };
         let message = match message {
@@ -209,11 +209,11 @@ impl Reader {
             error(
                 &self.opened,
                 Malformed,
-                &format!("a message without its sequence number: {err}"),
+                &format!("received a message without its sequence number: {err}"),
             )
         })?;
         if info.consumer_sequence != self.received + 1 {
-            return Err(ended("a record was lost on its way".to_owned()));
+            return Err(ended("a record was lost in transit".to_owned()));
         }
         self.received = info.consumer_sequence;
         self.pending = info.pending;
@@ -228,7 +228,7 @@ impl Drop for Reader {
             self.opened.stream.clone(),
             self.consumer.cached_info().name.clone(),
         );
-        // Otherwise, and after a crash, the server forgets the consumer by itself.
+        // Try to delete the consumer. If that is not possible, or after a crash, the server expires the consumer.
         if let (Ok(runtime), false) = (
             tokio::runtime::Handle::try_current(),
             self.opened.session.is_lost(),
@@ -240,17 +240,17 @@ impl Drop for Reader {
 
 struct FromPosition {
     reader: Reader,
-    // Number of the last record that was read. `None` before the first.
+    // The sequence number of the last record read; `None` before the first record.
     after: Option<u64>,
-    // A record that comes after a gap.
+    // The record to return after a gap has been reported.
     next: Option<Reading>,
-    // Such a record with its number, until the gap is checked.
+    // A record that follows a gap, with its sequence number. It is held until the gap has been checked.
     unchecked: Option<(u64, Reading)>,
 }
 
 impl FromPosition {
-    /// Fails if the stream has an unread record before this number. When one subject is purged, some servers move all
-    /// consumers past the others.
+    /// Fails if the stream has an unread record before the sequence number `end`. When one subject is purged, some
+    /// servers move all consumers past the records of other subjects too.
     async fn check_gap(&self, end: u64) -> Result<(), TransportError> {
         let (opened, Some(after)) = (&self.reader.opened, self.after) else {
             return Ok(());
@@ -258,7 +258,7 @@ impl FromPosition {
         match stored::next_after(opened, after).await? {
             Some(next) if next < end => {
                 let why = format!(
-                    "the server has skipped record {next}; read on after the last position"
+                    "the server has skipped record {next}; resume reading after the last position"
                 );
                 Err(error(opened, Unavailable, &why))
             }
@@ -301,7 +301,7 @@ impl Records for FromPosition {
         let reading = Reading::Record { position, record };
         let is_gap = self.after.is_some_and(|after| sequence > after + 1);
         if is_gap {
-            // Kept first, because this future may be dropped while it asks.
+            // Save the record first, because this future may be dropped during the gap check.
             self.unchecked = Some((sequence, reading));
             return self.next().await;
         }

@@ -1,4 +1,4 @@
-//! One connection to a server, which never becomes another one.
+//! A single connection to a server. It never reconnects.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -17,23 +17,23 @@ use crate::login::{Login, with_tls};
 pub(crate) const DEFAULT_PORT: u16 = 4222;
 
 const CONNECT_MS_MAX: u64 = 10_000;
-/// After this time without an answer the server counts as lost.
+/// The request timeout in ms. After a timeout, the connection counts as lost.
 const REQUEST_MS_MAX: u64 = 10_000;
-/// Two unanswered pings end the connection.
+/// The ping interval in ms. Two unanswered pings close the connection.
 const PING_MS: u64 = 10_000;
 
-/// What every connection of a transport needs.
+/// The options shared by all connections of a transport.
 #[derive(Default)]
 pub(crate) struct Options {
     pub(crate) credentials: Credentials,
     pub(crate) tls_ca: Option<PathBuf>,
     pub(crate) servers: KnownServers,
-    /// Whether it was logged that the account may not delete consumers.
+    /// Whether the warning that the account may not delete consumers has been logged.
     pub(crate) has_warned: Arc<AtomicBool>,
 }
 
-/// A connection with its JetStream. When it is lost, it stays lost: the client library would
-/// connect again and send what waits, to a server that may have been rolled back.
+/// A connection with its JetStream. It never reconnects, because the client library would then send queued messages to
+/// a server that may have been rolled back.
 pub(crate) struct Session {
     pub(crate) context: Context,
     lost: watch::Sender<bool>,
@@ -53,7 +53,8 @@ impl Session {
         Ok(session)
     }
 
-    /// All servers of a cluster take the credentials of the one in `url`.
+    /// Connects to one server. The credentials configured for the server in `url` are used for every server of the
+    /// cluster.
     async fn connect_to(
         url: &TransportUrl,
         server: TransportUrl,
@@ -64,7 +65,7 @@ impl Session {
         let is_connected = Arc::new(AtomicBool::new(false));
         let connected = Arc::clone(&is_connected);
         let mut connect = ConnectOptions::with_auth_callback(move |nonce| {
-            // A refused login and the limit of one attempt end the library's task.
+            // Prevent reconnecting: a failed login, together with the limit of one attempt, stops the library's task.
             let auth = if connected.load(Ordering::Relaxed) {
                 Err(AuthError::new("the connection was lost"))
             } else {
@@ -94,7 +95,7 @@ impl Session {
                     Event::Disconnected | Event::Closed => {
                         disconnected.send_replace(true);
                     }
-                    // Earlier versions did not need this right.
+                    // Earlier versions did not need permission to delete consumers, so only warn.
                     Event::ServerError(ServerError::Other(why)) if why.contains(".CONSUMER.DELETE.") => {
                         let is_first = !has_warned.swap(true, Ordering::Relaxed);
  if is_first {
@@ -133,7 +134,7 @@ impl Session {
         *self.lost.borrow()
     }
 
-    /// Ends the topic, because the server does not answer.
+    /// Marks the connection as lost because the server does not respond. This closes the topic handle.
     pub(crate) fn give_up(&self) {
         self.lost.send_replace(true);
     }
@@ -145,17 +146,16 @@ impl Session {
         let _ = lost.wait_for(|lost| *lost).await;
     }
 
-    /// The last right that the account lacked, in the server's words. The request that needed it
-    /// gets no answer.
+    /// Returns the server's most recent permission error. The denied request itself gets no response.
     pub(crate) fn refusal(&self) -> Option<String> {
         self.refusal.borrow().clone()
     }
 
-    /// Waits until the account lacks a right.
+    /// Waits until the server reports a permission error.
     pub(crate) async fn refused(&self) {
         let mut refusal = self.refusal.clone();
         if refusal.wait_for(Option::is_some).await.is_err() {
-            // The library has ended, and requests fail by themselves.
+            // The library's task has stopped, so requests fail with their own errors.
             std::future::pending::<()>().await;
         }
     }

@@ -1,7 +1,7 @@
-//! Messages that are asked for one at a time.
+//! Fetches stored messages one at a time, without a consumer.
 //!
-//! The server stores subjects and headers that the client library cannot parse. If a consumer is sent such a message, the
-//! library drops its connection. The answers here are JSON, so every message can be read.
+//! The server stores subjects and headers that the client library cannot parse. If a consumer is sent such a message,
+//! the library drops its connection. Responses to single-message requests are JSON, so every message can be read.
 
 use std::sync::Arc;
 
@@ -17,14 +17,14 @@ use crate::message;
 use crate::opened::{Opened, place};
 use crate::reader::{self, AHEAD_RECORDS_MAX, Start};
 
-/// Records at the start of a reading of commands that are asked for one at a time. A consumer fails less than this far ahead
-/// of its caller, so the next reading gets past the message that made it fail.
+/// The number of records that are fetched one at a time when a read of commands starts. A consumer prefetches fewer
+/// records than this. So if an unparsable message breaks the consumer, the next read gets past that message.
 const ASKED_RECORDS_MAX: usize = 2 * AHEAD_RECORDS_MAX;
 
 #[derive(Serialize)]
 struct Ask {
     seq: u64,
-    /// Makes `seq` the least number, not the exact one.
+    /// If set, `seq` is a lower bound instead of an exact sequence number.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_by_subj: Option<&'static str>,
 }
@@ -34,7 +34,7 @@ struct Answer {
     message: RawMessage,
 }
 
-/// The record with this number. `None`: the stream does not have it.
+/// Returns the record with this sequence number; `None` if the stream does not contain it.
 pub(crate) async fn at(
     opened: &Opened,
     seq: u64,
@@ -49,7 +49,7 @@ pub(crate) async fn at(
     .await
 }
 
-/// The number of the first record behind this one. `None`: there is none.
+/// Returns the sequence number of the first record after `last`, if any.
 pub(crate) async fn next_after(opened: &Opened, last: u64) -> Result<Option<u64>, TransportError> {
     let next_by_subj = Some(">");
     let next = ask(
@@ -94,7 +94,7 @@ async fn ask(opened: &Opened, ask: Ask) -> Result<Option<(Place, Record)>, Trans
         .strip_prefix(&*opened.prefix)
         .unwrap_or(&message.subject);
     let mut record = message::record(subject, Some(&message.headers), message.payload);
-    // The server has put this character in the place of bytes that JSON cannot hold.
+    // The server substitutes this character for bytes that JSON cannot represent.
     if subject.contains(char::REPLACEMENT_CHARACTER) {
         record.mark_unreadable("its subject is not UTF-8");
     }
@@ -104,13 +104,14 @@ async fn ask(opened: &Opened, ask: Ask) -> Result<Option<(Place, Record)>, Trans
     Ok(Some((place(message.sequence, message.time), record)))
 }
 
-/// A reading of commands, which other programs write. It asks for its first records, and then reads on with a consumer.
+/// Reads commands, which other programs write. It fetches the first records one at a time, and then continues with a
+/// consumer.
 pub(crate) struct Commands {
     opened: Arc<Opened>,
-    /// Number of the last record that was read. `None`: the reading begins at the first one that is kept.
+    /// The sequence number of the last record read. `None`: the read starts at the oldest retained record.
     after: Option<u64>,
     asked: usize,
-    /// A record that comes after a gap.
+    /// The record to return after a gap has been reported.
     next: Option<Reading>,
     consumer: Option<Box<dyn Records>>,
 }

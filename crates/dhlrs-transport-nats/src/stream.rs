@@ -1,20 +1,20 @@
-//! The JetStream stream behind a topic: its name, its settings, and whether they fit.
+//! The JetStream stream behind a topic: its name, its settings, and whether the settings suit the topic's purpose.
 
 use std::time::Duration;
 
 use async_nats::jetstream::stream::{Config, DiscardPolicy, Info, RetentionPolicy, StorageType};
 use dhlrs_transport::{Keeps, TransportError, TransportErrorKind, TransportUrl};
 
-/// Records that a new publication keeps of each key; a key-value bucket cannot keep more.
+/// The number of records per key that a new publication retains. This is the maximum for a key-value bucket.
 const HISTORY: i64 = 64;
 const COMMANDS_KEPT: Duration = Duration::from_secs(7 * 24 * 3_600);
 const BUCKET: &str = "$KV.";
-/// Bytes of a topic's name at most, so that the longest subject fits into a line of the protocol.
+/// The maximum length of a topic name in bytes, so that the longest subject fits into a line of the protocol.
 const NAME_BYTES_MAX: usize = 200;
 
 /// The subjects of a topic and the name of its stream.
 pub(crate) struct Names {
-    /// `TOPIC.`, before each key.
+    /// The subject prefix `TOPIC.`, which precedes each key.
     pub(crate) prefix: String,
     pub(crate) stream: String,
 }
@@ -28,8 +28,8 @@ impl Names {
             return Err(TransportError::new(
                 TransportErrorKind::BadUrl,
                 format!(
-                    "{url}: a topic on NATS has letters, digits, _ - $, and single dots between \
-                     them, at most {NAME_BYTES_MAX} bytes"
+                    "{url}: a topic on NATS must have only letters, digits, _ - $, and single dots \
+                     between them, at most {NAME_BYTES_MAX} bytes"
                 ),
             ));
         }
@@ -39,13 +39,13 @@ impl Names {
         })
     }
 
-    /// The subjects of all keys.
+    /// Returns the subject filter that matches all keys.
     pub(crate) fn filter(&self) -> String {
         format!("{}>", self.prefix)
     }
 }
 
-/// The settings of a topic that is created for this use.
+/// Returns the stream settings for a new topic with this purpose.
 pub(crate) fn settings(names: &Names, keeps: Keeps) -> Config {
     let is_bucket = names.prefix.starts_with(BUCKET);
     let mut config = Config {
@@ -55,7 +55,7 @@ pub(crate) fn settings(names: &Names, keeps: Keeps) -> Config {
         // A full server refuses new records instead of dropping old ones.
         discard: DiscardPolicy::New,
         allow_direct: true,
-        // What every key-value client expects of a bucket.
+        // The settings that key-value clients expect of a bucket.
         allow_rollup: is_bucket,
         deny_delete: is_bucket,
         ..Config::default()
@@ -63,18 +63,18 @@ pub(crate) fn settings(names: &Names, keeps: Keeps) -> Config {
     match keeps {
         Keeps::Publication => config.max_messages_per_subject = HISTORY,
         Keeps::Commands => config.max_age = COMMANDS_KEPT,
-        // Also for uses that are not known here yet: everything.
+        // Keep all records. This is also the default for purposes added in the future.
         _ => {}
     }
     config
 }
 
-/// Why an existing topic does not fit its use, one sentence each.
+/// The reasons why an existing topic is unsuitable for its intended use, one sentence each.
 #[derive(Default)]
 pub(crate) struct Misfits {
-    /// Records that the use needs are deleted.
+    /// Settings that delete records which are still needed.
     pub(crate) drops: Vec<String>,
-    /// Records may be lost with the server.
+    /// Settings under which a server failure may lose records.
     pub(crate) weak: Vec<String>,
 }
 
@@ -116,15 +116,15 @@ impl Misfits {
         // A publication without this limit would grow for ever.
         if per_key > 0 && keeps == Keeps::Commands {
             drops.push(format!(
-                "the topic drops all but {per_key} records of each key. That is right if a store publishes to it; if none \
-                 does, change it with `nats stream edit {} --max-msgs-per-subject=-1`",
+                "the topic drops all but {per_key} records of each key. This is correct if a store publishes to the \
+                 topic; otherwise, change the setting with `nats stream edit {} --max-msgs-per-subject=-1`",
                 names.stream
             ));
         }
         let mut weak = Vec::new();
         if config.storage != StorageType::File {
             weak.push(
-                "the topic is in memory and is lost when the server ends; create it again with \
+                "the topic is in memory and is lost when the server stops; create it again with \
                  `--storage=file`"
                     .to_owned(),
             );
@@ -133,7 +133,7 @@ impl Misfits {
     }
 }
 
-/// Whether the stream has all subjects of the topic.
+/// Returns whether the stream captures all subjects of the topic.
 pub(crate) fn has_subjects(names: &Names, info: &Info) -> bool {
     let filter = names.filter();
     info.config

@@ -1,16 +1,16 @@
-//! Keys as subjects.
+//! Converts between record keys and NATS subjects.
 //!
-//! Each step of a path becomes one token, so `v1\.5.status` is `TOPIC.v1=2E5.status`, and NATS
-//! wildcards match steps. Keys that no store would write have a subject, too.
+//! Each step of a path becomes one token, so `v1\.5.status` is `TOPIC.v1=2E5.status`, and NATS wildcards match steps.
+//! Keys that are not valid paths can be converted too.
 
 /// The token of a record without a key.
 const NO_KEY: &str = "=";
-/// The token between two dots, which NATS does not allow to be empty.
+/// The placeholder for an empty step, because NATS does not allow empty tokens.
 const EMPTY: &str = "==";
-/// Has a backslash before it in the text of a path, wherever it is no syntax.
+/// Characters that a path escapes with a backslash when they are literal.
 const PATH_SYNTAX: &[u8] = b"./#?*~&=\\";
 
-/// The subject of `key` after `TOPIC.`.
+/// Returns the subject for `key`, without the `TOPIC.` prefix.
 pub(crate) fn of_key(key: Option<&str>) -> String {
     let Some(key) = key else {
         return NO_KEY.to_owned();
@@ -30,7 +30,7 @@ pub(crate) fn of_key(key: Option<&str>) -> String {
             (b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-', None) => {
                 subject.push(char::from(byte));
             }
-            // Without the backslash it is not the label's own letter.
+            // An unescaped syntax character is not part of a label, so it needs a different escape.
             (byte, None) if PATH_SYNTAX.contains(&byte) => push_escaped(&mut subject, "==", byte),
             (byte, None) => push_escaped(&mut subject, "=", byte),
         }
@@ -53,7 +53,8 @@ fn push_escaped(subject: &mut String, mark: &str, byte: u8) {
     }
 }
 
-/// The key of a subject after `TOPIC.`. An escape that [`of_key`] does not write stands for itself.
+/// Converts a subject, without its `TOPIC.` prefix, to a key. An escape that [`of_key`] does not write is kept as it
+/// is.
 pub(crate) fn to_key(subject: &str) -> Option<String> {
     if subject == NO_KEY {
         return None;
@@ -69,7 +70,7 @@ pub(crate) fn to_key(subject: &str) -> Option<String> {
     }
     match String::from_utf8(key) {
         Ok(key) => Some(key),
-        // The escapes of another program, which are no UTF-8.
+        // Another program wrote escapes that do not decode to UTF-8. Keep the subject unchanged.
         Err(_) => Some(subject.to_owned()),
     }
 }

@@ -1,4 +1,4 @@
-//! One topic.
+//! The `Topic` implementation for NATS.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::{append, reader};
 
 use TransportErrorKind::Malformed;
 
-/// What the headers of an event take in nearly all cases, where a stream takes small messages alone.
+/// The room reserved for an event's headers if the stream accepts only small messages. It is nearly always enough.
 const HEADERS_BYTES: usize = 2 << 10;
 
 pub(crate) struct NatsTopic {
@@ -48,8 +48,8 @@ impl NatsTopic {
         {
             let (least, stream) = (2 * HEADERS_BYTES, &names.stream);
             let detail = format!(
-                "{url}: the topic takes no messages over {bytes} bytes, and records need {least}; change that with \
-                 `nats stream edit {stream} --max-msg-size=-1`"
+                "{url}: the topic accepts no messages over {bytes} bytes, but records need {least}; change that \
+                 with `nats stream edit {stream} --max-msg-size=-1`"
             );
             return Err(TransportError::new(TransportErrorKind::Unsupported, detail));
         }
@@ -67,7 +67,7 @@ impl NatsTopic {
         Ok(&self.opened)
     }
 
-    /// The sequence and the time of a position; zeros at the start.
+    /// Returns the sequence number and the time of a position. Both are zero for the start position.
     fn place(&self, position: &Position) -> Result<Place, TransportError> {
         match position.places() {
             [] => Ok(Place {
@@ -126,7 +126,8 @@ impl Topic for NatsTopic {
     async fn trim(&self, before: &Position) -> Result<(), TransportError> {
         let sequence = self.place(before)?.offset;
         if sequence <= 1 {
-            // Nothing is before the first record. Servers take 0 for everything, and some of them 1, too.
+            // There is nothing to delete before the first record. Do not send the request: servers treat 0 as "purge
+            // everything", and some treat 1 the same way.
             return Ok(());
         }
         let opened = self.opened()?;
@@ -172,7 +173,7 @@ impl Topic for NatsTopic {
     }
 }
 
-/// Whether this stream has reached a place, and is not a later one of the same name.
+/// Returns whether this stream has reached a position, and is not a recreated stream with the same name.
 fn has_had(info: &Info, known: Place) -> bool {
     let created_ms = place(0, info.created).time_ms;
     known.offset <= info.state.last_sequence && (known.time_ms == 0 || created_ms <= known.time_ms)

@@ -1,4 +1,4 @@
-//! The transport itself.
+//! The `Transport` implementation for NATS.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,12 +24,12 @@ pub struct NatsTransport {
 }
 
 impl NatsTransport {
-    /// A transport without credentials that trusts the system's CAs.
+    /// Creates a transport without credentials that trusts the system's CAs.
     pub fn new() -> Self {
         Self::from_options(Arc::default())
     }
 
-    /// Begins to collect options.
+    /// Returns a builder for configuring the transport.
     pub fn builder() -> NatsBuilder {
         NatsBuilder::default()
     }
@@ -87,7 +87,7 @@ impl PubSub for NatsTransport {
 
 fn check_scheme(url: &TransportUrl) -> Result<&TransportUrl, TransportError> {
     if !["nats", "nats+tls"].contains(&url.scheme()) {
-        let detail = format!("{url}: this transport serves nats:// and nats+tls:// only");
+        let detail = format!("{url}: this transport supports nats:// and nats+tls:// only");
         return Err(TransportError::new(BadUrl, detail));
     }
     Ok(url)

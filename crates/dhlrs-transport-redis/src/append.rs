@@ -1,4 +1,4 @@
-//! Appending records, a batch in each call of a script.
+//! Appends records through a server-side script, one batch per call.
 
 use std::sync::LazyLock;
 use std::sync::atomic::Ordering;
@@ -13,16 +13,16 @@ use crate::topic::Names;
 
 use TransportErrorKind::{Conflict, Unacknowledged};
 
-/// Records of one call at most. The server does nothing else meanwhile, for some milliseconds.
+/// The maximum number of records per script call. A call blocks the server for a few milliseconds.
 const CALL_RECORDS_MAX: usize = 512;
-/// Bytes of the bodies of one call, or one record if that is longer.
+/// The maximum total body size per script call, in bytes. A single larger record is still sent.
 const CALL_BYTES_MAX: usize = 4 << 20;
-/// What the texts of a record take beside its body, by an estimate.
+/// The estimated size of a record's strings, excluding its body.
 const RECORD_BYTES: usize = 512;
 
 static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("append.lua")));
 
-/// Appends all records, of which there is at least one. `kept`: about how many the stream keeps.
+/// Appends `records`, which must not be empty. `kept` is the approximate number of records that the stream retains.
 pub(crate) async fn append(
     session: &Session,
     names: &Names,
@@ -39,10 +39,10 @@ pub(crate) async fn append(
     let mut next = pack();
     let mut end = None;
     while let Some(mut command) = next {
-        // From the second call on, the records follow those of the call before.
+        // After the first script call, each call expects the stream to end where the previous call left it.
         let last = last.map(|last| end.unwrap_or(last));
         command.arg(last.map(|last| last.to_string()).unwrap_or_default());
-        // The next call is put together while the server carries this one out.
+        // Build the next call while the server executes the current call.
         let (answer, packed) =
             tokio::join!(biased; call(session, &command, last), async { pack() });
         next = packed;
@@ -67,7 +67,7 @@ fn batch_len(records: &[Record]) -> usize {
     fitting.count().max(1).min(records.len())
 }
 
-/// A call of the script, but for its last argument.
+/// Builds a script call, without its last argument.
 fn command(names: &Names, records: &[Record], kept: Option<u64>) -> Cmd {
     let bodies = records.iter().filter_map(|record| record.body.as_ref());
     let bytes = records.len() * RECORD_BYTES + bodies.map(Bytes::len).sum::<usize>();
@@ -76,7 +76,8 @@ fn command(names: &Names, records: &[Record], kept: Option<u64>) -> Cmd {
     command.arg(2).arg(&names.stream).arg(&names.latest);
     command.arg(kept.map(|kept| kept.to_string()).unwrap_or_default());
     command.arg(records.len());
-    // Records of one revision have most texts in common, and the server takes each apart.
+    // Avoid repeating strings: records of one revision share most strings, and the server must parse each string that
+    // is sent.
     let mut before: Vec<&[u8]> = Vec::new();
     for record in records {
         let fields = fields(record);
@@ -84,7 +85,7 @@ fn command(names: &Names, records: &[Record], kept: Option<u64>) -> Cmd {
             .iter()
             .step_by(2)
             .position(|name| *name == b"subject");
-        // The script counts from 1, and the key is the text after its name.
+        // The script indexes from 1, and the key follows its field name.
         command
             .arg(fields.len())
             .arg(key.map_or(0, |key| 2 * key + 2));
@@ -137,6 +138,8 @@ pub(crate) fn moved(session: &Session, end: Id, last: Id) -> TransportError {
     let url = &session.url;
     TransportError::new(
         Conflict,
-        format!("{url}: the topic ends at entry {end}, not at {last}: another program appends"),
+        format!(
+            "{url}: the topic ends at entry {end}, not at {last}: another program is appending to it"
+        ),
     )
 }

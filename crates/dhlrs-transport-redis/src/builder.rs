@@ -8,7 +8,7 @@ use dhlrs_transport::{Credentials, TransportError, TransportErrorKind};
 use crate::RedisTransport;
 use crate::session::Options;
 
-/// Collects the options of a [`RedisTransport`].
+/// A builder for a [`RedisTransport`].
 #[derive(Clone, Debug, Default)]
 pub struct RedisBuilder {
     credentials: Credentials,
@@ -16,26 +16,26 @@ pub struct RedisBuilder {
 }
 
 impl RedisBuilder {
-    /// The credentials for the servers: `password`, and `user` unless it is the default one.
+    /// Sets the credentials for the servers: `password`, and `user` for a user other than the default user.
     #[must_use]
     pub fn credentials(mut self, credentials: Credentials) -> Self {
         self.credentials = credentials;
         self
     }
 
-    /// A PEM file with the CAs that `redis+tls://` connections trust, instead of those of the system.
-    /// It is read once.
+    /// Sets a PEM file with the CAs that `redis+tls://` connections trust, instead of the system's CAs. The file is
+    /// read once.
     #[must_use]
     pub fn tls_ca(mut self, file: impl Into<PathBuf>) -> Self {
         self.tls_ca = Some(file.into());
         self
     }
 
-    /// Checks the options.
+    /// Validates the options and builds the transport.
     ///
     /// # Errors
     ///
-    /// `BadOptions` if the file of CAs has none.
+    /// Returns `BadOptions` if the CA file contains no certificate.
     pub fn build(self) -> Result<RedisTransport, TransportError> {
         let read = |file: &PathBuf| {
             dhlrs_dial::ca_file(file).map_err(|err| {

@@ -1,4 +1,4 @@
-//! Records as entries of a stream, and their ids.
+//! Converts between records and Redis stream entries.
 
 use std::fmt;
 
@@ -8,12 +8,12 @@ use redis::Value;
 
 const KEY: &str = "subject";
 const BODY: &str = "data";
-/// The field of a record without anything, because Redis takes no empty entry. It is no header.
+/// The placeholder field of an empty record, because Redis rejects empty entries. It is not a header.
 const NOTHING: &str = "-";
-/// The most bytes of a field that is no header in the reason why its record is unreadable.
+/// The maximum number of bytes of an unexpected field that are quoted when its record is marked as unreadable.
 const STRAY_BYTES_MAX: usize = 512;
 
-/// The id of an entry: the time of the server in ms, and a number within that time.
+/// The id of an entry: the time of the server in ms, and a sequence number within that millisecond.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Id {
     pub(crate) time_ms: u64,
@@ -47,10 +47,10 @@ impl fmt::Display for Id {
     }
 }
 
-/// The names and values of a record's entry, in turn. The body is the last value.
+/// Returns the alternating field names and values of a record's entry. The body is the last value.
 pub(crate) fn fields(record: &Record) -> Vec<&[u8]> {
     let mut fields: Vec<&[u8]> = Vec::new();
-    // `attributes` has the key of an event only.
+    // `attributes` includes the key only if the record is a CloudEvent.
     let is_event = record.header("type").is_some();
     if let Some(key) = record.key.as_ref().filter(|_| !is_event) {
         fields.extend([KEY.as_bytes(), key.as_bytes()]);
@@ -67,7 +67,7 @@ pub(crate) fn fields(record: &Record) -> Vec<&[u8]> {
     fields
 }
 
-/// The entries that `XRANGE` answers. `None` if the answer has another form.
+/// Parses the entries of an `XRANGE` response. Returns `None` if the response is malformed.
 pub(crate) fn entries(answer: Value) -> Option<Vec<(Id, Record)>> {
     let entries = array(answer)?.into_iter();
     entries.map(entry).collect()
@@ -85,7 +85,7 @@ fn entry(entry: Value) -> Option<(Id, Record)> {
             KEY if record.key.is_some() => record.mark_unreadable("it has two subjects"),
             KEY => record.key = Some(record.text_of(KEY, value)),
             BODY => record.body = Some(value.into()),
-            // Another program may write a field twice; the first counts.
+            // Another program may write a field twice; the first value wins.
             _ if name == NOTHING || record.header(&name).is_some() => {}
             _ if !Record::is_header_name(&name) => stray = stray.or(Some((name, value))),
             _ => {
@@ -97,7 +97,7 @@ fn entry(entry: Value) -> Option<(Id, Record)> {
             }
         }
     }
-    // Without the field, the record would be a removal.
+    // Ignoring the unexpected field would make this record, which has no body, look like a removal.
     if let Some((name, value)) = stray.filter(|_| record.body.is_none()) {
         let mut field = format!("{name}={}", text(value));
         field.truncate(field.floor_char_boundary(STRAY_BYTES_MAX));
@@ -106,7 +106,7 @@ fn entry(entry: Value) -> Option<(Id, Record)> {
     Some((id, record))
 }
 
-/// The cursor that `HSCAN` answers, and the keys with their bodies.
+/// Parses an `HSCAN` response into the cursor, and the keys with their bodies.
 pub(crate) fn scanned(answer: Value) -> Option<(String, Vec<Record>)> {
     let [cursor, pairs] = array(answer)?.try_into().ok()?;
     let mut pairs = array(pairs)?.into_iter();
@@ -137,7 +137,7 @@ pub(crate) fn bytes(value: Value) -> Option<Vec<u8>> {
     }
 }
 
-/// Bytes of another program that are no UTF-8 become U+FFFD.
+/// Decodes UTF-8. Invalid bytes, which another program may have written, become U+FFFD.
 pub(crate) fn text(bytes: Vec<u8>) -> String {
     String::from_utf8(bytes)
         .unwrap_or_else(|err| String::from_utf8_lossy(err.as_bytes()).into_owned())

@@ -1,4 +1,4 @@
-//! Errors of the client library, in the words of a transport.
+//! Converts errors of the client library into transport errors.
 
 use std::error::Error;
 use std::io;
@@ -12,13 +12,14 @@ use crate::session::DEFAULT_PORT;
 
 use TransportErrorKind::{BadOptions, Closed, Denied, Unavailable, WrongProtocol};
 
-/// Why a connection did not come about.
+/// Returns the error for a failed connection attempt.
 pub(crate) fn connect_failed(url: &TransportUrl, err: RedisError) -> TransportError {
     let tls = url.scheme() == "redis+tls";
     let (kind, why) = match tls_error(&err) {
-        Some(rustls::Error::InvalidCertificate(why)) => {
-            (Denied, distrust(url.host(), why, "name it with --tls-ca"))
-        }
+        Some(rustls::Error::InvalidCertificate(why)) => (
+            Denied,
+            distrust(url.host(), why, "specify it with --tls-ca"),
+        ),
         Some(why) => (
             WrongProtocol,
             format!("no TLS: {why}; to connect without TLS, write redis://"),
@@ -31,19 +32,19 @@ pub(crate) fn connect_failed(url: &TransportUrl, err: RedisError) -> TransportEr
         ),
         None => (
             Unavailable,
-            format!("{err}; if the server wants TLS, write redis+tls://"),
+            format!("{err}; if the server needs TLS, write redis+tls://"),
         ),
     };
     TransportError::caused_by(kind, format!("{url}: {why}"), err)
 }
 
-/// The answer of a topic after its connection.
+/// Returns the error for using a topic after its connection was lost.
 pub(crate) fn lost(url: &TransportUrl) -> TransportError {
     let detail = format!("{url}: the connection was lost; open the topic again");
     TransportError::new(Closed, detail)
 }
 
-/// Why a command failed.
+/// Returns the error for a failed command.
 pub(crate) fn request_failed(url: &TransportUrl, err: RedisError) -> TransportError {
     let (kind, why) = match (err.kind(), err.code()) {
         (ErrorKind::AuthenticationFailed, _) | (_, Some("NOAUTH" | "WRONGPASS")) => {
@@ -51,7 +52,7 @@ pub(crate) fn request_failed(url: &TransportUrl, err: RedisError) -> TransportEr
             (Denied, format!("the server refuses the login; {remedy}"))
         }
         (ErrorKind::Server(ServerErrorKind::NoPerm), _) => {
-            (Denied, format!("the account lacks a right: {err}"))
+            (Denied, format!("the account lacks a permission: {err}"))
         }
         (ErrorKind::Parse, _) => (
             WrongProtocol,
@@ -59,7 +60,7 @@ pub(crate) fn request_failed(url: &TransportUrl, err: RedisError) -> TransportEr
         ),
         (_, Some("WRONGTYPE")) => (
             BadOptions,
-            "the key has another type than a stream: choose another topic".to_owned(),
+            "the key is not a stream: choose another topic".to_owned(),
         ),
         _ => (Unavailable, err.to_string()),
     };
@@ -69,7 +70,7 @@ pub(crate) fn request_failed(url: &TransportUrl, err: RedisError) -> TransportEr
 fn tls_error(err: &RedisError) -> Option<&rustls::Error> {
     let mut next: Option<&(dyn Error + 'static)> = err.source();
     while let Some(err) = next {
-        // The library shares its causes, and `downcast_ref` does not look into the `Arc`.
+        // The library wraps error sources in an `Arc`, and `downcast_ref` does not look into the `Arc`.
         let err = match err.downcast_ref::<Arc<dyn Error + Send + Sync>>() {
             Some(shared) => &**shared as &(dyn Error + 'static),
             None => err,

@@ -24,8 +24,8 @@
 //! # }
 //! ```
 //!
-//! A topic is a stream and the hash `{TOPIC}:latest` from each key to its newest body. The order is
-//! total, and `last` is checked. Redis 6.2 or later is needed.
+//! A topic consists of a stream and the hash `{TOPIC}:latest`, which maps each key to its newest body. Records are
+//! totally ordered, and an append checks its precondition `last`. Requires Redis 6.2 or later.
 //!
 //! Links use the pub/sub channels `dhlrs.REALM.*`, and store nothing.
 

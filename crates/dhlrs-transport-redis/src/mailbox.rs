@@ -18,8 +18,8 @@ use tokio::time::timeout;
 use crate::error::{connect_failed, request_failed};
 use crate::session::{self, Options, REQUEST_MS_MAX};
 
-/// The datagrams that wait to be received. The client library cannot wait, so further ones are dropped, and their channels
-/// end.
+/// The limits of the receive queue. The client library has no back-pressure, so excess datagrams are dropped, which
+/// closes their channels.
 const INBOX: QueueLimits = QueueLimits {
     frames_max: 1 << 16,
     bytes_max: 64 << 20,
@@ -38,7 +38,8 @@ impl RedisMailbox {
         options: &Options,
     ) -> Result<Self, TransportError> {
         let (inbox, datagrams) = frame_queue(INBOX);
-        // On a slow line, the answer to PUBLISH waits behind the datagrams that come in. Links notice a dead server.
+        // Use no timeout: on a slow connection, the response to PUBLISH queues behind incoming datagrams. The link
+        // layer detects a dead server.
         let config = session::config(REQUEST_MS_MAX).set_response_timeout(None);
         let config = config.set_push_sender(move |mut push: PushInfo| {
             match (push.kind, push.data.pop()) {
@@ -50,7 +51,7 @@ impl RedisMailbox {
             }
             Ok::<(), Infallible>(())
         });
-        // What is published at a replica reaches no other server.
+        // Messages published on a Redis replica reach no other server.
         let server = match url.also().next() {
             Some(_) => crate::server::primary(url, options).await?.0.url,
             None => url.clone(),

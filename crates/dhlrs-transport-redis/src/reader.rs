@@ -1,4 +1,4 @@
-//! Reading entries in batches, and waiting for new ones on a connection of its own.
+//! Reads entries in batches, and waits for new entries on a separate connection.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -15,14 +15,14 @@ use crate::topic::{Names, end, range};
 
 use TransportErrorKind::Conflict;
 
-/// Entries that are fetched at once, at least and at most. Long ones are fetched in small batches.
+/// The minimum and maximum number of entries per fetch. Large entries are fetched in small batches.
 const BATCH_RECORDS_MIN: usize = 16;
 const BATCH_RECORDS_MAX: usize = 512;
 const BATCH_BYTES: usize = 1 << 20;
-/// Keys that one call looks at for [`latest`].
+/// The number of keys scanned per request for [`latest`].
 const SCANNED_KEYS: usize = 64;
 
-/// Where a reading begins.
+/// The starting position of a read.
 pub(crate) enum Start {
     First,
     After(Id),
@@ -68,16 +68,16 @@ pub(crate) async fn read(
 
 struct FromPosition {
     source: Source,
-    // After the last entry that was fetched.
+    // The position after the last fetched entry.
     cursor: Cursor,
     batch: VecDeque<Reading>,
     batch_records: usize,
     blocking: Option<MultiplexedConnection>,
-    // Goes on in the next call if the future of this one is dropped.
+    // The pending request. If a call's future is dropped, the next call resumes it.
     request: Option<Request>,
     // Whether the next request waits for a new entry.
     waits: bool,
-    // Whether the caller knows that nothing is left.
+    // Whether the end of the stream has already been reported to the caller.
     told_end: bool,
 }
 
@@ -85,7 +85,7 @@ type Request = Pin<Box<dyn Future<Output = Result<Answer, TransportError>> + Sen
 
 enum Answer {
     Fetched(Batch),
-    /// There may be something new.
+    /// The blocking wait has ended, so there may be new entries.
     Waited(MultiplexedConnection),
 }
 
@@ -98,7 +98,8 @@ struct Batch {
 #[derive(Clone, Copy)]
 struct Cursor {
     last: Id,
-    /// Whether the stream had an entry with this id. If it is gone, others after it may be, too.
+    /// Whether the stream had an entry with this id. If that entry has been deleted, later entries may have been
+    /// deleted too.
     was_there: bool,
 }
 
@@ -188,7 +189,7 @@ impl Source {
             let end = end(session, names).await?;
             batch.is_gap = end > last;
             if batch.is_gap {
-                // Entries may have arrived since the first request. Only those that are missing now were dropped.
+                // Entries may have arrived since the first request. Only entries that are missing now were dropped.
                 entries = range(session, names, (&format!("({last}"), "+"), records).await?;
                 batch.cursor.last = end;
             }
@@ -250,7 +251,7 @@ struct Latest {
     session: Arc<Session>,
     names: Arc<Names>,
     position: Position,
-    // Where the server goes on. `None` at the end.
+    // The server's scan cursor. `None` at the end.
     cursor: Option<String>,
     found: Vec<Record>,
 }

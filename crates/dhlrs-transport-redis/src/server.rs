@@ -1,4 +1,4 @@
-//! Whether a server keeps what it acknowledges.
+//! Checks whether a server persists acknowledged writes.
 
 use dhlrs_transport::{Keeps, TransportError, TransportErrorKind, TransportUrl};
 
@@ -9,7 +9,7 @@ use TransportErrorKind::{Unavailable, Unsupported};
 
 const VERSION_MIN: (u32, u32) = (6, 2);
 
-/// Connects to the server of `url` that takes writes. Returns it with its answer to `INFO`.
+/// Connects to the primary server of `url`. Returns the connection and the server's `INFO` response.
 pub(crate) async fn primary(
     url: &TransportUrl,
     options: &Options,
@@ -27,11 +27,11 @@ pub(crate) async fn primary(
             ),
             (Some("sentinel"), _) => (
                 Unsupported,
-                "this is a Sentinel: name the servers that it watches, as in redis://HOST/TOPIC?also=HOST2&also=HOST3",
+                "this is a Sentinel: specify the servers that it watches, as in redis://HOST/TOPIC?also=HOST2&also=HOST3",
             ),
             (_, Some("slave")) => (
                 Unavailable,
-                "the server is a replica: name its primary too, with ?also=HOST",
+                "the server is a replica: specify its primary too, with ?also=HOST",
             ),
             _ => return Ok((session, info)),
         };
@@ -45,7 +45,8 @@ fn value<'a>(info: &'a str, name: &str) -> Option<&'a str> {
     lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
 }
 
-/// Checks a server for this use, by its answer to `INFO`. Returns one sentence for each setting that may lose records.
+/// Checks the server's `INFO` response against the topic's purpose. Returns one sentence for each setting that may lose
+/// records.
 pub(crate) fn check(
     url: &TransportUrl,
     info: &str,
@@ -68,7 +69,7 @@ pub(crate) fn check(
             url.authority()
         ));
     }
-    // The other policies evict keys with an expiry date, which a topic has not.
+    // The other policies evict only keys with a TTL, and a topic's keys have no TTL.
     let policy = value("maxmemory_policy").unwrap_or_default();
     if policy.starts_with("allkeys-") {
         let found = format!(
@@ -76,14 +77,14 @@ pub(crate) fn check(
              `maxmemory-policy noeviction`"
         );
         if keeps == Keeps::Replicas {
-            let detail = format!("{url}: a replicated store needs every record, and {found}");
+            let detail = format!("{url}: a replicated store needs every record, but {found}");
             return Err(TransportError::new(Unsupported, detail));
         }
         warnings.push(found);
     }
     if value("aof_enabled") == Some("0") {
         warnings.push(
-            "the server loses the newest records when it ends, because its AOF is off; set \
+            "the server loses the newest records when it stops, because its AOF is off; set \
              `appendonly yes`"
                 .to_owned(),
         );

@@ -1,4 +1,4 @@
-//! One connection to a server. When it is lost, it stays lost.
+//! A single connection to a server. It never reconnects.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -18,16 +18,16 @@ pub(crate) const DEFAULT_PORT: u16 = 6379;
 
 const PROPERTIES: &[&str] = &["user", "password", "cert", "key"];
 const CONNECT_MS_MAX: u64 = 5_000;
-/// After this time without an answer the server counts as lost.
+/// The request timeout in ms. After a timeout, the connection counts as lost.
 pub(crate) const REQUEST_MS_MAX: u64 = 10_000;
-/// How long the server keeps a reader waiting for a record.
+/// The timeout of a blocking read at the server, in ms.
 pub(crate) const BLOCK_MS: u64 = 5_000;
 
-/// What every connection of a transport needs.
+/// The options shared by all connections of a transport.
 #[derive(Default)]
 pub(crate) struct Options {
     pub(crate) credentials: Credentials,
-    /// CAs in PEM instead of those of the system.
+    /// CA certificates in PEM, which replace the system's CAs.
     pub(crate) tls_ca: Option<Vec<u8>>,
     pub(crate) servers: KnownServers,
 }
@@ -37,12 +37,13 @@ pub(crate) struct Session {
     client: Client,
     pub(crate) connection: MultiplexedConnection,
     is_lost: AtomicBool,
-    /// Whether an append has found a stream without its hash. That append may have made the hash again.
+    /// Whether an append found that the stream's hash of latest values was missing. That append may have recreated the
+    /// hash.
     pub(crate) has_missed_hash: AtomicBool,
 }
 
 impl Session {
-    /// Connects to one server of `url`, with the credentials of the one that it names first.
+    /// Connects to one of the URL's servers, using the credentials configured for the URL's first server.
     pub(crate) async fn connect(
         url: &TransportUrl,
         server: TransportUrl,
@@ -59,7 +60,7 @@ impl Session {
         })
     }
 
-    /// Another connection to this server, on which a command may wait for a record.
+    /// Opens a separate connection to this server, for blocking reads.
     pub(crate) async fn blocking(&self) -> RedisResult<MultiplexedConnection> {
         connect(&self.client, config(BLOCK_MS + REQUEST_MS_MAX)).await
     }
@@ -139,7 +140,7 @@ pub(crate) fn client(
     })
 }
 
-/// The certificate of the client, and its key.
+/// Returns the certificate of the client, and its key.
 fn certificate(
     url: &TransportUrl,
     credentials: &ServerCredentials,

@@ -1,4 +1,4 @@
-//! One topic.
+//! The `Topic` implementation for Redis.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,9 +17,9 @@ use crate::{append, reader, server};
 
 use TransportErrorKind::{BadUrl, Malformed};
 
-/// The same as on other brokers, although Redis would take more.
+/// The same limit as on other brokers, although Redis accepts more.
 const BODY_BYTES_MAX: usize = 1 << 20;
-/// About how many records a publication keeps, beside the newest body of each key.
+/// The approximate number of records that a publication retains, in addition to the newest body of each key.
 const PUBLISHED_RECORDS: u64 = 1_000_000;
 
 pub(crate) struct RedisTopic {
@@ -29,7 +29,7 @@ pub(crate) struct RedisTopic {
     warnings: Vec<String>,
 }
 
-/// The keys of a topic on the server.
+/// The Redis keys that store a topic.
 pub(crate) struct Names {
     pub(crate) stream: String,
     pub(crate) latest: String,
@@ -40,7 +40,7 @@ impl Names {
         let topic = url.topic()?;
         // Braces would put the two keys on different servers of a cluster.
         if topic.contains(['{', '}']) {
-            let detail = format!("{url}: a topic on Redis has no braces");
+            let detail = format!("{url}: a topic on Redis must not contain braces");
             return Err(TransportError::new(BadUrl, detail));
         }
         Ok(Self {
@@ -96,7 +96,7 @@ impl RedisTopic {
     }
 }
 
-/// The id of the newest entry that the stream ever had; zeros if there is no stream.
+/// Returns the id of the newest entry that the stream ever had; zeros if there is no stream.
 pub(crate) async fn end(session: &Session, names: &Names) -> Result<Id, TransportError> {
     let Some(mut info) = stream_info(session, names).await? else {
         return Ok(Id::default());
@@ -106,7 +106,8 @@ pub(crate) async fn end(session: &Session, names: &Names) -> Result<Id, Transpor
         .ok_or_else(|| session.malformed("XINFO"))
 }
 
-/// A stream has no settings, so only its counts show that a client trims it. Servers before Redis 7 lack them.
+/// Returns whether entries have been trimmed from the stream. A stream has no retention settings, so only its counters
+/// reveal trimming. Servers before Redis 7 lack these counters.
 async fn has_dropped_entries(session: &Session, names: &Names) -> Result<bool, TransportError> {
     let info = stream_info(session, names).await?.unwrap_or_default();
     Ok(info
@@ -114,7 +115,7 @@ async fn has_dropped_entries(session: &Session, names: &Names) -> Result<bool, T
         .is_some_and(|added| Some(added) != info.get("length")))
 }
 
-/// The fields of `XINFO STREAM`. `None`: there is no stream.
+/// Returns the fields of `XINFO STREAM`. `None`: there is no stream.
 async fn stream_info(
     session: &Session,
     names: &Names,
@@ -131,7 +132,7 @@ async fn stream_info(
     Ok(Some(fields.collect()))
 }
 
-/// The first `count` entries between two ids, as `XRANGE` spells them.
+/// Returns the first `count` entries between two ids, which use the syntax of `XRANGE`.
 pub(crate) async fn range(
     session: &Session,
     names: &Names,
@@ -213,7 +214,8 @@ impl Topic for RedisTopic {
         if let Some((_, record)) = found.into_iter().next() {
             return Ok(Look::Stands(vec![record]));
         }
-        // Entries are deleted from the front: if an older one is left, this one never was there.
+        // Entries are deleted oldest first. So if an older entry remains, the requested entry was not trimmed: this
+        // stream never contained it.
         let first = range(session, &self.names, ("-", "+"), 1).await?;
         let is_lost = first.first().is_some_and(|(first, _)| *first < known)
             || end(session, &self.names).await? < known;
@@ -230,7 +232,7 @@ impl Topic for RedisTopic {
             let first = range(session, &self.names, ("-", "+"), 1).await?;
             return Ok(first.first().is_some_and(|(first, _)| *first <= known));
         }
-        // A publication trims its stream, and has its keys in the hash.
+        // A publication trims its stream, and keeps the latest value of each key in the hash.
         let exists = session
             .ask(redis::cmd("EXISTS").arg(&self.names.latest))
             .await?;

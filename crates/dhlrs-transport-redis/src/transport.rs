@@ -1,4 +1,4 @@
-//! The transport itself.
+//! The `Transport` implementation for Redis.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,12 +24,12 @@ pub struct RedisTransport {
 }
 
 impl RedisTransport {
-    /// A transport without credentials that trusts the system's CAs.
+    /// Creates a transport without credentials that trusts the system's CAs.
     pub fn new() -> Self {
         Self::from_options(Arc::default())
     }
 
-    /// Begins to collect options.
+    /// Returns a builder for configuring the transport.
     pub fn builder() -> RedisBuilder {
         RedisBuilder::default()
     }
@@ -87,7 +87,7 @@ impl PubSub for RedisTransport {
 
 fn check_scheme(url: &TransportUrl) -> Result<&TransportUrl, TransportError> {
     if !["redis", "redis+tls"].contains(&url.scheme()) {
-        let detail = format!("{url}: this transport serves redis:// and redis+tls:// only");
+        let detail = format!("{url}: this transport supports redis:// and redis+tls:// only");
         return Err(TransportError::new(BadUrl, detail));
     }
     Ok(url)

@@ -7,14 +7,14 @@ use std::fmt;
 pub struct MeshAddress(pub(crate) [u8; 16]);
 
 impl MeshAddress {
-    /// A seed for the jitter of attempts that concern this address.
+    /// Returns a seed for the jitter of connection attempts for this address.
     pub(crate) const fn seed(self) -> u64 {
         u128::from_le_bytes(self.0) as u64
     }
 
     /// Reads 32 hex digits of either case.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        // `from_str_radix` also takes a sign.
+        // `from_str_radix` would also accept a sign.
         let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         let number = u128::from_str_radix(text, 16).ok().filter(|_| is_hex)?;
         Some(Self(number.to_be_bytes()))

@@ -2,10 +2,10 @@
 
 use crate::MeshAddress;
 
-/// Maximum number of announces that wait in one queue. Further ones are dropped, as a radio may drop them.
+/// Maximum number of announces that wait in one queue. Further announces are dropped, as a radio may drop them.
 pub(crate) const QUEUE_ANNOUNCES_MAX: usize = 64;
 
-/// The first byte of the data of a node's announce, if the announce is the first one of its endpoint. Later ones have 0.
+/// The first data byte of an endpoint's first announce. In later announces, this byte is 0.
 const FIRST: u8 = 1;
 
 /// The announce of another endpoint of the same service.
@@ -17,7 +17,7 @@ pub struct Heard {
 }
 
 impl Heard {
-    /// The data of a node's announce. That of a release is empty.
+    /// Builds the data of a node's announce. Earlier releases announce with empty data.
     pub(crate) fn data_of(is_first: bool, card: &[u8]) -> Vec<u8> {
         [&[if is_first { FIRST } else { 0 }], card].concat()
     }

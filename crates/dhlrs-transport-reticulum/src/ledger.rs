@@ -1,51 +1,52 @@
-//! The bytes that one node has sent in the last hour, and the room that its budget leaves. It does no IO, and takes the
-//! monotonic time in ms.
+//! Tracks the bytes that a node has sent in the last hour, and its remaining airtime budget. The ledger does no IO; the
+//! caller passes in the monotonic time in ms.
 //!
-//! Each [`Purpose`] stops short of the budget by the needs of those before it. So data never takes the room that keeps its
-//! link alive.
+//! Each [`Purpose`] must leave enough budget for the purposes declared before it. So data never uses up the budget for
+//! its link's keepalives.
 
 use std::collections::VecDeque;
 
 use dhlrs_transport::Airtime;
 
-/// The time in ms that one entry covers. A sender without room asks again after it.
+/// The time span of one ledger entry, in ms. A sender that is out of budget retries after this time.
 pub(crate) const SLOT_MS: u64 = 10_000;
-/// The time in ms for which an entry counts: an hour after its end, and a slot for the way to the antenna.
+/// How long an entry counts against the budget, in ms: until an hour after its slot ends, plus one slot for the
+/// transmission delay.
 const WINDOW_MS: u64 = 3_600_000 + 2 * SLOT_MS;
 
 /// The bytes of one announce, which `rnsd` sends twice.
 const ANNOUNCE_BYTES: u64 = 470;
-/// The bytes of one link in an hour without data: eleven keepalives.
+/// The bytes that an idle link sends per hour: eleven keepalives.
 const LINK_BYTES: u64 = 220;
 /// The bytes that each side sends until a link is established.
 const HANDSHAKE_BYTES: u64 = 900;
-/// The time in ms for which a handshake may need its room.
+/// How long budget stays reserved for a handshake, in ms.
 const HANDSHAKE_MS: u64 = 120_000;
 /// The bytes of a full packet.
 const PACKET_BYTES: u64 = 500;
 /// The bytes of an acknowledgement.
 const ANSWER_BYTES: u64 = 83;
-/// The number under which attempts wait for their turn.
+/// The placeholder link number under which connection attempts are queued.
 const NO_LINK: u64 = 0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// Announces, keepalives and goodbyes.
+    /// Announces, keepalives and packets that close links.
     Upkeep,
     /// Handshakes and acknowledgements.
     Control,
-    /// The further packets of the link with this number.
+    /// All other packets of the link with this number.
     Data(u64),
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    /// The most bytes in an hour. `None`: no limit.
+    /// The maximum number of bytes per hour. `None`: no limit.
     budget_bytes: Option<u64>,
     slots: VecDeque<Slot>,
     links: u64,
     last_link: u64,
-    /// The links whose data waits, in turn, each with the time at which it has last asked.
+    /// The queue of links that wait to send data, each with the time of its last request.
     waiting: VecDeque<(u64, u64)>,
     /// The times at which the recent handshakes have begun.
     handshakes_ms: VecDeque<u64>,
@@ -59,7 +60,7 @@ struct Slot {
 }
 
 impl Ledger {
-    /// Of several budgets, the lowest holds.
+    /// Sets the budget. If this is called several times, the lowest budget applies.
     pub(crate) fn limit(&mut self, budget_bytes: Option<u64>) {
         self.budget_bytes = self.budget_bytes.into_iter().chain(budget_bytes).min();
     }
@@ -68,7 +69,7 @@ impl Ledger {
         self.budget_bytes.is_some()
     }
 
-    /// Keeps room for the keepalives of one more link, and returns its number.
+    /// Reserves budget for the keepalives of a new link, and returns the link's number.
     pub(crate) const fn open_link(&mut self) -> u64 {
         self.links += 1;
         self.last_link += 1;
@@ -79,7 +80,7 @@ impl Ledger {
         self.links -= 1;
     }
 
-    /// Books a packet. Returns `false` if it must not be sent now.
+    /// Charges a packet to the budget. Returns `false` if the packet must not be sent now.
     pub(crate) fn spend(&mut self, now_ms: u64, purpose: Purpose, bytes: u64) -> bool {
         let has_room = self.wait_ms(now_ms, purpose, bytes) == 0;
         let may_send = match purpose {
@@ -103,13 +104,15 @@ impl Ledger {
         may_send
     }
 
-    /// Whether this node may dial. It waits for its turn like data, which the search for an absent node would starve.
+    /// Returns whether this node may start a connection attempt. Attempts take turns with data, so that searching for
+    /// an unreachable node cannot starve data transfers.
     pub(crate) fn begins_attempt(&mut self, now_ms: u64) -> bool {
         let has_room = self.fits_handshake(now_ms);
         self.takes_turn(now_ms, NO_LINK, has_room) && self.begins_handshake(now_ms)
     }
 
-    /// Whether a handshake may begin. It has a deadline, so it needs all its room at once.
+    /// Returns whether a handshake may begin. A handshake has a deadline, so its whole budget must be available at the
+    /// start.
     pub(crate) fn begins_handshake(&mut self, now_ms: u64) -> bool {
         let has_room = self.fits_handshake(now_ms);
         self.handshakes_ms
@@ -125,9 +128,9 @@ impl Ledger {
         self.wait_ms(now_ms, Purpose::Control, bytes) == 0
     }
 
-    /// The time in ms for which peers should send nothing, because their acknowledgements would find no room.
+    /// Returns how long peers should pause, in ms, because this node has no budget to acknowledge their packets.
     pub(crate) fn pause_ms(&mut self, now_ms: u64) -> u64 {
-        // Each peer still has to learn of the pause, and one such packet may be lost.
+        // Leave budget to notify each peer of the pause, and allow for one lost notification.
         self.wait_ms(now_ms, Purpose::Control, (self.links + 2) * ANSWER_BYTES)
     }
 
@@ -144,7 +147,8 @@ impl Ledger {
         }
     }
 
-    /// The time in ms until so many bytes have room. If they never have, it is the length of the window.
+    /// Returns the time in ms until the budget has room for `bytes`. If `bytes` can never fit, returns the length of
+    /// the accounting window.
     fn wait_ms(&mut self, now_ms: u64, purpose: Purpose, bytes: u64) -> u64 {
         self.forget(now_ms);
         let Some(budget_bytes) = self.budget_bytes else {
@@ -170,7 +174,7 @@ impl Ledger {
         obstacle.map_or(0, |slot| slot.began_ms + WINDOW_MS - now_ms)
     }
 
-    /// Serves waiting links in turn, so that the backlog of one starves no other.
+    /// Serves waiting links round-robin, so that one link's backlog cannot starve other links.
     fn takes_turn(&mut self, now_ms: u64, link: u64, has_room: bool) -> bool {
         self.waiting
             .retain(|(_, asked_ms)| now_ms < asked_ms + 2 * SLOT_MS);

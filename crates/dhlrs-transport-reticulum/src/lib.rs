@@ -24,10 +24,10 @@
 //! # }
 //! ```
 //!
-//! Without [`on`](ReticulumTransport::on), `rns://HOST:PORT/ADDRESS` names the `TCPServerInterface` of a stock `rnsd`, which
-//! drives the radios and routes. This crate does neither.
+//! Without [`on`](ReticulumTransport::on), `rns://HOST:PORT/ADDRESS` refers to the `TCPServerInterface` of a stock
+//! `rnsd`, which drives the radios and routes packets. This crate does not drive radios or route packets itself.
 //!
-//! [`MeshListener`] and [`MeshLink`] are Reticulum's own links, for other protocols than that of nodes.
+//! [`MeshListener`] and [`MeshLink`] expose raw Reticulum links, for protocols other than the dhlrs node protocol.
 
 mod address;
 mod heard;

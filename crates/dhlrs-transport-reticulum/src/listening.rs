@@ -1,4 +1,4 @@
-//! An address that takes links, whichever `rnsd` comes and goes.
+//! A listener that accepts links at one address, and survives restarts of `rnsd`.
 
 use std::future::pending;
 use std::pin::pin;
@@ -16,31 +16,31 @@ use crate::mesh::Access;
 use crate::stack::{Endpoint, EndpointEvent, LinkOpener};
 use crate::{Heard, Mesh, MeshAddress, MeshIdentity, MeshLink, MeshService};
 
-/// The time between two announces that suits `rnsd`. It passes on one announce of an address in an hour, and five early ones.
-/// Those are kept for restarts. The further minutes allow for the queues of the mesh.
+/// The announce interval that suits the rate limit of `rnsd`. `rnsd` forwards one announce per address per hour, plus
+/// five early announces, which are saved for restarts. The extra minutes allow for queueing in the mesh.
 pub const ANNOUNCE_EVERY: Duration = Duration::from_secs(63 * 60);
 
-/// Time in ms that `rnsd` gets to learn an announced address, before it is asked for the path.
+/// The delay in ms between announcing an address and requesting its path, so that `rnsd` can learn the address.
 const LEARN_MS: u64 = 2_000;
 
-/// Number of unanswered requests for the own path that draw a warning. One is too few: `rnsd` drops an answer that waits when
-/// other peers ask for the same path, as they do after its restart.
+/// The number of unanswered requests for this endpoint's path that triggers a warning. One request is not enough:
+/// `rnsd` drops a pending answer when other peers request the same path, as they do after `rnsd` restarts.
 const ROUTING_REQUESTS_MAX: usize = 2;
 
-/// Takes the links to one address. Dropping it ends the announces; its links live on.
+/// Accepts links at one address. Dropping the listener stops its announces, but accepted links stay open.
 ///
-/// While `rnsd` cannot be reached, at the start or later, it logs a warning and tries again.
+/// While `rnsd` cannot be reached, at the start or later, the listener logs a warning and tries again.
 #[derive(Debug)]
 pub struct MeshListener {
     address: MeshAddress,
     links: Mutex<mpsc::Receiver<MeshLink>>,
     heard: Mutex<mpsc::Receiver<Heard>>,
-    /// `None`: `rnsd` is away.
+    /// `None`: `rnsd` is unreachable.
     opener: watch::Receiver<Option<LinkOpener>>,
     task: AbortHandle,
 }
 
-/// The work of a listener.
+/// The background task of a listener.
 struct Keeper {
     mesh: Mesh,
     service: MeshService,
@@ -49,7 +49,7 @@ struct Keeper {
     links: mpsc::Sender<MeshLink>,
     heard: mpsc::Sender<Heard>,
     opener: watch::Sender<Option<LinkOpener>>,
-    /// The card of a node, which may be empty. `None`: the announces have no data.
+    /// The node's card (the payload that it announces), which may be empty. `None`: the announces have no data.
     card: Option<Vec<u8>>,
     guard: Arc<dyn Send + Sync>,
 }
@@ -111,7 +111,7 @@ impl MeshListener {
         self.address
     }
 
-    /// Waits for the next link. Dropping the future loses none. `None`: the runtime is shutting down.
+    /// Waits for the next link. Dropping the future loses no link. `None`: the runtime is shutting down.
     pub async fn accept(&self) -> Option<MeshLink> {
         self.links.lock().await.recv().await
     }
@@ -162,7 +162,7 @@ impl Drop for MeshListener {
 }
 
 impl Keeper {
-    /// Serves one endpoint after the other.
+    /// Serves an endpoint, and opens a new endpoint whenever the current endpoint stops.
     async fn run(self, mut opened: Result<Endpoint, TransportError>) {
         let (mesh, address) = (&self.mesh, self.identity.address(self.service));
         let mut backoff = Backoff::new(address.seed());
@@ -192,7 +192,8 @@ impl Keeper {
         }
     }
 
-    /// Announces and takes links until the endpoint ends. Returns whether it has lasted for longer than a moment.
+    /// Announces and accepts links until the endpoint stops. Returns `false` if the endpoint stopped almost
+    /// immediately.
     async fn serve(&self, mut endpoint: Endpoint) -> bool {
         let began = tokio::time::Instant::now();
         let mut announces = interval(self.announce_every);
@@ -219,8 +220,8 @@ impl Keeper {
         }
     }
 
-    /// Warns if `rnsd` does not tell a second endpoint the path to this one. No peer would find it then. A transport node
-    /// answers from its table, so the check costs no airtime.
+    /// Warns if a second endpoint cannot get the path to this endpoint from `rnsd`, because peers could not find this
+    /// endpoint either. A transport node answers from its routing table, so the check costs no airtime.
     async fn check_routing(&self) {
         let (mesh, address) = (
             Mesh::new(self.mesh.access.clone()),
@@ -239,8 +240,8 @@ impl Keeper {
             }
         }
         warn!(
-            "no peer can reach {mesh}/{address}: rnsd is no transport node, or this is not its port. Set \
-             `enable_transport = Yes`, and `mode = gateway` for its TCPServerInterface"
+            "no peer can reach {mesh}/{address}: rnsd is not a transport node, or this is not its port. \
+             Set `enable_transport = Yes`, and `mode = gateway` for its TCPServerInterface"
         );
     }
 }

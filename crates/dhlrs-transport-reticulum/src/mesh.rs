@@ -1,4 +1,4 @@
-//! The way into a mesh.
+//! The access point to a mesh.
 
 use std::fmt;
 
@@ -10,10 +10,10 @@ use crate::radio::Station;
 use crate::stack::{Endpoint, EndpointEvent};
 use crate::{MeshAddress, MeshIdentity, MeshLink, MeshService};
 
-/// The first and the longest pause in ms between two looks whether `rnsd` is back.
+/// The initial and the maximum delay between attempts to reconnect to `rnsd`, in ms.
 const RNSD_PAUSE_MS: (u64, u64) = (2_000, 10_000);
 
-/// The way into a mesh: an `rnsd`, or a [`Station`] of the radio in memory.
+/// The access point to a mesh: an `rnsd`, or a [`Station`] of the simulated radio.
 #[derive(Clone, Debug)]
 pub struct Mesh {
     pub(crate) access: Access,
@@ -28,7 +28,7 @@ pub(crate) enum Access {
 }
 
 impl Mesh {
-    /// The `rnsd` whose `TCPServerInterface` listens at `HOST:PORT`.
+    /// Accesses the mesh through the `rnsd` whose `TCPServerInterface` listens at `HOST:PORT`.
     ///
     /// # Errors
     ///
@@ -37,14 +37,14 @@ impl Mesh {
         let url: TransportUrl = format!("rns://{server}").parse()?;
         if url.port().is_none_or(|port| port == 0) || url.authority().to_string() != server {
             let detail = format!(
-                "{server}: write HOST:PORT of the TCPServerInterface of rnsd, as 127.0.0.1:4242"
+                "{server}: write HOST:PORT of the TCPServerInterface of rnsd, such as 127.0.0.1:4242"
             );
             return Err(TransportError::new(TransportErrorKind::BadUrl, detail));
         }
         Ok(Self::new(Access::Rnsd(server.to_owned())))
     }
 
-    /// Opens a link to `address` from an endpoint of its own, with a random identity.
+    /// Opens a link to `address` from a new endpoint with a random identity.
     ///
     /// # Errors
     ///
@@ -64,7 +64,7 @@ impl Mesh {
             },
             false => {
                 "the mesh knows no path. If the address has never announced, start its node and compare the address with \
-                 that node's `ready` line. Otherwise that node is out of range, or rnsd is no transport node: set \
+                 that node's `ready` line. Otherwise that node is out of range, or rnsd is not a transport node: set \
                  `enable_transport = Yes`, and `mode = gateway` for its TCPServerInterface"
             }
         };
@@ -90,7 +90,7 @@ impl Mesh {
         Endpoint::open(self, service, &MeshIdentity::random()?, ()).await
     }
 
-    /// Waits until `address` announces, or until `rnsd` is back after it was away.
+    /// Waits until `address` announces, or until `rnsd` becomes reachable again.
     pub(crate) async fn hears(&self, service: MeshService, address: MeshAddress) {
         if let Ok(mut endpoint) = self.anonymous(service).await {
             while let Some(event) = endpoint.next_event().await {
@@ -115,7 +115,7 @@ impl From<Station> for Mesh {
     }
 }
 
-/// The beginning of a URL, without an address.
+/// Prints the URL prefix for this mesh, without a destination address.
 impl fmt::Display for Mesh {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.access {

@@ -1,4 +1,4 @@
-//! The ledger of one transport, which its stacks and channels share.
+//! The airtime ledger of one transport, shared by the transport's stacks and channels.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -7,21 +7,21 @@ use tokio::time::Instant;
 use crate::ledger::{Ledger, Purpose};
 use crate::packets::Allowance;
 
-/// The packets at the start of a stream that carry the handshake of a node.
+/// The number of packets at the start of a stream that carry the handshake of a node.
 const HANDSHAKE_PACKETS: u64 = 3;
 
-/// The time of the ledger begins at its first use.
+/// A shared airtime ledger. The ledger's clock starts at first use.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Meter(Arc<Mutex<(Ledger, Option<Instant>)>>);
 
-/// The share of one link.
+/// One link's handle to the shared ledger.
 pub(crate) struct LinkMeter {
     meter: Meter,
     link: u64,
 }
 
 impl Meter {
-    /// Calls the ledger with its time in ms.
+    /// Runs `call` with the ledger and the ledger's current time in ms.
     pub(crate) fn with<T>(&self, call: impl FnOnce(&mut Ledger, u64) -> T) -> T {
         let (ledger, start) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let elapsed = start.get_or_insert_with(Instant::now).elapsed();

@@ -1,10 +1,14 @@
-//! A reliable byte stream over packets that may be lost. One packet with bytes is in flight in each direction.
+//! A reliable byte stream over packets that may be lost. At most one data packet is in flight in each direction.
 //!
-//! A packet is its number (from 1, wrapping), the number of the last packet taken from the peer, and its bytes. Reticulum's own
-//! reliable channel more than doubles the bytes on a radio that loses a tenth.
+//! A packet contains its sequence number (from 1, wrapping), the number of the last packet accepted from the peer, and
+//! the payload. Reticulum's own reliable channel is not used, because it more than doubles the traffic when a tenth of
+//! the packets are lost.
 //!
-//! A side that has no airtime for further acknowledgements asks for a *pause*: it adds 128 to the number of an acknowledgement,
-//! and appends the minutes as one byte. A release drops that byte as out of sequence.
+//! A side that has no airtime for further acknowledgements asks for a *pause*: it adds 128 to the number of an
+//! acknowledgement, and appends the minutes as one byte. Earlier releases drop that byte as out of sequence.
+//!
+//! A silent peer is sent *probes* instead of further retransmissions. A probe is one byte under the previous sequence
+//! number, and every version acknowledges it. So little airtime is wasted on a peer that has left.
 
 use crate::PACKET_BYTES_MAX;
 use crate::ledger::SLOT_MS;
@@ -12,30 +16,36 @@ use crate::ledger::SLOT_MS;
 /// Maximum number of the stream's bytes in one packet.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = PACKET_BYTES_MAX - 2;
 
-/// Maximum number of bytes that wait for the reader. A packet beyond them is not taken, and the peer repeats it.
+/// Maximum number of bytes that wait for the reader. A packet that would exceed this limit is not accepted, so the peer
+/// retransmits it.
 const UNREAD_BYTES_MAX: usize = 64 << 10;
 
-/// Time in ms for which a packet that is not full, or the answer to one, waits for more bytes.
+/// How long a partly filled packet, or the acknowledgement of such a packet, is delayed to collect more bytes, in ms.
 const GATHER_MS: u64 = 50;
 
-/// The least wait for an acknowledgement, in round trips of the link's handshake. Its packets were short.
+/// The minimum acknowledgement timeout, as a multiple of the handshake's round-trip time. The factor allows for data
+/// packets being longer than handshake packets.
 const WAIT_ROUND_TRIPS: u64 = 6;
 
-/// The bounds of that least wait, in ms.
+/// The lower and upper bounds of the minimum acknowledgement timeout, in ms.
 const FIRST_WAIT_MS: (u64, u64) = (1_000, 30_000);
 
-/// The longest wait for an acknowledgement, in ms.
+/// The maximum acknowledgement timeout, in ms.
 const WAIT_MS_MAX: u64 = 120_000;
 
-/// Number of tries after which the stream ends.
+/// The number of unacknowledged transmissions after which the stream fails.
 pub(crate) const TRIES_MAX: u32 = 8;
+
+/// Number of tries after which a silent peer gets probes.
+const SILENT_TRIES_MAX: u32 = 2;
 
 const PAUSE_SHIFT: u8 = 128;
 const MINUTE_MS: u64 = 60_000;
 
-/// The airtime of a stream.
+/// The airtime budget of a stream.
 pub(crate) trait Allowance {
-    /// Books a packet, or returns `false`. `place` counts the packets with bytes from 0; `None` is an acknowledgement.
+    /// Charges a packet to the budget, or returns `false` if it does not fit. `place` is the index of a data packet,
+    /// from 0, or `None` for an acknowledgement.
     fn spend(&mut self, place: Option<u64>, bytes: usize) -> bool;
 
     /// The time in ms for which the peer should send nothing.
@@ -45,21 +55,21 @@ pub(crate) trait Allowance {
 /// One side of a stream. It does no IO, and takes the monotonic time in ms.
 #[derive(Debug)]
 pub(crate) struct Packets {
-    /// The number of the last packet with bytes that this side has sent.
+    /// The sequence number of the last data packet sent.
     sent: u8,
-    /// The number of the last packet that this side has taken.
+    /// The sequence number of the last packet accepted from the peer.
     taken: u8,
     unsent: Vec<u8>,
-    /// Time at which `unsent` leaves if no packet is in flight. `None`: it is empty.
+    /// When `unsent` is due to be sent, provided that no packet is in flight. `None` if `unsent` is empty.
     send_at_ms: Option<u64>,
     flight: Option<Flight>,
     unread: Vec<u8>,
-    /// Time at which the peer gets an answer. `None`: none is owed.
+    /// When the next acknowledgement is due. `None` if there is nothing to acknowledge.
     answer_at_ms: Option<u64>,
     timer: Timer,
     /// The number of packets that the peer has acknowledged.
     delivered: u64,
-    /// Time before which no packet with bytes leaves, because one of the two sides lacks airtime.
+    /// No data packet is sent before this time, because one of the two sides lacks airtime.
     paused_until_ms: u64,
 }
 
@@ -70,6 +80,8 @@ struct Flight {
     /// Time of the last try.
     sent_ms: u64,
     tries: u32,
+    /// Whether the peer has sent nothing since the first try.
+    is_silent: bool,
 }
 
 /// The peer has not acknowledged a packet after [`TRIES_MAX`] tries.
@@ -92,7 +104,7 @@ impl Packets {
         }
     }
 
-    /// The number of bytes that [`write`](Self::write) takes now.
+    /// Returns the number of bytes that [`write`](Self::write) can accept now.
     pub(crate) fn room_bytes(&self) -> usize {
         PAYLOAD_BYTES_MAX - self.unsent.len()
     }
@@ -103,7 +115,7 @@ impl Packets {
         due(&mut self.send_at_ms, now_ms, self.unsent.len());
     }
 
-    /// Whether the peer has acknowledged all written bytes, and has its answer.
+    /// Returns whether the peer has acknowledged all written bytes, and this side has no acknowledgement left to send.
     pub(crate) fn is_idle(&self) -> bool {
         self.wake_ms().is_none()
     }
@@ -120,7 +132,7 @@ impl Packets {
         self.unread.drain(..bytes);
     }
 
-    /// Takes a packet of the peer. A malformed one is dropped.
+    /// Processes a packet from the peer. A malformed packet is dropped.
     pub(crate) fn receive(&mut self, now_ms: u64, packet: &[u8]) {
         let [number, acknowledged, bytes @ ..] = packet else {
             return;
@@ -130,10 +142,19 @@ impl Packets {
         }
         if let Some(flight) = self.flight.take_if(|_| *acknowledged == self.sent) {
             self.delivered += 1;
-            // The answer to a repeated packet may be that to any of its tries, so it measures nothing.
+            // Measure the round trip only without retransmissions: otherwise the acknowledgement could belong to any
+            // attempt.
             if flight.tries == 1 {
                 self.timer.measure(now_ms - flight.sent_ms);
             }
+        }
+        if let Some(flight) = &mut self.flight
+            && std::mem::take(&mut flight.is_silent)
+            && flight.tries > SILENT_TRIES_MAX
+        {
+            // The peer answered a probe, so retransmit the packet immediately.
+            flight.tries = SILENT_TRIES_MAX;
+            flight.sent_ms = now_ms.saturating_sub(self.timer.wait_ms);
         }
         if let ([minutes], 0 | 1) = (
             bytes,
@@ -153,7 +174,7 @@ impl Packets {
         due(&mut self.answer_at_ms, now_ms, bytes.len());
     }
 
-    /// The time at which [`poll`](Self::poll) has a packet. `None`: not before another input.
+    /// Returns when [`poll`](Self::poll) will next return a packet; `None` if nothing is scheduled.
     pub(crate) fn wake_ms(&self) -> Option<u64> {
         let next_ms = self.repeat_at_ms().or(self.send_at_ms);
         next_ms
@@ -163,7 +184,8 @@ impl Packets {
             .min()
     }
 
-    /// The packet that is due. Each packet also answers the peer. A packet that waits for airtime uses none of its tries.
+    /// Returns the packet that is due. Each packet also carries an acknowledgement. Waiting for airtime does not count
+    /// as a transmission attempt.
     pub(crate) fn poll(
         &mut self,
         now_ms: u64,
@@ -191,7 +213,7 @@ impl Packets {
         Ok(Some(answer))
     }
 
-    /// A new or a repeated packet with bytes. `None`: none may leave now.
+    /// Returns a new or retransmitted data packet; `None` if no data packet may be sent now.
     fn next_try(
         &mut self,
         now_ms: u64,
@@ -200,8 +222,10 @@ impl Packets {
         if now_ms < self.paused_until_ms.max(self.repeat_at_ms().unwrap_or(0)) {
             return Ok(None);
         }
+        let is_silent = self.flight.as_ref().is_none_or(|flight| flight.is_silent);
         let bytes = match &self.flight {
             Some(flight) if flight.tries == TRIES_MAX => return Err(Unanswered),
+            Some(flight) if is_silent && flight.tries >= SILENT_TRIES_MAX => 1,
             Some(flight) => flight.bytes.len(),
             None if self.unsent.is_empty() => return Ok(None),
             None => self.unsent.len(),
@@ -224,7 +248,11 @@ impl Packets {
             bytes,
             sent_ms: now_ms,
             tries,
+            is_silent,
         });
+        if is_silent && tries > SILENT_TRIES_MAX {
+            return Ok(Some(vec![self.sent.wrapping_sub(1), self.taken, 0]));
+        }
         Ok(Some([&[self.sent, self.taken], &flight.bytes[..]].concat()))
     }
 
@@ -233,7 +261,7 @@ impl Packets {
     }
 }
 
-/// Sets a deadline for a packet of this size, unless it is earlier already.
+/// Sets a deadline for a packet of this size, unless an earlier deadline is already set.
 fn due(at_ms: &mut Option<u64>, now_ms: u64, bytes: usize) {
     let latest_ms = match bytes {
         PAYLOAD_BYTES_MAX => now_ms,
@@ -283,7 +311,7 @@ impl Timer {
 mod tests {
     use super::*;
 
-    /// Allows every packet, and asks the peer for a pause of so many ms.
+    /// Allows every packet, and asks the peer for a pause of this many ms.
     struct Pause(u64);
 
     impl Allowance for Pause {
@@ -344,6 +372,20 @@ mod tests {
         }
         assert_eq!(tries_s, [0, 12, 36, 84, 180, 300, 420, 540]);
         assert_eq!(near.poll(660_000, &mut Pause(0)), Err(Unanswered));
+    }
+
+    #[test]
+    fn a_silent_peer_gets_probes_and_the_packet_when_it_answers() {
+        let mut near = Packets::new(0);
+        let mut far = Packets::new(0);
+        near.write(0, &[7; PAYLOAD_BYTES_MAX]);
+        let poll = |side: &mut Packets, at_ms| side.poll(at_ms, &mut Pause(0)).unwrap().unwrap();
+        let tries = [0, 1_000, 3_000, 7_000].map(|at_ms| poll(&mut near, at_ms));
+        assert_eq!(tries.each_ref().map(Vec::len), [431, 431, 3, 3]);
+        far.receive(8_000, &tries[3]);
+        near.receive(8_050, &poll(&mut far, 8_050));
+        far.receive(8_050, &poll(&mut near, 8_050));
+        assert_eq!(far.unread(), [7; PAYLOAD_BYTES_MAX]);
     }
 
     #[test]

@@ -18,7 +18,7 @@ const PIPE_BYTES: usize = 4 << 10;
 /// Maximum time in ms for which the last bytes of a dropped channel are sent.
 const LINGER_MS_MAX: u64 = 2_000;
 
-/// Makes a channel. Its task ends soon after the channel or the link.
+/// Creates a channel over a link. The background task stops soon after the channel or the link closes.
 pub(crate) fn channel(link: MeshLink, peer: String, meter: &Meter) -> Box<dyn Channel> {
     let (near, far) = tokio::io::duplex(PIPE_BYTES);
     let (is_held, dropped) = oneshot::channel::<()>();
@@ -67,7 +67,7 @@ async fn pump(
                 Ok(bytes @ 1..) => packets.write(now_ms(), &buffer[..bytes]),
                 _ => has_writer = false,
             },
-            // If the channel is dropped, nobody reads these bytes.
+            // If the channel is dropped, these bytes are never read.
             written = writer.write(packets.unread()), if !packets.unread().is_empty() => {
                 packets.consume(written.unwrap_or(packets.unread().len()));
             }
@@ -75,7 +75,7 @@ async fn pump(
                 Some(packet) => {
                     let delivered = packets.delivered();
                     packets.receive(now_ms(), &packet);
-                    // A full packet that waits behind the acknowledged one is part of a long transfer.
+                    // If a full packet is waiting behind the acknowledged packet, a long transfer is in progress.
                     if packets.delivered() > delivered && packets.room_bytes() == 0 {
                         advance.note_bytes();
                     }

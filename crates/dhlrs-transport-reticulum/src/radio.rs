@@ -1,4 +1,4 @@
-//! A radio in memory, for tests and for figures.
+//! A simulated in-memory radio, for tests and measurements.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,22 +12,23 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
-/// Maximum number of packets that wait for the air, and for each antenna. Further ones are lost.
+/// The maximum number of packets in the transmit queue, and in each antenna's receive queue. Further packets are lost.
 const QUEUE_PACKETS_MAX: usize = 256;
 
 /// Maximum number of stacks that wait to be started.
 const STARTS_MAX: usize = 64;
 
-/// Makes the future of a Reticulum stack.
+/// Creates the future that runs a Reticulum stack.
 pub(crate) type Start = Box<dyn FnOnce() -> LocalBoxFuture<'static, ()> + Send>;
 
-/// One frequency that all its [`Station`]s share. It carries one packet at a time, without collisions.
+/// A simulated radio frequency, shared by all its [`Station`]s. It carries one packet at a time, without collisions.
 ///
-/// It takes its time from tokio, so with a paused clock a day passes in a second. The front page of this crate has an example.
+/// The radio uses tokio's clock, so with a paused clock a simulated day takes about a second. See the crate
+/// documentation for an example.
 #[derive(Clone, Debug)]
 pub struct Radio(Arc<Shared>);
 
-/// The options of a [`Radio`]. By default it has no delay and no loss.
+/// The options of a [`Radio`]. By default the radio has no delay and no loss.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct RadioBuilder {
@@ -36,7 +37,7 @@ pub struct RadioBuilder {
     seed: u64,
 }
 
-/// The place of one node, as its `rnsd` would be. A new station is in range.
+/// One node's attachment to the radio, in the role of its `rnsd`. A new station is in range.
 #[derive(Clone, Debug)]
 pub struct Station {
     shared: Arc<Shared>,
@@ -50,7 +51,7 @@ struct StationState {
     sent_bytes: AtomicU64,
 }
 
-/// The work of a [`Radio`]. Its packets move only during [`carry`](Self::carry).
+/// The driver of a [`Radio`]. Packets are delivered only during [`carry`](Self::carry).
 pub struct Air {
     options: RadioBuilder,
     antennas: Arc<Antennas>,
@@ -69,7 +70,7 @@ struct Shared {
     built: Instant,
 }
 
-/// For each antenna its inbox, and its station.
+/// The inbox and the station of each antenna.
 #[derive(Debug, Default)]
 struct Antennas(Mutex<BTreeMap<u64, Ear>>);
 
@@ -86,7 +87,7 @@ pub(crate) struct Antenna {
 }
 
 impl Radio {
-    /// Begins to describe a radio.
+    /// Returns a builder for configuring a radio.
     pub fn builder() -> RadioBuilder {
         RadioBuilder::default()
     }
@@ -100,8 +101,8 @@ impl Radio {
         }
     }
 
-    /// The bytes that all stations have transmitted, with Reticulum's headers and with the packets that no station has
-    /// heard.
+    /// Returns the total bytes transmitted by all stations, including Reticulum's headers and packets that no station
+    /// received.
     #[must_use]
     pub fn sent_bytes(&self) -> u64 {
         self.0.sent_bytes.load(Relaxed)
@@ -109,19 +110,19 @@ impl Radio {
 }
 
 impl RadioBuilder {
-    /// The rate of the frequency, at least 1.
+    /// Sets the data rate in bit/s. The minimum is 1.
     pub fn bit_per_s(mut self, rate: u64) -> Self {
         self.bit_per_s = Some(rate.max(1));
         self
     }
 
-    /// The chance that a receiver misses a packet. `seed` decides which ones.
+    /// Sets the probability, in percent, that a receiver misses a packet. `seed` determines which packets are lost.
     pub fn loss_percent(mut self, percent: u8, seed: u64) -> Self {
         (self.loss_percent, self.seed) = (percent, seed);
         self
     }
 
-    /// Makes the radio.
+    /// Builds the radio and its driver.
     #[must_use]
     pub fn build(self) -> (Radio, Air) {
         let (to_air, packets) = mpsc::channel(QUEUE_PACKETS_MAX);
@@ -147,12 +148,13 @@ impl RadioBuilder {
 }
 
 impl Station {
-    /// A station that is out of range hears nothing, and no station hears it.
+    /// Moves the station into or out of range. A station out of range can neither receive nor be received.
     pub fn set_in_range(&self, is_in_range: bool) {
         self.state.is_away.store(!is_in_range, Relaxed);
     }
 
-    /// Only stations of one area hear each other. A new station is in area 0. All areas share the airtime.
+    /// Moves the station to an area. Only stations in the same area hear each other. A new station is in area 0. All
+    /// areas share the airtime.
     pub fn move_to(&self, area: u64) {
         self.state.area.store(area, Relaxed);
     }
@@ -168,7 +170,7 @@ impl Station {
         u64::try_from(self.shared.built.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Lets the [`Air`] run a stack. If that is gone, the stack is dropped.
+    /// Lets the [`Air`] run a stack. If the `Air` no longer exists, the stack is dropped.
     pub(crate) async fn host(&self, start: Start) {
         let _ = self.shared.starts.send(start).await;
     }

@@ -1,8 +1,10 @@
-//! The Reticulum stack. Only this module names `personal-rns`.
+//! The Reticulum stack. Only this module uses `personal-rns`.
 
 mod endpoint;
+mod header;
 mod identity;
 mod interfaces;
+mod keepalives;
 mod link;
 mod metered;
 mod switch;

@@ -22,14 +22,14 @@ use crate::{
 
 /// The transport for `rns://HOST:PORT/ADDRESS`.
 ///
-/// HOST:PORT names this side's own `rnsd`. ADDRESS is the destination hash of the listening node, in 32 hex digits. `listen`
-/// takes this transport's own address, or none.
+/// HOST:PORT is the address of this side's own `rnsd`. ADDRESS is the destination hash of the listening node, in 32 hex
+/// digits. For `listen`, ADDRESS must be this transport's own address, or be omitted.
 ///
 /// `?budget=5kB/h` on any URL bounds the bytes of all channels and listeners of this transport together.
 #[derive(Clone, Debug)]
 pub struct ReticulumTransport {
     identity: MeshIdentity,
-    /// `None`: URLs name an `rnsd`.
+    /// The simulated station to use. `None`: use the `rnsd` in each URL.
     station: Option<Station>,
     listening: Listening,
     meter: Meter,
@@ -37,14 +37,14 @@ pub struct ReticulumTransport {
     joined: Arc<Mutex<BTreeMap<TransportUrl, Membership>>>,
 }
 
-/// The card that a listener announces, and the queue for the cards of others.
+/// The card that a listener announces, and the queue for the cards of other nodes.
 type Membership = (Vec<u8>, mpsc::Sender<Announce>);
 
-/// The meshes at which a listener or one of its channels lives.
+/// The meshes in which a listener, or a channel that it accepted, is still open.
 type Listening = Arc<Mutex<BTreeSet<String>>>;
 
 impl ReticulumTransport {
-    /// A transport whose address follows from 32 secret bytes, such as the secret key of its node.
+    /// Creates a transport whose address is derived from 32 secret bytes, such as the secret key of its node.
     #[must_use]
     pub fn new(secret: &[u8; 32]) -> Self {
         Self {
@@ -56,7 +56,7 @@ impl ReticulumTransport {
         }
     }
 
-    /// Uses a station of the radio in memory instead of `rnsd`. URLs are then `rns://radio/ADDRESS`.
+    /// Uses a station of the simulated radio instead of `rnsd`. URLs are then `rns://radio/ADDRESS`.
     #[must_use]
     pub fn on(mut self, station: Station) -> Self {
         self.station = Some(station);
@@ -75,7 +75,7 @@ impl ReticulumTransport {
         self.identity.address(MeshService::NODE)
     }
 
-    /// The mesh of a URL, and its address if it has one.
+    /// Returns the mesh of a URL, and its address if it has one.
     fn parse(&self, url: &TransportUrl) -> Result<(Mesh, Option<MeshAddress>), TransportError> {
         if url.scheme() != "rns" {
             return Err(misspelt(url));
@@ -121,7 +121,7 @@ impl Transport for ReticulumTransport {
         let own = self.address();
         if address.is_some_and(|address| address != own) {
             let detail = format!(
-                "{url}: the address of this node follows from its key, and is {own}; listen at {mesh}"
+                "{url}: the address of this node is derived from its key, and is {own}; listen at {mesh}"
             );
             return Err(TransportError::new(TransportErrorKind::BadUrl, detail));
         }
@@ -193,7 +193,7 @@ struct NodeListener {
     url: TransportUrl,
     mesh: Mesh,
     links: MeshListener,
-    /// `None`: the node has joined no mesh.
+    /// The queue for received announces; `None` if the node has not joined a mesh.
     announces: Option<mpsc::Sender<Announce>>,
 }
 
@@ -233,14 +233,15 @@ impl Listener for NodeListener {
             }
         };
         let link = link.ok_or_else(|| {
-            let detail = format!("{}: the listener has ended", self.url);
+            let detail = format!("{}: the listener has stopped", self.url);
             TransportError::new(TransportErrorKind::Closed, detail)
         })?;
         Ok(pump::channel(link, self.url.to_string(), &self.mesh.meter))
     }
 }
 
-/// The right to answer for this transport's address in one mesh. Two endpoints with one address would both answer.
+/// The exclusive right to answer for this transport's address in one mesh. Two endpoints with one address would both
+/// answer.
 struct Claim {
     listening: Listening,
     mesh: String,

@@ -19,7 +19,7 @@
 //!
 //! Each side sends the 8 bytes `dhlrstcp`. The frames of a [`StreamChannel`](dhlrs_transport::StreamChannel) follow.
 //!
-//! The transport has no TLS. Between machines, the link's seal encrypts the frames.
+//! The transport has no TLS. Between machines, link encryption protects the frames.
 
 mod transport;
 

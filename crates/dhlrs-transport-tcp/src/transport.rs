@@ -12,24 +12,24 @@ use TransportErrorKind::{BadUrl, Unavailable, WrongProtocol};
 
 const GREETING: &[u8; 8] = b"dhlrstcp";
 
-/// The first byte of a TLS alert, with which a server answers anything but TLS.
+/// The first byte of a TLS alert, which a TLS server sends in response to non-TLS input.
 const TLS_ALERT: u8 = 0x15;
-/// The first byte of a TLS client.
+/// The first byte that a TLS client sends.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// Connects to and listens at `tcp://HOST:PORT`. To listen at port 0 takes a free port, and the listener says which.
+/// Connects to and listens at `tcp://HOST:PORT`. Listening on port 0 picks a free port, which the listener reports.
 #[derive(Clone, Debug, Default)]
 pub struct TcpTransport {
     limits: PortLimits,
 }
 
 impl TcpTransport {
-    /// A transport whose listeners hold up to 1,024 connections, and whose attempts take up to 10 s.
+    /// Creates a transport with a limit of 1,024 connections per listener, and a connection timeout of 10 s.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Lets each listener serve so many links. `None` changes nothing.
+    /// Sizes each listener's limits for this many links. `None` keeps the current limits.
     #[doc(hidden)]
     #[must_use]
     pub fn for_links(mut self, links: Option<usize>) -> Self {
@@ -69,7 +69,7 @@ async fn greet(mut stream: TcpStream, peer: String) -> Result<StreamChannel, Tra
         let mut first = (&mut stream).take(GREETING.len() as u64);
         first.read_to_end(&mut theirs).await
     };
-    // The bytes that have come say more than the error after them.
+    // The bytes received are more informative than the error that follows them.
     let _ = exchanged.await;
     let (kind, why) = match theirs.as_slice() {
         all if all == GREETING => {
@@ -78,24 +78,27 @@ async fn greet(mut stream: TcpStream, peer: String) -> Result<StreamChannel, Tra
         }
         part if GREETING.starts_with(part) => (
             Unavailable,
-            "it hung up during the greeting; it may have too many connections",
+            "the peer hung up during the greeting; it may have too many connections",
         ),
         [b'H', b'T', b'T', b'P', ..] => (
             WrongProtocol,
-            "it answers with HTTP, as a WebSocket port does: write ws:// in place of tcp://",
+            "the server answers with HTTP, as a WebSocket port does: write ws:// in place of tcp://",
         ),
         [b'G', b'E', b'T', b' ', ..] => (
             WrongProtocol,
-            "it sent an HTTP request; it should connect to tcp://",
+            "the client sent an HTTP request; it should connect to tcp://",
         ),
-        [TLS_HANDSHAKE, ..] => (WrongProtocol, "it speaks TLS; it should connect to tcp://"),
+        [TLS_HANDSHAKE, ..] => (
+            WrongProtocol,
+            "the client uses TLS; it should connect to tcp://",
+        ),
         [TLS_ALERT, ..] => (
             WrongProtocol,
-            "it answers with TLS, as a secure WebSocket port does: write wss:// in place of tcp://",
+            "the server answers with TLS, as a secure WebSocket port does: write wss:// in place of tcp://",
         ),
         _ => (
             WrongProtocol,
-            "it does not speak the protocol of tcp://: is the port right?",
+            "the peer does not speak the tcp:// protocol: is the port right?",
         ),
     };
     Err(TransportError::new(kind, format!("{peer}: {why}")))

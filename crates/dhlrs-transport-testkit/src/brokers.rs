@@ -1,7 +1,7 @@
 //! NATS, Redis and Kafka servers for tests.
 //!
-//! `cargo xtask brokers up` starts them. Where a broker is absent, its tests are skipped and say so;
-//! if `DHLRS_REQUIRE` lists it, they fail.
+//! `cargo xtask brokers up` starts the servers. If a broker is absent, its tests are skipped with a message. They fail
+//! instead if `DHLRS_REQUIRE` lists that broker.
 //!
 //! ```no_run
 //! use dhlrs_transport_testkit::brokers::Broker;
@@ -25,10 +25,10 @@ use tempfile::TempDir;
 
 use crate::BrokerFaults;
 
-/// The folder with the remembered data.
+/// The directory for the saved copy of the broker's data.
 const COPY: &str = "copy";
 
-/// A broker that all tests share. They use names of their own there, and change no settings.
+/// A broker that all tests share. Each test must use unique names, and must not change any settings.
 #[derive(Clone, Debug)]
 pub struct Broker {
     setup: Setup,
@@ -36,12 +36,12 @@ pub struct Broker {
     home: Home,
 }
 
-/// A broker for one test, which may do to it what [`BrokerFaults`] lists. It ends when this is dropped.
+/// A broker for one test, which may inject [`BrokerFaults`]. The broker is stopped on drop.
 #[derive(Debug)]
 pub struct PrivateBroker {
     endpoint: Endpoint,
     server: Arc<Mutex<Server>>,
-    // The last field, because the server writes there until it is dropped.
+    // This field must be dropped last, because the server writes to the directory until the server is dropped.
     folder: TempDir,
 }
 
@@ -71,7 +71,7 @@ impl Broker {
         Self::find(Setup::Kafka, false)
     }
 
-    /// Kafka with TLS and a password, by SCRAM-SHA-512.
+    /// Kafka with TLS and a password, using SCRAM-SHA-512.
     pub fn kafka_tls() -> Option<Self> {
         Self::find(Setup::Kafka, true)
     }
@@ -96,12 +96,12 @@ impl Broker {
         None
     }
 
-    /// `SCHEME://HOST:PORT`.
+    /// Returns the broker's URL, `SCHEME://HOST:PORT`.
     pub fn url(&self) -> &str {
         &self.endpoint.url
     }
 
-    /// The user name. `None`: the broker asks for none.
+    /// Returns the user name; `None` if the broker requires no login.
     pub fn user(&self) -> Option<&str> {
         self.endpoint.user.as_deref()
     }
@@ -135,12 +135,12 @@ impl Broker {
 }
 
 impl PrivateBroker {
-    /// `SCHEME://HOST:PORT`. It stays the same when the broker is started again.
+    /// Returns the broker's URL, `SCHEME://HOST:PORT`. The URL does not change when the broker restarts.
     pub fn url(&self) -> &str {
         &self.endpoint.url
     }
 
-    /// The user name. `None`: the broker asks for none.
+    /// Returns the user name; `None` if the broker requires no login.
     pub fn user(&self) -> Option<&str> {
         self.endpoint.user.as_deref()
     }
@@ -155,7 +155,7 @@ impl PrivateBroker {
         self.endpoint.ca.as_deref()
     }
 
-    /// Servers take seconds to start and stop, while the test's other futures go on.
+    /// Changes the server's state without blocking the test's other futures. Servers take seconds to start and stop.
     async fn change(
         &self,
         change: impl FnOnce(&mut Server) -> Result<(), BrokerError> + Send + 'static,

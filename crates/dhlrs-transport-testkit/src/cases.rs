@@ -1,4 +1,4 @@
-//! The cases, by what they are about.
+//! The test cases, grouped by subject.
 
 mod cancel;
 mod close;

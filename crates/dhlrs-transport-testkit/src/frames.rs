@@ -1,4 +1,4 @@
-//! Frames that say which one they are, and whether they are whole.
+//! Numbered frames whose integrity can be checked.
 
 use bytes::Bytes;
 use dhlrs_process_testkit::Random;
@@ -6,14 +6,14 @@ use dhlrs_transport::{Channel, Received, TransportErrorKind};
 
 const NUMBER_BYTES: usize = 8;
 
-/// Frame `number` of `bytes` bytes, at least eight.
+/// Builds the frame with this number. Its size is `bytes`, but at least eight bytes.
 pub(crate) fn numbered(number: u64, bytes: usize) -> Bytes {
     let mut frame = vec![filler(number); bytes.max(NUMBER_BYTES)];
     frame[..NUMBER_BYTES].copy_from_slice(&number.to_le_bytes());
     frame.into()
 }
 
-/// The number of a frame that [`numbered`] made and nobody touched.
+/// Returns the number of an unmodified frame from [`numbered`].
 #[track_caller]
 pub(crate) fn number(frame: &[u8]) -> u64 {
     let (number, rest) = frame.split_first_chunk().expect("a numbered frame");
@@ -40,7 +40,7 @@ pub(crate) async fn next_number(channel: &dyn Channel) -> u64 {
     number(&next(channel).await)
 }
 
-/// The numbers of all frames up to the clean end of the channel.
+/// Returns the numbers of all frames up to the clean end of the channel.
 pub(crate) async fn numbers_to_the_end(channel: &dyn Channel) -> Vec<u64> {
     let mut numbers = Vec::new();
     loop {
@@ -53,7 +53,7 @@ pub(crate) async fn numbers_to_the_end(channel: &dyn Channel) -> Vec<u64> {
     }
 }
 
-/// Random bytes that follow from a seed.
+/// Returns pseudo-random bytes generated from a seed.
 pub(crate) fn noise(seed: u64, bytes: usize) -> Vec<u8> {
     Random::new(seed).bytes(bytes)
 }

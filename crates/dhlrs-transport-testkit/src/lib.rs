@@ -1,4 +1,4 @@
-//! The suite that every transport passes, one line for each.
+//! The conformance suite for transports. One macro call runs it against a transport.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -12,21 +12,20 @@
 //!     Pair { near: Arc::new(near), far: Arc::new(far), url: "memory://far".parse().unwrap() }
 //! }
 //!
-//! // In a test file: makes one `#[test]` for each case.
+//! // In a test file, this generates one `#[test]` for each case.
 //! conformance!(pair);
 //! ```
 //!
-//! [`conformance!`] holds for every point-to-point transport, [`conformance_tcp!`] for one that
-//! listens at a TCP port, [`conformance_tls!`] for one that does so over TLS.
+//! [`conformance!`] applies to every point-to-point transport, [`conformance_tcp!`] to transports that listen on a TCP
+//! port, and [`conformance_tls!`] to transports that listen with TLS.
 //!
-//! [`conformance_topic!`] holds for the topics of every broker. Its cases also stop, kill and roll
-//! back the broker where a [`TopicSite`] has [`BrokerFaults`]; a [`ServerProcess`] has them.
+//! [`conformance_topic!`] applies to the topics of every broker. If the [`TopicSite`] provides [`BrokerFaults`], as a
+//! [`ServerProcess`] does, the cases also stop, kill and roll back the broker.
 //!
-//! A case that asks for something the channel's capability does not declare does not apply, and
-//! says so. A transport that promises nothing would therefore pass: pin the capability in a test
-//! beside this one.
+//! A case that needs a guarantee which the channel does not declare is skipped with a message. A transport that
+//! declares no guarantees would therefore pass, so assert its capability in a separate test.
 //!
-//! No case asserts on how long anything takes; one that hangs fails after [`HANG_MS`].
+//! No case asserts on timing. A case that hangs fails after [`HANG_MS`].
 #![expect(
     clippy::expect_used,
     clippy::panic,

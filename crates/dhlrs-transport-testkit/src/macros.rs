@@ -1,7 +1,7 @@
-//! The lines that a transport's tests consist of.
+//! The macros that generate a transport's tests.
 
-/// Judges a transport. Takes a `fn() -> Pair` that gives fresh transports each time, or a `fn() -> Option<Pair>` that gives
-/// `None` if the broker is absent.
+/// Tests a transport. Takes a `fn() -> Pair` that returns fresh transports each time, or a `fn() -> Option<Pair>` that
+/// returns `None` if the broker is absent.
 #[macro_export]
 macro_rules! conformance {
     ($pair:expr) => {
@@ -37,8 +37,7 @@ macro_rules! conformance {
     };
 }
 
-/// Judges how a transport that listens at a TCP port takes what is not its protocol. Takes a
-/// `fn() -> Pair`.
+/// Tests how a transport that listens on a TCP port handles foreign protocols. Takes a `fn() -> Pair`.
 #[macro_export]
 macro_rules! conformance_tcp {
     ($pair:expr) => {
@@ -50,8 +49,8 @@ macro_rules! conformance_tcp {
     };
 }
 
-/// Judges a transport's TLS. Takes a `fn(&TlsMaterial) -> Pair` that gives the server its
-/// certificate and the client its CA.
+/// Tests a transport's TLS. Takes a `fn(&TlsMaterial) -> Pair` that gives the server its certificate and the client its
+/// CA.
 #[macro_export]
 macro_rules! conformance_tls {
     ($pair:expr) => {
@@ -65,8 +64,8 @@ macro_rules! conformance_tls {
     };
 }
 
-/// Judges the topics of a broker. Takes a `fn() -> Option<TopicSite>` that gives a new topic each
-/// time, or `None` if the broker is absent.
+/// Tests the topics of a broker. Takes a `fn() -> Option<TopicSite>` that returns a new topic each time, or `None` if
+/// the broker is absent.
 #[macro_export]
 macro_rules! conformance_topic {
     ($site:expr) => {
@@ -96,7 +95,7 @@ macro_rules! conformance_topic {
     };
 }
 
-/// Judges topics whose client library has one connection to one server. Takes the function of
+/// Tests topics whose client library has one connection to one server. Takes the same function as
 /// [`conformance_topic!`].
 #[macro_export]
 macro_rules! conformance_topic_connection {

@@ -1,4 +1,4 @@
-//! What a case works with.
+//! The fixtures of a test case.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -6,14 +6,14 @@ use std::time::UNIX_EPOCH;
 
 use dhlrs_transport::{Channel, Listener, Transport, TransportUrl};
 
-/// Two transports that can reach each other, in the hands of one case.
+/// Two transports that can reach each other, for use by one test case.
 #[derive(Clone)]
 pub struct Pair {
-    /// Connects.
+    /// The transport that connects.
     pub near: Arc<dyn Transport>,
-    /// Listens.
+    /// The transport that listens.
     pub far: Arc<dyn Transport>,
-    /// Where `far` listens: a place of this pair's own, or port 0.
+    /// Where `far` listens: an address unique to this pair, or port 0.
     pub url: TransportUrl,
 }
 
@@ -26,7 +26,7 @@ pub(crate) struct Site {
 pub(crate) type Ends = (Box<dyn Channel>, Box<dyn Channel>);
 
 impl Pair {
-    /// A pair at a broker, in a realm of its own. `server` is `SCHEME://HOST[:PORT]`.
+    /// Creates a pair that communicates through a broker, in a unique realm. `server` is `SCHEME://HOST[:PORT]`.
     pub fn at_broker(transport: impl Transport + 'static, server: &str) -> Self {
         let transport: Arc<dyn Transport> = Arc::new(transport);
         Self {
@@ -66,7 +66,7 @@ impl Site {
     }
 }
 
-/// A realm that no other test uses, in this process or in an earlier one.
+/// Returns a realm that no other test uses, in this process or in an earlier test run.
 #[doc(hidden)]
 pub fn realm() -> String {
     static REALMS: AtomicU32 = AtomicU32::new(0);

@@ -1,4 +1,4 @@
-//! What a node does at a broker, for users who may do nothing else.
+//! The broker operations that a node needs, for testing users with minimal permissions.
 
 use bytes::Bytes;
 use dhlrs_transport::{Look, ReadFrom, Reading, Record, Topic};
@@ -6,7 +6,7 @@ use dhlrs_transport::{Look, ReadFrom, Reading, Record, Topic};
 use crate::Pair;
 use crate::frames::{next_number, numbered};
 
-/// Uses a new topic in each way that a node does. Panics if the user lacks a right.
+/// Uses a new topic in each way that a node does. Panics if the user lacks a permission.
 pub async fn uses_all_rights(topic: &dyn Topic) {
     let record = Record {
         key: Some("a".to_owned()),
@@ -26,12 +26,12 @@ pub async fn uses_all_rights(topic: &dyn Topic) {
     ] {
         let reading = records.next().await.unwrap();
         assert!(matches!(reading, Reading::Record { .. }), "{reading:?}");
-        // The end is asked for when nothing more comes.
+        // Read to the end: the reader makes an additional request when no more records arrive.
         assert!(matches!(records.next().await.unwrap(), Reading::End));
     }
 }
 
-/// Listens, connects, and sends a frame in each direction. Panics if the user lacks a right.
+/// Listens, connects, and sends a frame in each direction. Panics if the user lacks a permission.
 pub async fn links_both_ways(pair: Pair) {
     let (_site, (near, far)) = pair.connected().await;
     for (number, from, to) in [(1, &near, &far), (2, &far, &near)] {

@@ -7,18 +7,18 @@ use dhlrs_transport::{Channel, Medium};
 
 use crate::{Pair, TlsMaterial, TopicSite};
 
-/// A case that takes longer than this hangs, and fails. In milliseconds. On a busy machine, Kafka
-/// takes 20 s to start, and one case starts it three times.
+/// The timeout in ms after which a case is considered hung, and fails. On a busy machine, Kafka takes 20 s to start,
+/// and one case starts Kafka three times.
 pub const HANG_MS: u64 = 180_000;
 
-/// The environment variable that says how many messages the cases of volume send: 1000000 for a
-/// night, 100000 if it is not set.
+/// The environment variable that sets how many messages the volume cases send: 1000000 for an overnight run, 100000 if
+/// it is not set.
 pub const MESSAGES_VARIABLE: &str = "DHLRS_CONFORMANCE_MESSAGES";
 
 const MESSAGES: u64 = 100_000;
 
-/// The environment variable that says how many records each writer of a topic appends: 10000 before
-/// a release, 500 if it is not set.
+/// The environment variable that sets how many records each writer of a topic appends: 10000 before a release, 500 if
+/// it is not set.
 pub const RECORDS_VARIABLE: &str = "DHLRS_CONFORMANCE_RECORDS";
 
 const RECORDS: u64 = 500;
@@ -77,7 +77,8 @@ pub(crate) fn messages() -> u64 {
     from_environment(MESSAGES_VARIABLE, MESSAGES)
 }
 
-/// A number of frames or bytes for this channel. A slow one carries one small packet a round trip, and gets a 32nd.
+/// Scales a number of frames or bytes for this channel. A slow channel carries one small packet per round trip, and
+/// gets 1/32 of the usual volume.
 pub(crate) fn volume(channel: &dyn Channel, usual: u64) -> u64 {
     match channel.medium() {
         Medium::Slow => usual.div_ceil(32),
@@ -98,7 +99,7 @@ fn from_environment(variable: &str, default: u64) -> u64 {
     }
 }
 
-/// Whether the case goes on: the channel must be reliable and ordered for it.
+/// Whether the channel is reliable and ordered, as the case requires.
 pub(crate) fn is_lossless(case: &str, channel: &dyn Channel) -> bool {
     let capability = channel.capability();
     let missing = match (capability.reliable, capability.ordered) {

@@ -1,4 +1,4 @@
-//! A broker of one test: a process with its own data on a free port of this machine.
+//! A broker for one test: a process with its own data on a free port of this machine.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -16,22 +16,22 @@ use tempfile::TempDir;
 use crate::BrokerFaults;
 use crate::brokers::replace;
 
-/// The environment variable with the brokers whose tests must run, as `nats,redis,kafka`. Without
-/// it, a test whose broker is not installed is skipped.
+/// The environment variable that lists the required brokers, such as `nats,redis,kafka`. Tests of an unlisted broker
+/// are skipped if that broker is not installed.
 const REQUIRE_VARIABLE: &str = "DHLRS_REQUIRE";
 
 const READY_MS_MAX: u64 = 30_000;
 const POLL_MS: u64 = 5;
-/// Attempts to start on a free port, which another process may take first.
+/// The maximum number of attempts to start on a free port. Another process may take the port first.
 const PORTS_MAX: usize = 5;
 
 type MakeCommand = dyn Fn(u16, &Path) -> Command + Send + Sync;
 
-/// A server that a test starts and that ends with it.
+/// A server process that runs for the duration of one test.
 pub struct ServerProcess {
     command: Box<MakeCommand>,
     port: u16,
-    // A part of the line that the server logs when it takes connections.
+    // A part of the line that the server logs when it is ready to accept connections.
     ready: &'static str,
     // Has the file `log` and the directories `data` and, once a copy was taken, `copy`.
     directory: TempDir,
@@ -39,13 +39,12 @@ pub struct ServerProcess {
 }
 
 impl ServerProcess {
-    /// Starts the program that `command` makes from a free port of 127.0.0.1 and an empty
-    /// directory, and waits until it logs `ready`. `None` if it is not installed.
+    /// Starts a server, and waits until it logs `ready`. `command` builds the command line from a free port on
+    /// 127.0.0.1 and an empty directory. Returns `None` if the program is not installed.
     ///
     /// # Panics
     ///
-    /// If the server does not start, or if it is not installed and `DHLRS_REQUIRE` has
-    /// `broker`.
+    /// If the server does not start, or if it is not installed and `DHLRS_REQUIRE` lists `broker`.
     pub fn start_new(
         broker: &str,
         ready: &'static str,
@@ -74,7 +73,7 @@ impl ServerProcess {
         panic!("{broker} ended {PORTS_MAX} times while it started");
     }
 
-    /// The port of 127.0.0.1 at which it listens.
+    /// Returns the port on 127.0.0.1 at which the server listens.
     pub fn port(&self) -> u16 {
         self.port
     }
@@ -83,7 +82,7 @@ impl ServerProcess {
         self.directory.path().join("data")
     }
 
-    /// Returns whether the server takes connections; it has ended otherwise.
+    /// Starts the server. Returns `true` once it accepts connections, or `false` if it has exited.
     fn try_start(&self) -> io::Result<bool> {
         let log = self.directory.path().join("log");
         let file = fs::File::create(&log)?;
@@ -94,7 +93,7 @@ impl ServerProcess {
             if child.try_wait()?.is_some() {
                 return Ok(false);
             }
-            // A connection would prove less: another process may have taken the port.
+            // Check the log instead of connecting, because another process may have taken the port.
             if String::from_utf8_lossy(&fs::read(&log)?).contains(self.ready) {
                 *self.child.lock().expect("a child") = Some(child);
                 return Ok(true);
@@ -115,7 +114,7 @@ impl ServerProcess {
         let pid = Pid::from_child(child);
         kill_process(pid, signal).expect("a signal");
         if signal == Signal::STOP {
-            // Its threads may still answer a request until all of them have stopped.
+            // Wait until all of the server's threads have stopped. Until then, the server may still answer a request.
             waitpid(Some(pid), WaitOptions::UNTRACED).expect("its stop");
         }
     }

@@ -8,42 +8,41 @@ use dhlrs_transport::{
     Keeps, Position, ReadFrom, Reading, Record, Records, Topic, Transport, TransportUrl,
 };
 
-/// A topic that does not exist yet, in the hands of one case.
+/// A topic that does not exist yet, for use by one test case.
 #[derive(Clone)]
 pub struct TopicSite {
-    /// Opens the topic.
+    /// The transport that opens the topic.
     pub transport: Arc<dyn Transport>,
-    /// The topic of this case alone.
+    /// The URL of a topic that only this case uses.
     pub url: TransportUrl,
     /// Whether `append` checks `last`.
     pub checks_last: bool,
-    /// `None`: the test cannot stop the broker, and the cases that do so do not apply.
+    /// Fault injection for the broker. If `None`, the cases that stop the broker are skipped.
     pub faults: Option<Arc<dyn BrokerFaults>>,
 }
 
-/// What a case does to a broker. Each call returns when it is done; a started broker takes
-/// connections.
+/// Fault injection for a broker. Each call returns when it has taken effect; a started broker accepts connections.
 #[async_trait]
 pub trait BrokerFaults: Send + Sync {
-    /// Lets the broker shut down.
+    /// Shuts the broker down gracefully.
     async fn stop(&self);
 
-    /// Ends the broker without a warning, as SIGKILL does.
+    /// Kills the broker abruptly, as SIGKILL does.
     async fn kill(&self);
 
-    /// Starts the broker with the data that it left.
+    /// Restarts the broker with its existing data.
     async fn start(&self);
 
     /// Suspends the broker with all its connections, as SIGSTOP does.
     async fn pause(&self);
 
-    /// Lets a suspended broker go on.
+    /// Resumes a suspended broker.
     async fn resume(&self);
 
     /// Takes a copy of the broker's data.
     async fn remember(&self);
 
-    /// Restarts the broker with the data of that copy.
+    /// Restarts the broker with the data that `remember` saved.
     async fn roll_back(&self);
 }
 
@@ -61,7 +60,7 @@ impl TopicSite {
     }
 }
 
-/// Record `number` without key and headers.
+/// Builds the record with this number, without a key or headers.
 pub(crate) fn numbered(number: u64) -> Record {
     Record {
         body: Some(Bytes::from(number.to_string())),
@@ -84,7 +83,7 @@ pub(crate) async fn append(topic: &dyn Topic, numbers: impl IntoIterator<Item = 
         .expect("an acknowledgement")
 }
 
-/// The next record, past any end.
+/// Returns the next record, skipping any `Reading::End`.
 pub(crate) async fn next_record(records: &mut dyn Records) -> (Position, Record) {
     loop {
         match records.next().await.expect("a record") {
@@ -95,7 +94,7 @@ pub(crate) async fn next_record(records: &mut dyn Records) -> (Position, Record)
     }
 }
 
-/// Everything up to the end.
+/// Reads all items up to `Reading::End`.
 pub(crate) async fn rest(records: &mut dyn Records) -> Vec<Reading> {
     let mut found = Vec::new();
     loop {

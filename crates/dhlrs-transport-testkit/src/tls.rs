@@ -1,21 +1,21 @@
-//! Certificates that are made in the test that uses them.
+//! Certificates that are generated at test time.
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd,
 };
 
-/// What a pair needs for TLS, all in PEM.
+/// The TLS certificates and keys of a pair, all in PEM.
 #[derive(Clone, Debug)]
 pub struct TlsMaterial {
     /// The server's certificate.
     pub cert: String,
-    /// Its private key.
+    /// The server's private key.
     pub key: String,
     /// The CA that the client trusts.
     pub ca: String,
 }
 
-/// What is the matter with a certificate.
+/// A defect of a certificate.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Flaw {
     None,
@@ -26,12 +26,13 @@ pub(crate) enum Flaw {
 }
 
 impl TlsMaterial {
-    /// A certificate for `127.0.0.1`, `::1` and `localhost`, and the CA that it comes from.
+    /// Generates a certificate for `127.0.0.1`, `::1` and `localhost`, and the CA that signed it.
     pub fn new() -> Self {
         Self::with(Flaw::None)
     }
 
-    /// A CA that shows its own certificate as that of a server, as a line of `openssl` without extensions makes it.
+    /// Uses a self-signed CA certificate as the server certificate. A plain `openssl` command without extensions
+    /// produces such a certificate.
     pub fn self_signed_authority() -> Self {
         let names = ["127.0.0.1", "localhost"].map(str::to_owned);
         let mut params = CertificateParams::new(names).expect("names");

@@ -1,4 +1,4 @@
-//! The cases of topics, by their subjects.
+//! The test cases for topics, grouped by subject.
 
 mod append;
 mod content;

@@ -10,27 +10,26 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use crate::tls::Tls;
 use crate::{Pem, WebSocketTransport};
 
-/// Bytes of a frame at most, unless chosen otherwise.
+/// The default maximum frame size in bytes.
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// The default limit of a listener's open connections. Further clients are asked to retry later.
 pub const CONNECTIONS_MAX: usize = PortLimits::DEFAULT.connections_max;
 
-/// Handshakes that a listener has under way at most, unless chosen otherwise. For one more, a peer that
-/// has said nothing for two seconds gives way: the oldest one of the address that has the most. If there
-/// is none, the new one waits until a handshake has ended.
+/// The default limit on a listener's pending handshakes. At the limit, a peer that has been silent for two seconds is
+/// evicted: the oldest from the address with the most handshakes. If no peer can be evicted, the new connection waits
+/// until a handshake ends.
 pub const HANDSHAKES_MAX: usize = PortLimits::DEFAULT.handshakes_max;
 
-/// How long an attempt may take, from the name to the open channel, in milliseconds, unless chosen
-/// otherwise.
+/// The default timeout of a connection attempt in milliseconds, from name resolution until the channel is open.
 pub const HANDSHAKE_MS_MAX: u64 = PortLimits::DEFAULT.handshake_max.as_millis() as u64;
 
 const READ_BUFFER_BYTES: usize = 16 << 10;
 const WRITE_BUFFER_BYTES: usize = 64 << 10;
-// What a message's header takes, and the pong and the close that may stand in the buffer besides.
+// Room for a message header, plus a pong and a close frame that may also be in the buffer.
 const OVERHEAD_BYTES_MAX: usize = 1 << 10;
 
-/// Collects the options of a [`WebSocketTransport`].
+/// A builder for a [`WebSocketTransport`].
 #[derive(Clone, Debug, Default)]
 pub struct WebSocketBuilder {
     cert: Option<Pem>,
@@ -47,73 +46,73 @@ pub(crate) struct Limits {
 }
 
 impl WebSocketBuilder {
-    /// The certificate that a `wss://` listener shows, followed by those that lead to its CA.
+    /// Sets the certificate that a `wss://` listener presents, followed by any intermediate certificates.
     #[must_use]
     pub fn tls_cert(mut self, cert: Pem) -> Self {
         self.cert = Some(cert);
         self
     }
 
-    /// The private key of that certificate.
+    /// Sets the private key of the listener's certificate.
     #[must_use]
     pub fn tls_key(mut self, key: Pem) -> Self {
         self.key = Some(key);
         self
     }
 
-    /// The CAs that `wss://` connections trust, instead of those of the system.
+    /// Sets the CAs that `wss://` connections trust, instead of the system's CAs.
     #[must_use]
     pub fn tls_ca(mut self, ca: Pem) -> Self {
         self.ca = Some(ca);
         self
     }
 
-    /// Bytes of a frame at most, in both directions: [`FRAME_BYTES_MAX`].
+    /// Sets the maximum frame size in bytes, for both directions. The default is [`FRAME_BYTES_MAX`].
     #[must_use]
     pub fn frame_bytes_max(mut self, bytes: usize) -> Self {
         self.limits.frame_bytes_max = bytes;
         self
     }
 
-    /// How much a channel holds that is not written yet, before senders wait.
+    /// Sets the limits of each channel's send queue. Senders wait while the queue is full.
     #[must_use]
     pub fn queue(mut self, limits: QueueLimits) -> Self {
         self.limits.queue = limits;
         self
     }
 
-    /// Open connections of one listener: [`CONNECTIONS_MAX`].
+    /// Sets the maximum number of open connections per listener. The default is [`CONNECTIONS_MAX`].
     #[must_use]
     pub fn connections_max(mut self, connections: usize) -> Self {
         self.limits.port.connections_max = connections;
         self
     }
 
-    /// Handshakes of one listener at a time: [`HANDSHAKES_MAX`].
+    /// Sets the maximum number of concurrent handshakes per listener. The default is [`HANDSHAKES_MAX`].
     #[must_use]
     pub fn handshakes_max(mut self, handshakes: usize) -> Self {
         self.limits.port.handshakes_max = handshakes;
         self
     }
 
-    /// How long one attempt may take, on either side: [`HANDSHAKE_MS_MAX`].
+    /// Sets the timeout in ms for both outgoing and incoming connection attempts. The default is [`HANDSHAKE_MS_MAX`].
     #[must_use]
     pub fn handshake_ms_max(mut self, ms: u64) -> Self {
         self.limits.port.handshake_max = Duration::from_millis(ms);
         self
     }
 
-    /// Reads the files and checks that all fits together.
+    /// Reads the PEM files, validates the options and builds the transport.
     ///
     /// # Errors
     ///
-    /// `BadOptions`, which names the option.
+    /// Returns `BadOptions`, with the name of the invalid option.
     pub fn build(self) -> Result<WebSocketTransport, TransportError> {
         let (frame_bytes_max, port) = (self.limits.frame_bytes_max, self.limits.port);
         if frame_bytes_max == 0 || port.connections_max == 0 || port.handshakes_max == 0 {
             return Err(TransportError::new(
                 TransportErrorKind::BadOptions,
-                "frame_bytes_max, connections_max and handshakes_max are at least 1",
+                "frame_bytes_max, connections_max and handshakes_max must be at least 1",
             ));
         }
         let tls = Tls::new(self.cert.as_ref(), self.key.as_ref(), self.ca.as_ref())?;

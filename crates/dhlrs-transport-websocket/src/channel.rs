@@ -24,21 +24,22 @@ use crate::builder::Limits;
 use crate::error::{channel_failed, close_frame, fault};
 use crate::socket::Socket;
 
-/// Frames written before their receipts resolve together, at most.
+/// The maximum number of frames written in one batch. Their receipts resolve together.
 const BATCH_FRAMES_MAX: usize = 64;
 
-/// How long a receiver tries to confirm that the peer has closed, in milliseconds. The answer
-/// stands behind all that the peer has not read yet.
+/// How long a receiver tries to acknowledge the peer's close frame, in milliseconds. The acknowledgement is queued
+/// behind all data that the peer has not read yet.
 const CLOSE_CONFIRM_MS_MAX: u64 = 10_000;
 
-/// How long a receiver tries to tell the peer why it is turned away, in milliseconds.
+/// The timeout for sending a rejected peer the reason for the rejection, in milliseconds.
 pub(crate) const CLOSE_REPLY_MS_MAX: u64 = 1_000;
 
-/// What is read and thrown away meanwhile, at most: a peer that is still writing hears nothing
-/// before it is done.
+/// The maximum number of bytes to read and discard while closing. A peer that is still writing reads nothing until it
+/// has finished.
 pub(crate) const DISCARDED_BYTES_MAX: usize = 4 << 20;
 
-/// Longer frames go through the queue, where they cost their sender no time.
+/// The size limit for writing directly from the sender's thread. Larger frames are queued, so that they do not delay
+/// the sender.
 const NOW_BYTES_MAX: usize = 64 << 10;
 
 /// Up to this size a received frame is copied, because it would otherwise keep the whole read
@@ -50,8 +51,8 @@ pub(crate) struct WebSocketChannel<S> {
     medium: Medium,
     pub(crate) is_proxied: bool,
     capability: ChannelProperties,
-    // Turns true when this side closes, so that a waiting receiver makes way. Goes before the outbox: the writer tells by it
-    // whether the channel was closed or dropped.
+    // Turns true when this side closes, so that a waiting receiver stops waiting and releases the inbox. Dropped before
+    // the outbox, because the writer uses this flag to determine whether the channel was closed or dropped.
     closing: watch::Sender<bool>,
     outbox: FrameSender,
     inbox: Mutex<Inbox<S>>,
@@ -61,7 +62,7 @@ pub(crate) struct WebSocketChannel<S> {
     rest: Arc<Rest>,
     writer: Writer,
     advance: Arc<Advance>,
-    // Gives the listener its place back.
+    // Frees a connection slot of the listener when dropped.
     _place: Option<OwnedSemaphorePermit>,
 }
 
@@ -76,7 +77,7 @@ enum Inbox<S> {
     Ended(TransportError),
 }
 
-/// Why nothing more is received, and what to tell the peer if it is to blame.
+/// Why receiving has ended, and the close frame to send if the peer caused it.
 struct End {
     why: TransportError,
     told: Option<CloseFrame>,
@@ -144,8 +145,8 @@ where
                 Some(Ok(Message::Binary(frame))) => Ok(self.take(frame)),
                 Some(Ok(Message::Ping(_) | Message::Pong(_))) => continue,
                 Some(Ok(Message::Close(reason))) => {
-                    // The peer waits for our half of the closing handshake, and whoever holds this
-                    // channel may drop it as soon as this returns.
+                    // The peer waits for our half of the closing handshake, and the caller may drop the channel as soon
+                    // as this returns.
                     let confirm = async {
                         while let Some(Ok(_)) = socket.next().await {}
                         socket.shut_down().await
@@ -153,15 +154,20 @@ where
                     let limit = Duration::from_millis(CLOSE_CONFIRM_MS_MAX);
                     let _ = timeout(limit, confirm).await;
                     Err(match reason.as_ref().map(|reason| reason.reason.as_str()) {
-                        None | Some("") => self.closed("it closed the channel"),
-                        Some(reason) => self.closed(&format!("it closed the channel: {reason:?}")),
+                        None | Some("") => self.closed("the peer closed the channel"),
+                        Some(reason) => {
+                            self.closed(&format!("the peer closed the channel: {reason:?}"))
+                        }
                     }
                     .into())
                 }
                 Some(Ok(Message::Text(_) | Message::Frame(_))) => Err(End {
                     why: TransportError::new(
                         TransportErrorKind::Malformed,
-                        format!("{}: it sent a text message; frames are binary", self.peer),
+                        format!(
+                            "{}: the peer sent a text message; frames must be binary",
+                            self.peer
+                        ),
                     ),
                     told: Some(close_frame(CloseCode::Unsupported, "frames are binary")),
                 }),
@@ -169,13 +175,13 @@ where
                     told: fault(&err),
                     why: channel_failed(&self.peer, err),
                 }),
-                None => Err(self.closed("it is gone").into()),
+                None => Err(self.closed("the peer has disconnected").into()),
             };
         }
     }
 
-    // Says why, and reads on until the peer has heard it: a socket that is dropped with bytes
-    // unread resets the connection, and the reset overtakes the reason.
+    // Sends the reason, and keeps reading until the peer has received it: a socket that is dropped with bytes unread
+    // resets the connection, and the peer could then lose the reason.
     async fn turn_away(&self, socket: &Socket<S>, why: CloseFrame) {
         let refusal = async {
             socket.feed(Message::Close(Some(why))).await?;
@@ -184,12 +190,12 @@ where
             socket.discard(DISCARDED_BYTES_MAX).await?;
             Ok::<_, tokio_tungstenite::tungstenite::Error>(())
         };
-        // A peer that does not want to hear it is none of our concern.
+        // Ignore the result: the peer may never read the reason.
         let _ = timeout(Duration::from_millis(CLOSE_REPLY_MS_MAX), refusal).await;
     }
 
-    // Reads on until the peer confirms the end. A socket that is dropped with bytes unread resets
-    // the connection, and the reset may overtake what the peer has not read yet.
+    // Keeps reading until the peer confirms the end. A socket that is dropped with bytes unread resets the connection,
+    // and the reset may overtake data that the peer has not read yet.
     async fn await_confirmation(&self) -> Result<(), TransportError> {
         let mut inbox = self.inbox.lock().await;
         let socket = match &*inbox {
@@ -201,10 +207,10 @@ where
                 Some(Ok(Message::Close(_))) => break Ok(()),
                 Some(Ok(_)) => {}
                 Some(Err(err)) => break Err(channel_failed(&self.peer, err)),
-                None => break Err(self.closed("it is gone")),
+                None => break Err(self.closed("the peer has disconnected")),
             }
         };
-        // What was to arrive has arrived; this only says goodbye.
+        // All frames have arrived, so a failed shutdown does not matter.
         let _ = socket.shut_down().await;
         *inbox = Inbox::Ended(self.closed_here());
         outcome
@@ -318,7 +324,7 @@ where
         let both = async {
             let (written, confirmed) =
                 tokio::join!(self.writer.finish(), self.await_confirmation());
-            // What the peer did wrong says more than what could not be written because of it.
+            // The peer's error is more informative than the write failure that it caused.
             confirmed.and(written)
         };
         let outcome = timeout(drain, both).await.unwrap_or_else(|_| {
@@ -329,7 +335,7 @@ where
             ))
         });
         self.writer.abort();
-        // Held only by a receiver that is not polled, which cannot be waited for.
+        // If the lock is taken, its holder is a receiver that is not being polled. Waiting for the lock would hang.
         if let Ok(mut inbox) = self.inbox.try_lock() {
             *inbox = Inbox::Ended(self.closed_here());
         }
@@ -337,7 +343,7 @@ where
     }
 }
 
-/// The task that writes the queue out. Ends with the channel that owns it.
+/// The task that writes queued frames to the socket. It stops when its channel is dropped.
 struct Writer {
     task: Mutex<Option<JoinHandle<Result<(), TransportError>>>>,
     abort: tokio::task::AbortHandle,
@@ -380,7 +386,7 @@ impl Drop for Writer {
     }
 }
 
-/// A received frame, without the read buffer that a short one came in.
+/// Copies a short received frame, so that the frame does not keep the whole read buffer alive.
 fn kept(frame: Bytes) -> Bytes {
     match frame.len() <= COPIED_BYTES_MAX {
         true => Bytes::copy_from_slice(&frame),
@@ -433,7 +439,8 @@ where
         written.drain(..).for_each(Delivery::done);
     }
     if closed.has_changed().is_err() {
-        // The channel was dropped. The peer would take a goodbye for the confirmation that all it sent was received.
+        // The channel was dropped. Send no close frame: the peer would treat it as confirmation that all its frames
+        // were received.
         return Ok(());
     }
     socket

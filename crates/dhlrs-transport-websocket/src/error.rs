@@ -1,4 +1,4 @@
-//! What the layers below report, in the words of a transport.
+//! Converts errors of the lower layers into transport errors.
 
 use std::fmt::Display;
 use std::io;
@@ -13,18 +13,19 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
 use TransportErrorKind::{Closed, Denied, Malformed, Unavailable, WrongProtocol};
 
-/// What the protocol leaves for words when it closes.
+/// The protocol's limit on the reason in a close frame.
 const CLOSE_REASON_BYTES_MAX: usize = 123;
 
-/// Why TLS with the server did not come about.
+/// Returns the error for a failed TLS handshake with a server.
 pub(crate) fn tls_connect_failed(url: &TransportUrl, err: io::Error) -> TransportError {
     let (kind, why) = match rustls_error(&err) {
-        Some(rustls::Error::InvalidCertificate(why)) => {
-            (Denied, distrust(url.host(), why, "name it with --tls-ca"))
-        }
+        Some(rustls::Error::InvalidCertificate(why)) => (
+            Denied,
+            distrust(url.host(), why, "specify it with --tls-ca"),
+        ),
         Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => (
             WrongProtocol,
-            "it answers without TLS; to connect without TLS, write ws://".to_owned(),
+            "the server answers without TLS; to connect without TLS, write ws://".to_owned(),
         ),
         Some(why) => (WrongProtocol, no_tls(why)),
         None => (
@@ -54,7 +55,7 @@ fn no_tls(why: &rustls::Error) -> String {
     format!("no TLS: {text}")
 }
 
-/// Why the server did not become a WebSocket.
+/// Returns the error for a failed WebSocket upgrade with a server.
 pub(crate) fn upgrade_failed(url: &TransportUrl, encrypted: bool, err: Error) -> TransportError {
     let hint = if encrypted {
         ""
@@ -63,11 +64,12 @@ pub(crate) fn upgrade_failed(url: &TransportUrl, encrypted: bool, err: Error) ->
     };
     let (kind, why) = match &err {
         Error::Http(response) => match response.status() {
-            StatusCode::SERVICE_UNAVAILABLE => {
-                (Unavailable, "it is full; try again later".to_owned())
-            }
+            StatusCode::SERVICE_UNAVAILABLE => (
+                Unavailable,
+                "the server is full; try again later".to_owned(),
+            ),
             status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => {
-                (Denied, format!("it answers {status}"))
+                (Denied, format!("the server answers {status}"))
             }
             status
                 if status.is_server_error()
@@ -76,28 +78,34 @@ pub(crate) fn upgrade_failed(url: &TransportUrl, encrypted: bool, err: Error) ->
                         StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS
                     ) =>
             {
-                (Unavailable, format!("it answers {status}; try again later"))
+                (
+                    Unavailable,
+                    format!("the server answers {status}; try again later"),
+                )
             }
             status => (
                 WrongProtocol,
-                format!("it answers {status}, as a web server does: is the port right?{hint}"),
+                format!(
+                    "the server answers {status}, as a web server does: is the port right? The HTTP port of a node \
+                     accepts links only at /link, and only with --access{hint}"
+                ),
             ),
         },
         Error::Protocol(ProtocolError::HandshakeIncomplete) | Error::Io(_) => (
             Unavailable,
-            format!("it hung up during the handshake{hint}"),
+            format!("the peer hung up during the handshake{hint}"),
         ),
         other => (
             WrongProtocol,
             format!(
-                "no WebSocket answers: {other}{hint}; if the node listens at tcp://, write that"
+                "the WebSocket handshake failed: {other}{hint}; if the node listens at tcp://, use that scheme"
             ),
         ),
     };
     TransportError::caused_by(kind, format!("{url}: {why}"), err)
 }
 
-/// Why a client's TLS did not come about.
+/// Returns the error for a failed TLS handshake with a client.
 pub(crate) fn tls_accept_failed(peer: &dyn Display, err: io::Error) -> TransportError {
     let (kind, why) = match rustls_error(&err) {
         Some(rustls::Error::AlertReceived(
@@ -107,63 +115,67 @@ pub(crate) fn tls_accept_failed(peer: &dyn Display, err: io::Error) -> Transport
             | AlertDescription::CertificateUnknown,
         )) => (
             Denied,
-            "it does not trust the certificate shown here".to_owned(),
+            "the client does not trust this node's certificate".to_owned(),
         ),
         Some(rustls::Error::InvalidMessage(_)) => (
             WrongProtocol,
-            "it speaks no TLS; it should connect to wss://".to_owned(),
+            "the client does not use TLS; it should connect to wss://".to_owned(),
         ),
         Some(why) => (WrongProtocol, no_tls(why)),
         None => (
             Unavailable,
-            format!("it hung up during the handshake: {err}"),
+            format!("the peer hung up during the handshake: {err}"),
         ),
     };
     TransportError::caused_by(kind, format!("{peer}: {why}"), err)
 }
 
-/// Why a client did not become a WebSocket.
+/// Returns the error for a failed WebSocket upgrade with a client.
 pub(crate) fn accept_failed(peer: &dyn Display, err: Error) -> TransportError {
     let (kind, why) = match &err {
-        // In TLS 1.3 the server is done before the client has judged its certificate.
+        // In TLS 1.3 the server finishes its handshake before the client has validated the server's certificate.
         Error::Io(io) if rustls_error(io).is_some_and(is_distrust) => (
             Denied,
-            "it does not trust the certificate shown here".to_owned(),
+            "the client does not trust this node's certificate".to_owned(),
         ),
-        Error::Http(response) if response.status() == StatusCode::FORBIDDEN => {
-            (Denied, "it is a web page, by its Origin header".to_owned())
-        }
+        Error::Http(response) if response.status() == StatusCode::FORBIDDEN => (
+            Denied,
+            "the client is a web page, according to its Origin header".to_owned(),
+        ),
         Error::Http(_) => (Unavailable, "too many connections are open".to_owned()),
-        Error::Protocol(ProtocolError::HandshakeIncomplete) | Error::Io(_) => {
-            (Unavailable, "it hung up during the handshake".to_owned())
-        }
+        Error::Protocol(ProtocolError::HandshakeIncomplete) | Error::Io(_) => (
+            Unavailable,
+            "the peer hung up during the handshake".to_owned(),
+        ),
         Error::Protocol(_) => (
             WrongProtocol,
-            "it sent a plain HTTP request, not a WebSocket handshake".to_owned(),
+            "the client sent a plain HTTP request, not a WebSocket handshake".to_owned(),
         ),
         other => (WrongProtocol, format!("not a WebSocket handshake: {other}")),
     };
     TransportError::caused_by(kind, format!("{peer}: {why}"), err)
 }
 
-/// Why an open channel ended.
+/// Returns the error for the failure of an open channel.
 pub(crate) fn channel_failed(peer: &str, err: Error) -> TransportError {
     let (kind, why) = match &err {
-        Error::ConnectionClosed | Error::AlreadyClosed => (Closed, "it closed the channel".into()),
+        Error::ConnectionClosed | Error::AlreadyClosed => {
+            (Closed, "the peer closed the channel".into())
+        }
         Error::Protocol(
             ProtocolError::ResetWithoutClosingHandshake | ProtocolError::SendAfterClosing,
         ) => (Closed, "the connection was lost".into()),
         Error::Io(err) => (Closed, format!("the connection was lost: {err}")),
         Error::Capacity(CapacityError::MessageTooLong { size, max_size }) => (
             Malformed,
-            format!("it sent a frame of {size} bytes, limit {max_size}"),
+            format!("the peer sent a frame of {size} bytes, limit {max_size}"),
         ),
         other => (Malformed, other.to_string()),
     };
     TransportError::caused_by(kind, format!("{peer}: {why}"), err)
 }
 
-/// What to tell the peer, if it is to blame for this error.
+/// Returns the close frame to send, if the peer caused this error.
 pub(crate) fn fault(err: &Error) -> Option<CloseFrame> {
     match err {
         Error::Capacity(CapacityError::MessageTooLong { size, max_size }) => {

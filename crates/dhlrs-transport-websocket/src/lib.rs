@@ -19,13 +19,13 @@
 //! # }
 //! ```
 //!
-//! A frame is one binary message. Order and back-pressure are TCP's; a resolved receipt means that
-//! the frame was handed to the operating system, nothing more. Pings are answered and never sent:
-//! finding a dead peer is the link's business, as is everything that a frame means.
+//! Each frame is one binary message. TCP provides ordering and back-pressure. A resolved receipt means only that the
+//! frame was handed to the operating system. The transport answers pings but never sends them: the link layer detects
+//! dead peers and interprets frames.
 //!
-//! Everything has a limit: the size of a message, the queue and the write buffer of a channel, the
-//! handshakes and the connections of a listener, the time of an attempt. Requests that carry an
-//! `Origin` are refused, so that no web page reaches a node through its visitor's browser.
+//! Message size, each channel's queue and write buffer, each listener's handshakes and connections, and the duration of
+//! a connection attempt are all limited. Requests with an `Origin` header are rejected, so that a web page cannot reach
+//! a node through a visitor's browser.
 
 mod builder;
 mod channel;

@@ -25,10 +25,10 @@ use crate::channel::{CLOSE_REPLY_MS_MAX, DISCARDED_BYTES_MAX, WebSocketChannel};
 use crate::error::{accept_failed, tls_accept_failed};
 use crate::observed::Observed;
 
-// What every TLS client says first: a handshake record.
+// The first byte from every TLS client: the type of a handshake record.
 const TLS_RECORD: u8 = 0x16;
 
-// For people who try the port with a browser or `curl`.
+// The response text for people who try the port with a browser or `curl`.
 const WHO_LISTENS: &str = "A dhlrs node listens here. Ask it with `dhlrs status --via URL`; programs connect with a WebSocket\n";
 
 /// The headers that proxies add, beside `X-Forwarded-*`.
@@ -61,9 +61,9 @@ impl Door {
         let tcp = Observed::new(tcp, &advance);
         let Some(acceptor) = &self.tls else {
             let why = match arrival.first_byte {
-                Some(TLS_RECORD) => "it speaks TLS; it should connect to ws://",
+                Some(TLS_RECORD) => "the client uses TLS; it should connect to ws://",
                 Some(first) if !first.is_ascii_uppercase() => {
-                    "not a WebSocket handshake: it sent no HTTP request"
+                    "not a WebSocket handshake: the peer sent no HTTP request"
                 }
                 _ => return self.upgrade(tcp, advance, peer, medium, place).await,
             };
@@ -100,13 +100,13 @@ impl Door {
             is_full: place.is_none(),
         };
         let config = Some(self.limits.config());
-        // With a borrowed stream, so that there is one to answer on if this fails. A client sends
-        // nothing before it has the answer, so nothing is lost with the borrower's buffer.
+        // Borrow the stream, so that an error response can still be sent if the handshake fails. Dropping the
+        // handshake's buffer loses nothing, because a client sends no more data until it has the response.
         let accepted =
             tokio_tungstenite::accept_hdr_async_with_config(&mut stream, judge, config).await;
         if let Err(err) = accepted.map(drop) {
             if matches!(&err, Error::Protocol(why) if *why != ProtocolError::HandshakeIncomplete) {
-                // If it does not want to hear it, the error says enough.
+                // Failing to send the response is harmless: the error is reported anyway.
                 let _ = turn_away(stream, "426 Upgrade Required\r\nUpgrade: websocket").await;
             }
             return Err(accept_failed(&peer, err));
@@ -127,9 +127,9 @@ impl Door {
     }
 }
 
-/// Says who listens here. On a plain port in the clear, so that the client's TLS too can tell what is
-/// wrong. What the client sends is read first, or the connection would be reset before the answer
-/// arrives.
+/// Rejects a client with a response that identifies this listener. On a plain port the response is unencrypted, so that
+/// a TLS client can diagnose the mismatch too. The request is read first, or the connection would be reset before the
+/// response arrives.
 async fn turn_away<S>(mut stream: S, status: &str) -> std::io::Result<()>
 where
     S: AsyncRead + AsyncWrite + Unpin,
@@ -156,8 +156,8 @@ struct Judge<'a> {
 
 impl Callback for Judge<'_> {
     fn on_request(self, request: &Request, response: Response) -> Result<Response, ErrorResponse> {
-        // Browsers always send it and let any page connect anywhere, to this machine's own
-        // listeners too, which trust whoever comes from this machine.
+        // Browsers always send `Origin`, and let any page connect anywhere. That includes local listeners, which trust
+        // all local clients.
         if request.headers().contains_key(header::ORIGIN) {
             return Err(refusal(StatusCode::FORBIDDEN));
         }

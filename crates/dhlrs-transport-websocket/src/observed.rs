@@ -1,4 +1,4 @@
-//! A stream that reports arriving bytes. The WebSocket above it shows only whole messages.
+//! A stream that reports arriving bytes. The WebSocket layer itself reports only whole messages.
 
 use std::io;
 use std::pin::Pin;

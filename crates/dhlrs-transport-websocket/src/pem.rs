@@ -21,21 +21,22 @@ enum Source {
 }
 
 impl Pem {
-    /// The content of the file at `path`. It is read when the transport is built, and when it reloads its certificate.
+    /// Uses the PEM file at `path`. The file is read when the transport is built, and whenever the transport reloads
+    /// its certificate.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         Self {
             source: Source::File(path.into()),
         }
     }
 
-    /// The PEM text itself.
+    /// Uses PEM text from memory.
     pub fn text(text: impl Into<Vec<u8>>) -> Self {
         Self {
             source: Source::Text(text.into()),
         }
     }
 
-    // `option` is the option that a person has to mend.
+    // Parses the certificates. `option` is the option name to report in errors.
     pub(crate) fn certificates(
         &self,
         option: &str,
@@ -93,7 +94,7 @@ impl fmt::Display for Pem {
     }
 }
 
-// The text may be a private key.
+// Omits the PEM text, which may be a private key.
 impl fmt::Debug for Pem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Pem({self})")

@@ -16,11 +16,11 @@ const DISCARD_BUFFER_BYTES: usize = 16 << 10;
 
 /// One reader and one writer at a time; the lock is held for single polls, never across an await.
 ///
-/// The halves of `futures_util`'s `split` would do, but they hide the stream below, whose own
-/// shutdown has to be called: a server's last message is otherwise left in the buffers of TLS.
+/// `futures_util`'s `split` is not used, because it hides the underlying stream. That stream must be shut down
+/// explicitly, or a server's last message stays in the TLS buffers.
 pub(crate) struct Socket<S> {
     stream: Mutex<WebSocketStream<S>>,
-    // What `try_frame` has read and is no frame.
+    // An item other than a frame that `try_frame` has read.
     held_back: Mutex<Option<Received>>,
 }
 
@@ -34,7 +34,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
         }
     }
 
-    /// The next frame if it has arrived.
+    /// Returns the next frame if it has arrived.
     pub(crate) fn try_frame(&self) -> Option<Bytes> {
         let mut held_back = lock(&self.held_back);
         if held_back.is_some() {
@@ -51,15 +51,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
         }
     }
 
-    /// Writes frames as far as that works without waiting. `None`: none was taken. `false`: the rest is in the write buffer,
-    /// and has to be flushed.
+    /// Writes frames without waiting. Returns `None` if no frame was accepted, and `Some(false)` if data remains in the
+    /// write buffer and must be flushed.
     pub(crate) fn try_write(&self, frames: &[Bytes]) -> Option<bool> {
         let mut stream = self.lock();
         let mut cx = Context::from_waker(Waker::noop());
         if !matches!(stream.poll_ready_unpin(&mut cx), Poll::Ready(Ok(()))) {
             return None;
         }
-        // An error comes again when the rest is flushed.
+        // Errors can be ignored here, because they recur when the remaining data is flushed.
         let is_taken = |frame: &Bytes| {
             let message = Message::Binary(frame.clone());
             stream.start_send_unpin(message).is_ok()
@@ -68,8 +68,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
         Some(all && matches!(stream.poll_flush_unpin(&mut cx), Poll::Ready(Ok(()))))
     }
 
-    /// The next message; dropping the future loses none. Sends the answers that the protocol asks
-    /// for on the way.
+    /// Returns the next message, and sends any replies that the protocol requires. Dropping the future loses no
+    /// message.
     pub(crate) async fn next(&self) -> Option<Result<Message, Error>> {
         if let Some(held_back) = lock(&self.held_back).take() {
             return held_back;
@@ -77,7 +77,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
         poll_fn(|cx| self.lock().poll_next_unpin(cx)).await
     }
 
-    /// Puts `message` into the write buffer, and writes when that is full.
+    /// Puts `message` into the write buffer, and writes the buffer out when it is full.
     pub(crate) async fn feed(&self, message: Message) -> Result<(), Error> {
         let mut message = Some(message);
         poll_fn(|cx| {
@@ -96,17 +96,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
         poll_fn(|cx| self.lock().poll_flush_unpin(cx)).await
     }
 
-    /// Writes everything and the closing message.
+    /// Flushes all buffered data, and sends the close frame.
     pub(crate) async fn close(&self) -> Result<(), Error> {
         poll_fn(|cx| self.lock().poll_close_unpin(cx)).await
     }
 
-    /// Writes out what the layers below hold, and ends this direction of the connection.
+    /// Flushes the lower layers, and shuts down this direction of the connection.
     pub(crate) async fn shut_down(&self) -> io::Result<()> {
         poll_fn(|cx| Pin::new(self.lock().get_mut()).poll_shutdown(cx)).await
     }
 
-    /// Reads bytes and forgets them, until the peer ends its direction or there were too many.
+    /// Reads and discards bytes until the peer stops sending, or `bytes_max` is reached.
     pub(crate) async fn discard(&self, bytes_max: usize) -> io::Result<()> {
         let mut buffer = vec![0; DISCARD_BUFFER_BYTES];
         let mut left = bytes_max;

@@ -1,4 +1,4 @@
-//! The two sides of TLS, both on rustls with ring.
+//! Client and server TLS, both using rustls with ring.
 
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -13,11 +13,11 @@ use crate::Pem;
 use dhlrs_dial::defect;
 use dhlrs_transport::{TransportError, TransportErrorKind};
 
-/// How this transport proves itself and whom it trusts.
+/// The transport's own certificate, and the CAs that it trusts.
 pub(crate) struct Tls {
     certificate: Option<Arc<Certificate>>,
     roots: Option<Arc<RootCertStore>>,
-    // The system's certificates take milliseconds to read, and only some `wss://` clients need
+    // Initialised lazily: the system's certificates take milliseconds to read, and only some `wss://` clients need
     // them.
     connector: OnceCell<TlsConnector>,
 }
@@ -43,8 +43,8 @@ impl Tls {
                 key: key.clone(),
             })),
             (None, None) => None,
-            (Some(_), None) => return Err(bad("--tls-cert needs --tls-key beside it")),
-            (None, Some(_)) => return Err(bad("--tls-key needs --tls-cert beside it")),
+            (Some(_), None) => return Err(bad("--tls-cert needs --tls-key as well")),
+            (None, Some(_)) => return Err(bad("--tls-key needs --tls-cert as well")),
         };
         let roots = ca.map(custom_roots).transpose()?.map(Arc::new);
         Ok(Self {
@@ -92,7 +92,7 @@ impl Tls {
     }
 }
 
-/// A certificate with its key, which can be read again. Open connections are not affected.
+/// A reloadable certificate with its key. Reloading does not affect open connections.
 #[derive(Debug)]
 struct Certificate {
     cert: Pem,
@@ -118,7 +118,7 @@ fn certified(cert: &Pem, key: &Pem) -> Result<Arc<CertifiedKey>, TransportError>
         .map_err(|err| {
             let why = match &err {
                 rustls::Error::InconsistentKeys(_) => {
-                    format!("the key in {key_source} is not that of the certificate in {cert}")
+                    format!("the key in {key_source} does not match the certificate in {cert}")
                 }
                 rustls::Error::InvalidCertificate(why) => {
                     format!("the certificate in {cert}: {}", defect(why))
@@ -148,9 +148,9 @@ fn custom_roots(ca: &Pem) -> Result<RootCertStore, TransportError> {
 async fn native_roots() -> Result<RootCertStore, TransportError> {
     let found = tokio::task::spawn_blocking(rustls_native_certs::load_native_certs)
         .await
-        .map_err(|err| bad_because("the system's certificates", err))?;
+        .map_err(|err| bad_because("cannot load the system's certificates", err))?;
     let mut roots = RootCertStore::empty();
-    // Systems carry some that rustls cannot read; the others serve.
+    // Skip system certificates that rustls cannot parse, and use the rest.
     roots.add_parsable_certificates(found.certs);
     if roots.is_empty() {
         let why = found.errors.into_iter().next();
@@ -163,7 +163,7 @@ async fn native_roots() -> Result<RootCertStore, TransportError> {
     Ok(roots)
 }
 
-// Given by hand: a process-wide default may be another one, or none.
+// Selects the crypto provider explicitly: the process-wide default may be different or unset.
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

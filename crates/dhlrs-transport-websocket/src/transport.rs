@@ -1,4 +1,4 @@
-//! The transport itself.
+//! The `Transport` implementation for WebSockets.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,11 +12,11 @@ use crate::WebSocketBuilder;
 use crate::builder::Limits;
 use crate::tls::Tls;
 
-/// Connects to and listens at `ws://HOST:PORT` and `wss://HOST:PORT`; register it for both.
+/// Connects to and listens at `ws://HOST:PORT` and `wss://HOST:PORT`; register it for both schemes.
 ///
-/// To listen at port 0 is to take any free one, and the listener says which. A host name that
-/// stands for several addresses is tried at each when connecting; listening takes the first that
-/// can be had. A path after the port is asked for when connecting, and refused when listening.
+/// Listening on port 0 picks a free port, which the listener reports. If a host name has several addresses, connecting
+/// tries each, and listening uses the first that can be bound. When connecting, the URL's path is sent in the request.
+/// A URL for listening must not have a path.
 #[derive(Clone)]
 pub struct WebSocketTransport {
     tls: Arc<Tls>,
@@ -24,13 +24,13 @@ pub struct WebSocketTransport {
 }
 
 impl WebSocketTransport {
-    /// A transport that trusts the system's CAs and has no certificate, so that it connects to
-    /// `ws://` and `wss://`, and listens at `ws://`.
+    /// Creates a transport that trusts the system's CAs. It can connect to `ws://` and `wss://`, but can listen only at
+    /// `ws://`, because it has no certificate.
     pub fn new() -> Self {
         Self::from_parts(Arc::new(Tls::none()), Limits::default())
     }
 
-    /// Lets each listener serve so many links. `None` changes nothing.
+    /// Sizes each listener's limits for this many links. `None` keeps the current limits.
     #[doc(hidden)]
     #[must_use]
     pub fn for_links(mut self, links: Option<usize>) -> Self {
@@ -38,7 +38,7 @@ impl WebSocketTransport {
         self
     }
 
-    /// Begins to collect options.
+    /// Returns a builder for configuring the transport.
     pub fn builder() -> WebSocketBuilder {
         WebSocketBuilder::default()
     }
@@ -47,12 +47,12 @@ impl WebSocketTransport {
     ///
     /// # Errors
     ///
-    /// `BadOptions`: they cannot be used. The earlier ones stay.
+    /// Returns `BadOptions` if the new certificate or key is unusable. The previous certificate then stays in use.
     pub fn reload_certificate(&self) -> Result<(), TransportError> {
         self.tls.reload()
     }
 
-    /// The server's side of TLS, for other listeners with the same certificate.
+    /// Returns a TLS acceptor, so that other listeners can use the same certificate.
     ///
     /// # Errors
     ///
@@ -93,7 +93,7 @@ impl Transport for WebSocketTransport {
         if !url.path().is_empty() {
             return Err(bad_url(
                 url,
-                "a listener answers at every path; leave it out",
+                "a listener URL must not have a path, because a listener answers at every path",
             ));
         }
         let acceptor = if target.tls {
@@ -116,11 +116,18 @@ impl Target {
         let tls = match url.scheme() {
             "ws" => false,
             "wss" => true,
-            _ => return Err(bad_url(url, "this transport serves ws:// and wss:// only")),
+            _ => {
+                return Err(bad_url(
+                    url,
+                    "this transport supports ws:// and wss:// only",
+                ));
+            }
         };
-        // Browsers would take 80 or 443; who leaves it out here means neither.
+        // A URL with a path leads through a web server. Without a path, the user has more likely forgotten a node's port.
+        let web_port = (url.path().len() > 1).then_some(if tls { 443 } else { 80 });
         let port = url
             .port()
+            .or(web_port)
             .ok_or_else(|| bad_url(url, "the port is missing, as in :7411"))?;
         Ok(Self { tls, port })
     }
@@ -128,4 +135,19 @@ impl Target {
 
 fn bad_url(url: &TransportUrl, why: &str) -> TransportError {
     TransportError::new(TransportErrorKind::BadUrl, format!("{url}: {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Target;
+
+    #[test]
+    fn only_a_url_with_a_path_has_a_default_port() {
+        let port = |url: &str| Some(Target::of(&url.parse().unwrap()).ok()?.port);
+        assert_eq!(port("wss://db.example.org/link"), Some(443));
+        assert_eq!(port("ws://db.example.org/db/link"), Some(80));
+        assert_eq!(port("wss://db.example.org:8443/link"), Some(8443));
+        assert_eq!(port("wss://db.example.org"), None);
+        assert_eq!(port("wss://db.example.org/"), None);
+    }
 }

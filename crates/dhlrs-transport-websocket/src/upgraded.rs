@@ -1,4 +1,4 @@
-//! A channel on a connection whose handshake an HTTP server has made.
+//! A channel over a connection that an HTTP server has already upgraded to a WebSocket.
 
 use std::sync::Arc;
 
@@ -13,13 +13,13 @@ use crate::builder::Limits;
 use crate::channel::WebSocketChannel;
 use crate::observed::Observed;
 
-/// The answer that switches the protocol. `None`: the request is no WebSocket handshake.
+/// Returns the response that accepts the WebSocket upgrade. `None`: the request is not a WebSocket handshake.
 #[must_use]
 pub fn answer(request: &Parts) -> Option<Response> {
     create_response(&Request::from_parts(request.clone(), ())).ok()
 }
 
-/// A proxy may stand in between, so the channel counts as neither local nor encrypted.
+/// A proxy may be in between, so the channel counts as neither local nor encrypted.
 pub async fn channel(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     peer: String,

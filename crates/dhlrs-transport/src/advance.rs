@@ -1,4 +1,4 @@
-//! The signal by which a channel shows that a long frame is moving.
+//! The signal with which a channel reports progress on a large frame.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -6,14 +6,15 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-/// The time for which a frame must stay incomplete to be reported, and so the least time between two reports.
+/// How long a frame must stay incomplete before progress is reported. This is also the minimum interval between
+/// reports.
 const REPORT_AFTER: Duration = Duration::from_secs(1);
 
-/// The state behind [`Channel::advanced`](crate::Channel::advanced). An idle channel has no timer for it.
+/// The state behind [`Channel::advanced`](crate::Channel::advanced). An idle channel runs no progress timer.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Advance {
-    /// Whether bytes have moved since the last whole frame and the last report.
+    /// Whether bytes have been transferred since the last whole frame and the last report.
     is_unreported: AtomicBool,
     moved: Notify,
 }
@@ -28,7 +29,7 @@ impl Advance {
         self.is_unreported.store(false, Ordering::Release);
     }
 
-    /// Waits until bytes have moved that have not completed a frame.
+    /// Waits until part of a frame has been transferred without completing the frame.
     pub async fn wait(&self) {
         loop {
             self.moved.notified().await;

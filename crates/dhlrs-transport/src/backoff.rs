@@ -4,18 +4,17 @@ use std::time::Duration;
 
 use crate::TransportErrorKind;
 
-/// The first delay between two attempts, in milliseconds, unless chosen otherwise.
+/// The default initial delay between connection attempts, in milliseconds.
 pub const RETRY_DELAY_MS_MIN: u64 = 100;
 
-/// The longest delay between two attempts, in milliseconds, unless chosen otherwise.
+/// The default maximum delay between connection attempts, in milliseconds.
 pub const RETRY_DELAY_MS_MAX: u64 = 30_000;
 
-/// How long to wait before the next attempt to connect: doubling, capped, jittered, and never
-/// giving up.
+/// Exponential backoff for reconnecting, with a cap and jitter. It never gives up.
 ///
-/// It never sleeps and reads no clock: the loop that reconnects asks it for a delay after each failure, and
-/// [resets](Self::reset) it when the connection has proven useful, not when it opens: a peer that accepts and hangs up at
-/// once would otherwise be called in a tight loop.
+/// It neither sleeps nor reads a clock. The reconnect loop requests a delay after each failure. The loop
+/// [resets](Self::reset) the backoff once the connection has proved useful, not when it opens: otherwise a peer that
+/// accepts and immediately disconnects would cause a tight loop.
 ///
 /// ```
 /// use dhlrs_transport::{Backoff, TransportErrorKind};
@@ -23,7 +22,7 @@ pub const RETRY_DELAY_MS_MAX: u64 = 30_000;
 /// let mut backoff = Backoff::new(7);
 /// let first = backoff.after(TransportErrorKind::Unavailable);
 /// assert!((50..=100).contains(&first.as_millis()));
-/// // What only a person can mend is not tried in a hurry.
+/// // Errors that need an operator are retried slowly.
 /// assert!(backoff.after(TransportErrorKind::Denied).as_secs() >= 15);
 /// ```
 #[derive(Clone, Debug)]
@@ -35,12 +34,12 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// A back-off whose jitter follows from `seed` alone.
+    /// Creates a backoff whose jitter is determined only by `seed`.
     pub fn new(seed: u64) -> Self {
         Self::between(RETRY_DELAY_MS_MIN, RETRY_DELAY_MS_MAX, seed)
     }
 
-    /// A back-off that starts at `delay_ms_min` (at least 1) and stays within `delay_ms_max`.
+    /// Creates a backoff that starts at `delay_ms_min` (at least 1) and never exceeds `delay_ms_max`.
     pub fn between(delay_ms_min: u64, delay_ms_max: u64, seed: u64) -> Self {
         let delay_ms_min = delay_ms_min.max(1);
         Self {
@@ -51,9 +50,9 @@ impl Backoff {
         }
     }
 
-    /// How long to wait after a failure of `kind`: between half of the full delay and all of it.
-    /// A failure that [may pass](TransportErrorKind::is_transient) doubles the full delay up to
-    /// the cap, any other takes the cap at once.
+    /// Returns how long to wait after a failure of `kind`: a random duration between 50% and 100% of the full delay. A
+    /// failure that [is transient](TransportErrorKind::is_transient) doubles the full delay up to the cap. Any other
+    /// failure jumps to the cap.
     pub fn after(&mut self, kind: TransportErrorKind) -> Duration {
         let full = if kind.is_transient() {
             let doubled = 1_u64.checked_shl(self.failures).unwrap_or(u64::MAX);
@@ -69,17 +68,17 @@ impl Backoff {
         Duration::from_millis(half + jitter)
     }
 
-    /// Starts again at the first delay.
+    /// Resets the backoff to its initial delay.
     pub fn reset(&mut self) {
         self.failures = 0;
     }
 
-    /// Failures since the start or the last reset.
+    /// Returns the number of failures since creation or the last reset.
     pub fn failures(&self) -> u32 {
         self.failures
     }
 
-    // SplitMix64: one word of state, and every seed is a good one.
+    // Returns the next SplitMix64 number. This generator needs one word of state, and works with any seed.
     fn next_random(&mut self) -> u64 {
         self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut word = self.random;

@@ -1,4 +1,4 @@
-//! An open way to one peer.
+//! An open connection to one peer.
 
 use std::time::Duration;
 
@@ -8,73 +8,75 @@ use dhlrs_link::{ChannelProperties, Medium};
 
 use crate::{Receipt, TransportError};
 
-/// An open way to one peer, which carries frames in both directions.
+/// An open connection to one peer, which carries frames in both directions.
 ///
-/// All methods may be called at the same time from several tasks. Dropping the channel ends it at once: frames that were
-/// accepted and not handed over are lost, their receipts resolve as `Closed`, and no task is left behind.
+/// All methods may be called concurrently from several tasks. Dropping the channel ends it immediately: frames that
+/// were accepted but not yet sent are lost, their receipts resolve as `Closed`, and no task is left behind.
 #[async_trait]
 pub trait Channel: Send + Sync {
-    /// The guarantees of this channel. They are fixed once it is open.
+    /// Returns the guarantees of this channel. They never change after the channel is opened.
     fn capability(&self) -> &ChannelProperties;
 
-    /// Where this channel runs. A link is sealed unless both of its ends report [`Medium::Local`].
+    /// Returns the medium that this channel uses. A link is encrypted unless both of its ends report [`Medium::Local`].
     fn medium(&self) -> Medium {
         Medium::Network
     }
 
-    /// Whether the peer has visibly come through a proxy, so that its address says nothing about its machine.
+    /// Returns whether the peer is known to have connected through a proxy. If so, the peer's address does not identify
+    /// its machine.
     fn is_proxied(&self) -> bool {
         false
     }
 
-    /// The other side as this transport knows it, for logs: an address, never an identity.
+    /// Returns the peer's transport address, for logs. The address is not an authenticated identity.
     fn peer(&self) -> &str;
 
-    /// Waits until a bounded queue takes `frame`, which is the back-pressure of a slow peer.
-    /// Frames of one task are taken in the order of its calls. Dropping the future before it is
-    /// ready sends nothing.
+    /// Queues `frame` for sending. Waits while the bounded queue is full, so a slow peer causes back-pressure. Frames
+    /// from one task are queued in call order. If the future is dropped before it completes, nothing is sent.
     ///
     /// # Errors
     ///
-    /// `FrameTooLarge`, which leaves the channel as it was; anything else has ended it.
+    /// After `FrameTooLarge`, the channel is still usable. Any other error means that the channel is closed.
     async fn send(&self, frame: Bytes) -> Result<Receipt, TransportError>;
 
     /// Waits for the next item. Dropping the future loses nothing. One caller is served at a time.
     ///
-    /// A channel may need a waiting receiver to see that its peer is gone.
+    /// Some channels detect a lost peer only while a `recv` call is pending.
     ///
     /// # Errors
     ///
-    /// Any error has ended the channel: `Closed` if the peer ended it or was lost, `Malformed` if it broke the framing.
-    /// Frames that the peer sent before it closed are received first.
+    /// Any error means that the channel is closed. The kind is `Closed` if the peer closed the channel or was lost, and
+    /// `Malformed` if the peer violated the framing. Frames that the peer sent before it closed are received first.
     async fn recv(&self) -> Result<Received, TransportError>;
 
-    /// Waits until bytes of a frame that is not whole yet have moved, at most once a second. Without this sign of life, a link
-    /// ends if one frame takes 30 s. It may need a waiting receiver.
+    /// Waits for progress on a partly transferred frame. Progress is reported at most once a second. Without this
+    /// signal, a link closes if one frame takes 30 s. Some channels report progress only while a `recv` call is
+    /// pending.
     async fn advanced(&self) {
         std::future::pending().await
     }
 
-    /// Takes a frame that has arrived, without waiting. `None`: [`recv`](Self::recv) has the next item.
+    /// Returns a frame that has already arrived, without waiting. On `None`, call [`recv`](Self::recv) for the next
+    /// item.
     fn try_recv(&self) -> Option<Bytes> {
         None
     }
 
-    /// Writes frames in the thread of the caller, without waiting. That is the shortest way for a few short frames. `false`:
-    /// the channel has taken none of them, for example because earlier ones are still on their way. Then use
+    /// Writes frames on the caller's thread, without waiting. This is the fastest way to send a few short frames.
+    /// Returns `false` if no frame was accepted, for example because earlier frames are still queued. In that case, use
     /// [`send`](Self::send).
     fn write_now(&self, frames: &[Bytes]) -> bool {
         let _ = frames;
         false
     }
 
-    /// Takes no more frames, hands over those accepted, and ends the channel. Frames that arrive meanwhile are dropped.
-    /// Gives up after `drain`.
+    /// Stops accepting frames, sends the queued frames, and closes the channel. Frames that arrive meanwhile are
+    /// dropped. `drain` is the timeout.
     ///
     /// # Errors
     ///
-    /// `Unavailable` if `drain` passed, `Closed` if the channel ended otherwise, before all that was accepted was handed
-    /// over. The channel has ended in either case.
+    /// Fails if not all queued frames were sent: with `Unavailable` if `drain` elapsed, or with `Closed` if the channel
+    /// ended for another reason. In both cases, the channel is closed.
     async fn close(&self, drain: Duration) -> Result<(), TransportError>;
 }
 
@@ -84,7 +86,7 @@ pub trait Channel: Send + Sync {
 pub enum Received {
     /// One frame, as it was sent.
     Frame(Bytes),
-    /// The transport lost frames here and goes on after them. Several losses may be one gap. Only
-    /// channels whose capability does not say `reliable` report it.
+    /// The transport lost frames at this point in the sequence, and continues with later frames. Several losses may be
+    /// reported as one gap. Only channels that are not `reliable` report gaps.
     Gap,
 }

@@ -1,13 +1,13 @@
-//! Secrets that log a node in at its servers.
+//! The credentials with which a node authenticates to its servers.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::{TransportError, TransportErrorKind, TransportUrl};
 
-/// Properties that log in at servers, by the URL of each server.
+/// Login properties, keyed by server URL.
 ///
-/// Their values are secret: `Debug` shows the names only.
+/// The property values are secret, so `Debug` prints only the names.
 ///
 /// ```
 /// use dhlrs_transport::Credentials;
@@ -23,14 +23,14 @@ pub struct Credentials {
     servers: BTreeMap<TransportUrl, ServerCredentials>,
 }
 
-/// The properties for one server. There may be none.
+/// The login properties for one server. The set may be empty.
 #[derive(Clone, Default)]
 pub struct ServerCredentials {
     properties: BTreeMap<Box<str>, Box<str>>,
 }
 
 impl Credentials {
-    /// No credentials.
+    /// Creates an empty set of credentials.
     pub fn new() -> Self {
         Self::default()
     }
@@ -39,7 +39,7 @@ impl Credentials {
     ///
     /// # Errors
     ///
-    /// `BadOptions` if the URL names more than a server, or the property is set already.
+    /// `BadOptions` if the URL contains more than a scheme, host and port, or the property is set already.
     pub fn set(
         &mut self,
         server: &TransportUrl,
@@ -61,7 +61,7 @@ impl Credentials {
         Ok(())
     }
 
-    /// The properties for the server of `url`. A URL without a port means `default_port`.
+    /// Returns the properties for the server of `url`. A URL without a port means `default_port`.
     pub fn of(&self, url: &TransportUrl, default_port: u16) -> ServerCredentials {
         let port = |url: &TransportUrl| url.port().unwrap_or(default_port);
         let is_server = |known: &TransportUrl| {
@@ -74,11 +74,11 @@ impl Credentials {
         found.map_or_else(ServerCredentials::default, |(_, found)| found.clone())
     }
 
-    /// The remedy for a login that the server of `url` refuses, as a part of a sentence.
+    /// Returns a sentence fragment that explains how to fix a login rejected by the server of `url`.
     pub fn remedy(url: &TransportUrl, default_port: u16) -> String {
         let server = url.clone().with_port(url.port().unwrap_or(default_port));
         let (scheme, server) = (url.scheme(), server.authority());
-        format!("give it in the table [\"{scheme}://{server}\"] of the file of --credentials")
+        format!("put the login in the table [\"{scheme}://{server}\"] of the --credentials file")
     }
 }
 
@@ -88,22 +88,22 @@ impl ServerCredentials {
         self.properties.get(property).map(AsRef::as_ref)
     }
 
-    /// All properties by name, with their values.
+    /// Iterates over the names and values of all properties.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         let properties = self.properties.iter();
         properties.map(|(name, value)| (name.as_ref(), value.as_ref()))
     }
 
-    /// Checks that all properties are among `known`, because a misspelled one would be ignored.
+    /// Checks that all properties are among `known`, because a misspelled property would otherwise be ignored.
     ///
     /// # Errors
     ///
-    /// `BadOptions`, with those that are known.
+    /// Returns `BadOptions` for an unknown property. The message lists the known properties.
     pub fn only(&self, url: &TransportUrl, known: &[&str]) -> Result<(), TransportError> {
         match self.iter().find(|(name, _)| !known.contains(name)) {
             None => Ok(()),
             Some((name, _)) => Err(bad(format!(
-                "credentials for {}://{}: {name:?} is not known; there are {}",
+                "credentials for {}://{}: {name:?} is not known; the known options are {}",
                 url.scheme(),
                 url.authority(),
                 known.join(", ")

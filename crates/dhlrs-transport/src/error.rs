@@ -1,13 +1,13 @@
-//! The one error of this crate and of every transport.
+//! The error type shared by this crate and all transports.
 
 use std::borrow::Cow;
 use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
 
-/// Why a transport could not do something: a [kind](Self::kind) for code, a message for people.
+/// A failed transport operation, with a [kind](Self::kind) for code, a message for people.
 ///
-/// Cheap to clone, so that one cause can end every operation of a channel.
+/// Cheap to clone, so that the same error can be returned from every operation on a channel.
 #[derive(Clone)]
 pub struct TransportError {
     inner: Arc<Inner>,
@@ -19,7 +19,7 @@ struct Inner {
     source: Option<Box<dyn Error + Send + Sync>>,
 }
 
-/// The kind of a [`TransportError`], by the remedy that the caller has.
+/// The kind of a [`TransportError`], which indicates how the caller can respond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum TransportErrorKind {
@@ -31,30 +31,31 @@ pub enum TransportErrorKind {
     FrameTooLarge,
     /// One side does not trust or does not admit the other. Retrying unchanged cannot help.
     Denied,
-    /// Something answers there, but not this transport. Look at the URL.
+    /// The server at this address speaks a different protocol. Check the URL.
     WrongProtocol,
-    /// The peer broke the framing of an open channel, which has ended.
+    /// The peer sent invalid framing. The channel has been closed.
     Malformed,
     /// Another listener has this address.
     AddressInUse,
-    /// The URL is misspelled, or not one for this transport.
+    /// The URL is malformed, or is not valid for this transport.
     BadUrl,
     /// No transport is registered under the URL's scheme.
     UnknownScheme,
     /// The transport's own options are missing, unreadable or contradict each other.
     BadOptions,
-    /// The transport, or the broker behind it, cannot do this. Retrying cannot help.
+    /// The transport, or the broker behind it, does not support the operation. Retrying cannot help.
     Unsupported,
     /// The topic does not end where the caller expected. Read the records that were appended since.
     Conflict,
-    /// The broker has not acknowledged the records and may have stored some of them. Look at the
-    /// topic before you append them again.
+    /// The broker has not acknowledged the records and may have stored some of them. Read the topic before you retry
+    /// the append.
     Unacknowledged,
     /// The record is over a limit of the topic. Retrying cannot help.
     RecordTooLarge,
     /// The record breaks a rule for keys or headers. Retrying cannot help.
     BadRecord,
-    /// The broker has dropped a record, because it has had one with the same id. Others of the call may be stored.
+    /// The broker dropped a record because it has already received a record with the same id. Other records of the same
+    /// append may have been stored.
     Duplicate,
 }
 
@@ -69,7 +70,7 @@ impl TransportErrorKind {
 }
 
 impl TransportError {
-    /// An error of `kind`. `detail` gives the failure, its place, the limit, and the remedy.
+    /// Creates an error of `kind`. `detail` describes the failure, its location, the limit, and the remedy.
     pub fn new(kind: TransportErrorKind, detail: impl Into<Cow<'static, str>>) -> Self {
         Self {
             inner: Arc::new(Inner {
@@ -80,7 +81,7 @@ impl TransportError {
         }
     }
 
-    /// An error of `kind` that `source` caused.
+    /// Creates an error of `kind`, with `source` as its cause.
     pub fn caused_by(
         kind: TransportErrorKind,
         detail: impl Into<Cow<'static, str>>,
@@ -96,7 +97,7 @@ impl TransportError {
         }
     }
 
-    /// The error of a frame of `bytes` bytes where `limit` are allowed.
+    /// Creates the error for a frame of `bytes` bytes that exceeds `limit`.
     pub fn frame_too_large(bytes: usize, limit: usize) -> Self {
         Self::new(
             TransportErrorKind::FrameTooLarge,

@@ -1,8 +1,8 @@
-//! How frames travel between two processes: the [`Transport`] trait, and the in-memory transport.
+//! The [`Transport`] trait, which moves frames between two processes, and an in-memory implementation.
 //!
-//! A transport is registered under a URL scheme. It connects to a URL or listens at one; both give [`Channel`]s, which carry
-//! frames: opaque bytes up to a limit. A channel states its guarantees in its `ChannelProperties`, and `dhlrs-link` adds the
-//! missing ones.
+//! A transport is registered under a URL scheme. It connects to a URL or listens at one; both produce [`Channel`]s,
+//! which carry frames: opaque byte strings of limited size. A channel declares its guarantees in its
+//! `ChannelProperties`, and `dhlrs-link` adds any guarantees that are missing.
 //!
 //! ```
 //! use bytes::Bytes;
@@ -27,14 +27,14 @@
 //! # }
 //! ```
 //!
-//! A new transport needs little code. [`StreamChannel`] makes a channel of any byte stream, and [`connect_over`] and
-//! [`listen_over`] make channels and listeners of any broker that implements [`PubSub`].
+//! A new transport needs little code. [`StreamChannel`] turns any byte stream into a channel. [`connect_over`] and
+//! [`listen_over`] build channels and listeners on any broker that implements [`PubSub`].
 //!
-//! A broker has [`Topic`]s besides: logs of records that any program can read and write.
-//! [`MemoryBroker`] is one whose faults a test triggers.
+//! A broker also provides [`Topic`]s: logs of records that any program can read and write. [`MemoryBroker`] is an
+//! in-memory broker with fault injection, for tests.
 //!
-//! Nothing here reconnects: one [`Transport::connect`] is one attempt. The driver of the channels (`dhlrs-node`) loops for
-//! ever and asks a [`Backoff`] how long to wait.
+//! Transports do not reconnect: each [`Transport::connect`] is one attempt. The caller (`dhlrs-node`) retries
+//! indefinitely, with delays from a [`Backoff`].
 
 mod advance;
 mod backoff;

@@ -1,4 +1,4 @@
-//! The transport in memory, as a pair and as a bus, and the topics and mailboxes of a broker in memory.
+//! In-memory implementations: a channel pair, a bus, and a broker with topics and mailboxes.
 
 mod broker;
 mod bus;
@@ -19,11 +19,11 @@ use crate::QueueLimits;
 /// How the channels of a [`MemoryBus`], or of a pair, behave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryOptions {
-    /// Bytes of a frame at most.
+    /// The maximum frame size in bytes.
     pub frame_bytes_max: usize,
-    /// How much one direction holds.
+    /// The queue limits for each direction.
     pub queue: QueueLimits,
-    /// A full queue drops the frame and reports a gap, where it otherwise makes the sender wait.
+    /// If set, a full queue drops the frame and reports a gap. Otherwise the sender waits.
     pub lossy: bool,
 }
 

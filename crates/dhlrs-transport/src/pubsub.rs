@@ -1,4 +1,4 @@
-//! Channels and listeners over a broker. They need no more of it than to publish to an address and to subscribe to one.
+//! Channels and listeners over a broker. The broker only needs to support publishing and subscribing to an address.
 
 mod address;
 mod connect;
@@ -20,15 +20,15 @@ pub const DATAGRAM_BYTES_MAX: usize = datagram::HEAD_BYTES + datagram::DATA_BYTE
 
 /// A broker that passes datagrams to the subscribers of an address.
 ///
-/// An address is `dhlrs.REALM.NAME` or `dhlrs.REALM.NAME.ID`. Each part has only `A-Z a-z 0-9 _ -`.
+/// An address is `dhlrs.REALM.NAME` or `dhlrs.REALM.NAME.ID`. Each part may contain only `A-Z a-z 0-9 _ -`.
 #[async_trait]
 pub trait PubSub: Send + Sync {
-    /// Makes one connection to the broker of `url`, within a time limit of its own, and subscribes it to `address`. The
-    /// subscription takes effect before anything that the mailbox publishes.
+    /// Makes one connection to the broker of `url`, with an implementation-defined timeout, and subscribes to
+    /// `address`. The subscription takes effect before anything that the mailbox publishes.
     ///
     /// # Errors
     ///
-    /// As [`Transport::connect`](crate::Transport::connect).
+    /// The same errors as [`Transport::connect`](crate::Transport::connect).
     async fn open(
         &self,
         url: &TransportUrl,
@@ -38,23 +38,23 @@ pub trait PubSub: Send + Sync {
 
 /// One connection to a broker, subscribed to one address. It never reconnects, and any error ends it.
 ///
-/// Both methods may be called at the same time from several tasks. The broker may lose datagrams. It keeps the order of those
-/// that one task publishes to one address.
+/// Both methods may be called at the same time from several tasks. The broker may lose datagrams. It must preserve the
+/// order of the datagrams that one task publishes to one address.
 #[async_trait]
 pub trait Mailbox: Send + Sync {
-    /// Publishes a datagram, and returns when dropping the mailbox would no longer lose it. It is no error if the address has
-    /// no subscriber.
+    /// Publishes a datagram, and returns when dropping the mailbox would no longer lose the datagram. It is not an
+    /// error if the address has no subscriber.
     ///
     /// # Errors
     ///
-    /// `Closed` or `Unavailable` if the connection is lost, `Denied` if the account lacks a right.
+    /// `Closed` or `Unavailable` if the connection is lost, `Denied` if the account lacks a permission.
     async fn publish(&self, address: &str, datagram: Bytes) -> Result<(), TransportError>;
 
-    /// Waits for the next datagram. Dropping the future loses none.
+    /// Waits for the next datagram. Dropping the future loses no datagram.
     ///
     /// # Errors
     ///
-    /// As [`publish`](Self::publish).
+    /// The same errors as [`publish`](Self::publish).
     async fn recv(&self) -> Result<Bytes, TransportError>;
 }
 
@@ -70,13 +70,13 @@ pub async fn connect_over(
     connect::connect(broker, &Address::of(url)?).await
 }
 
-/// Listens at `SCHEME://HOST[:PORT]/REALM/NAME`, after it has looked for another listener there for 1 s.
+/// Listens at `SCHEME://HOST[:PORT]/REALM/NAME`. First probes for 1 s to check that no other listener uses the address.
 ///
 /// While the broker cannot be reached, at the start or later, the listener logs a warning and tries again.
 ///
 /// # Errors
 ///
-/// `BadUrl`, `AddressInUse`, or an error of the broker that a person has to mend.
+/// `BadUrl`, `AddressInUse`, or an error of the broker that an operator must fix.
 pub async fn listen_over(
     broker: Arc<dyn PubSub>,
     url: &TransportUrl,

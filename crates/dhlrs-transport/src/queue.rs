@@ -1,4 +1,4 @@
-//! The bounded queue of frames between a channel and its wire.
+//! The bounded queue of frames between a channel and the underlying connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,18 +8,18 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch}
 
 use crate::{Receipt, TransportError, TransportErrorKind};
 
-/// Frames that one direction of a channel holds at most, unless its options say otherwise.
+/// The default limit on queued frames in one direction of a channel.
 pub const QUEUE_FRAMES_MAX: usize = 256;
 
-/// Bytes that one direction of a channel holds at most, unless its options say otherwise.
+/// The default limit on queued bytes in one direction of a channel.
 pub const QUEUE_BYTES_MAX: usize = 4 << 20;
 
-/// How much a [`frame_queue`] holds before a sender waits.
+/// The capacity of a [`frame_queue`]. Senders wait while the queue is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QueueLimits {
-    /// Frames, at least one.
+    /// The maximum number of queued frames; at least one.
     pub frames_max: usize,
-    /// Bytes of those frames. A frame that is larger waits until it is alone.
+    /// The maximum total size of the queued frames in bytes. A larger frame is accepted once the queue is empty.
     pub bytes_max: usize,
 }
 
@@ -32,8 +32,8 @@ impl Default for QueueLimits {
     }
 }
 
-/// A queue of frames, bounded in number and in bytes, whose frames have receipts. It stands between a channel's `send` and
-/// the task that writes to the wire.
+/// Creates a queue that is bounded by frame count and by bytes, and issues a receipt for each frame. The queue sits
+/// between a channel's `send` and the task that writes to the wire.
 pub fn frame_queue(limits: QueueLimits) -> (FrameSender, FrameReceiver) {
     let bytes_max = u32::try_from(limits.bytes_max.min(Semaphore::MAX_PERMITS))
         .unwrap_or(u32::MAX)
@@ -59,8 +59,7 @@ pub fn frame_queue(limits: QueueLimits) -> (FrameSender, FrameReceiver) {
     )
 }
 
-/// The end of a [`frame_queue`] that puts frames in. Dropping it ends the queue like
-/// [`close`](Self::close).
+/// The sending half of a [`frame_queue`]. Dropping it ends the queue like [`close`](Self::close).
 #[derive(Debug)]
 pub struct FrameSender {
     queue: mpsc::Sender<Entry>,
@@ -70,14 +69,14 @@ pub struct FrameSender {
     gap: Arc<Gap>,
 }
 
-/// The end of a [`frame_queue`] that takes frames out. Dropping it fails the remaining frames.
+/// The receiving half of a [`frame_queue`]. Dropping it fails the receipts of the remaining frames.
 #[derive(Debug)]
 pub struct FrameReceiver {
     queue: mpsc::Receiver<Entry>,
     closed: watch::Receiver<bool>,
     draining: bool,
     gap: Arc<Gap>,
-    // A frame whose gap has just been reported in its place.
+    // A frame that was held back while the gap before it was reported.
     held_back: Option<Entry>,
 }
 
@@ -86,12 +85,12 @@ pub struct FrameReceiver {
 pub enum Queued {
     /// A frame, and the handle through which the receiver must report its delivery.
     Frame(Bytes, Delivery),
-    /// Frames are missing here; several losses in a row may be one gap.
+    /// Frames were lost at this point in the queue. Consecutive losses may be reported as one gap.
     Gap,
 }
 
-/// Settles the [`Receipt`] of one queued frame, and gives its place in the queue's byte budget
-/// back. Dropped unsettled, the receipt resolves as `Closed`.
+/// Resolves the [`Receipt`] of one queued frame, and returns the frame's bytes to the queue's budget. If the `Delivery`
+/// is dropped without a result, the receipt resolves as `Closed`.
 #[derive(Debug)]
 pub struct Delivery {
     receipt: oneshot::Sender<Result<(), TransportError>>,
@@ -112,7 +111,7 @@ struct Gap {
 }
 
 impl FrameSender {
-    /// Waits for room and puts `frame` in. Dropping the future before it is ready puts nothing in.
+    /// Waits for capacity, and enqueues `frame`. If the future is dropped before it completes, nothing is enqueued.
     ///
     /// # Errors
     ///
@@ -128,7 +127,7 @@ impl FrameSender {
         Ok(receipt)
     }
 
-    /// Puts `frame` in if there is room; `None` if there is none.
+    /// Enqueues `frame` without waiting. Returns `None` if the queue is full.
     ///
     /// # Errors
     ///
@@ -151,30 +150,30 @@ impl FrameSender {
         Ok(Some(receipt))
     }
 
-    /// Notifies the receiver that frames are missing after those put in so far. Never waits.
+    /// Notifies the receiver that frames are missing after the frames enqueued so far. Never waits.
     pub fn report_gap(&self) {
         self.gap.open.store(true, Ordering::Release);
         self.gap.opened.notify_one();
     }
 
-    /// Refuses further frames; the receiver still gets those inside, then the end.
+    /// Closes the queue to new frames. The receiver still gets the frames that are already queued.
     pub fn close(&self) {
         self.bytes.close();
         self.closing.send_replace(true);
     }
 
-    /// Whether the receiver takes no more: it is gone, or has closed its end.
+    /// Returns whether the receiver has been dropped or has closed the queue.
     pub fn is_closed(&self) -> bool {
         self.queue.is_closed()
     }
 
-    /// Whether each frame was taken out, and its [`Delivery`] is settled.
+    /// Returns whether every frame has been dequeued and its [`Delivery`] resolved.
     pub fn is_idle(&self) -> bool {
         self.bytes.available_permits() == self.bytes_max as usize
     }
 
     fn budget_of(&self, frame: &Bytes) -> u32 {
-        // A frame costs at least one, so that a flood of empty ones is bounded by bytes too.
+        // Each frame counts as at least one byte, so that the byte limit also bounds empty frames.
         u32::try_from(frame.len())
             .unwrap_or(u32::MAX)
             .clamp(1, self.bytes_max)
@@ -199,7 +198,8 @@ impl FrameSender {
 }
 
 impl FrameReceiver {
-    /// Takes the next frame or gap; `None` after the end. Dropping the future loses neither.
+    /// Waits for the next frame or gap. Returns `None` once the queue is closed and empty. Dropping the future loses
+    /// nothing.
     pub async fn recv(&mut self) -> Option<Queued> {
         if let Some(entry) = self.held_back.take() {
             return Some(Queued::Frame(entry.frame, entry.delivery));
@@ -213,7 +213,7 @@ impl FrameReceiver {
             }
             tokio::select! {
                 biased;
-                // At the end the loop comes round once more: a gap may have been the last thing.
+                // When the queue closes, loop once more, because a final gap may still need to be reported.
                 entry = self.queue.recv() => if let Some(entry) = entry {
                     return Some(self.open(entry));
                 },
@@ -226,7 +226,7 @@ impl FrameReceiver {
         }
     }
 
-    /// Takes the next frame or gap if one is there.
+    /// Returns the next frame or gap, if any, without waiting.
     pub fn try_recv(&mut self) -> Option<Queued> {
         if let Some(entry) = self.held_back.take() {
             return Some(Queued::Frame(entry.frame, entry.delivery));
@@ -241,7 +241,7 @@ impl FrameReceiver {
         }
     }
 
-    /// Refuses further frames; those inside can still be taken out.
+    /// Closes the queue to new frames. Frames that are already queued can still be received.
     pub fn close(&mut self) {
         self.queue.close();
     }
@@ -256,13 +256,13 @@ impl FrameReceiver {
 }
 
 impl Delivery {
-    /// The frame is as safe as the transport promises.
+    /// Reports success: the frame has met the transport's delivery guarantee.
     pub fn done(self) {
-        // Nobody may be waiting for the receipt.
+        // The sender may have dropped the receipt.
         let _ = self.receipt.send(Ok(()));
     }
 
-    /// The frame will not get there.
+    /// Reports that the frame cannot be delivered.
     pub fn failed(self, error: TransportError) {
         let _ = self.receipt.send(Err(error));
     }
@@ -271,6 +271,6 @@ impl Delivery {
 fn queue_closed() -> TransportError {
     TransportError::new(
         TransportErrorKind::Closed,
-        "the channel takes no more frames",
+        "the channel accepts no more frames",
     )
 }

@@ -1,4 +1,4 @@
-//! The further abilities of a transport whose peers share the air.
+//! Additional operations of transports whose peers share a radio medium.
 
 use async_trait::async_trait;
 use tokio::sync::mpsc;
@@ -9,18 +9,18 @@ use crate::TransportUrl;
 #[doc(hidden)]
 #[async_trait]
 pub trait RadioTransport: Send + Sync {
-    /// Waits until an attempt to reach `url` has become promising: the peer has announced, or the daemon is back. It sends
-    /// nothing.
+    /// Waits, without sending anything, until connecting to `url` is worth retrying: the peer has announced itself, or
+    /// the radio daemon is reachable again.
     async fn hears(&self, url: &TransportUrl);
 
-    /// Lets the next listener at `url` announce `card`, and report the announces of others while it accepts. Announces that
-    /// find the queue full are dropped.
+    /// Makes the next listener at `url` include `card` in its announces. While that listener is accepting, announces
+    /// from other nodes are delivered to the returned queue. They are dropped if the queue is full.
     fn join(&self, url: &TransportUrl, card: Vec<u8>) -> mpsc::Receiver<Announce>;
 
     fn airtime(&self) -> Airtime;
 }
 
-/// The announce of another listener. Anybody can announce any card.
+/// An announce from another listener. It is untrusted: any node can announce any card.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Announce {
@@ -30,13 +30,13 @@ pub struct Announce {
     pub is_first: bool,
 }
 
-/// The bytes of one transport on the air, for an hour.
+/// The radio traffic and budget of one transport, in bytes per hour.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Airtime {
     pub used_bytes: u64,
-    /// `None`: there is no limit.
+    /// The hourly budget in bytes; `None` if there is no limit.
     pub budget_bytes: Option<u64>,
-    /// The least budget with which the present links carry changes.
+    /// The minimum budget at which the current links can still transfer changes.
     pub needed_bytes: u64,
 }

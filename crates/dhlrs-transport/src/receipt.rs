@@ -1,4 +1,4 @@
-//! What becomes of a frame after it was accepted.
+//! Receipts, which report the outcome of sending an accepted frame.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -10,9 +10,8 @@ use crate::{TransportError, TransportErrorKind};
 
 /// The future outcome of a frame that a channel has accepted.
 ///
-/// Resolves when the frame is as safe as the transport promises (its documentation says how safe
-/// that is), or with the reason why that can no longer happen. Dropping it abandons the answer, not
-/// the frame.
+/// Resolves successfully once the frame has met the delivery guarantee that the transport documents. Resolves with an
+/// error if that can no longer happen. Dropping the receipt does not cancel the frame.
 #[must_use = "a receipt says whether the frame left; drop it only if nobody asks"]
 #[derive(Debug)]
 pub struct Receipt {
@@ -26,7 +25,7 @@ enum State {
 }
 
 impl Receipt {
-    /// A receipt that is known already, for transports that know at once.
+    /// Creates an already resolved receipt, for transports that know the outcome immediately.
     pub fn known(outcome: Result<(), TransportError>) -> Self {
         Self {
             state: State::Known(outcome),

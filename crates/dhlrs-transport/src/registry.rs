@@ -1,4 +1,4 @@
-//! Transports by URL scheme.
+//! Maps URL schemes to transports.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,23 +9,23 @@ use crate::{
     Channel, Keeps, Listener, Topic, Transport, TransportError, TransportErrorKind, TransportUrl,
 };
 
-/// The transports of a process, by URL scheme.
+/// The transports of a process, keyed by URL scheme.
 #[derive(Clone, Default)]
 pub struct Registry {
     transports: BTreeMap<Box<str>, Arc<dyn Transport>>,
 }
 
 impl Registry {
-    /// A registry that knows no scheme.
+    /// Creates an empty registry.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Makes `transport` serve the URLs of `scheme`. One transport may serve several.
+    /// Registers `transport` for `scheme`. One transport may be registered for several schemes.
     ///
     /// # Errors
     ///
-    /// `BadUrl` if no URL can have that scheme, `BadOptions` if it is served already.
+    /// Returns `BadUrl` if the scheme is invalid, or `BadOptions` if it is already registered.
     pub fn register(
         &mut self,
         scheme: &str,
@@ -42,30 +42,30 @@ impl Registry {
         Ok(())
     }
 
-    /// The schemes that are served, in order.
+    /// Returns the registered schemes, sorted.
     pub fn schemes(&self) -> impl Iterator<Item = &str> {
         self.transports.keys().map(AsRef::as_ref)
     }
 
-    /// The transport that serves `url`.
+    /// Returns the transport that serves `url`.
     ///
     /// # Errors
     ///
-    /// `UnknownScheme`, with the list of those that are known.
+    /// Returns `UnknownScheme` if no transport is registered for the URL. The message lists the registered schemes.
     pub fn transport(&self, url: &TransportUrl) -> Result<&Arc<dyn Transport>, TransportError> {
         self.transports.get(url.scheme()).ok_or_else(|| {
             let known = match self.schemes().collect::<Vec<_>>().join("://, ") {
                 known if known.is_empty() => "no transport is registered".to_owned(),
-                known => format!("registered are {known}://"),
+                known => format!("the registered schemes are {known}://"),
             };
             let advice = match url.scheme().trim_end_matches("+tls") {
                 "http" | "https" => {
                     "the HTTP API is for curl and browsers, and a link needs the node's other URL"
                 }
                 "tcp" | "ws" | "wss" | "nats" | "redis" | "kafka" | "rns" => {
-                    "this one comes with a feature of `dhlrs`"
+                    "this scheme requires a feature of `dhlrs`"
                 }
-                _ => "a program can register others",
+                _ => "a program can register other transports",
             };
             TransportError::new(
                 TransportErrorKind::UnknownScheme,
@@ -74,7 +74,7 @@ impl Registry {
         })
     }
 
-    /// [`Transport::connect`] of the transport that serves `url`.
+    /// Calls [`Transport::connect`] on the transport registered for `url`.
     ///
     /// # Errors
     ///
@@ -83,7 +83,7 @@ impl Registry {
         self.transport(url)?.connect(url).await
     }
 
-    /// [`Transport::listen`] of the transport that serves `url`.
+    /// Calls [`Transport::listen`] on the transport registered for `url`.
     ///
     /// # Errors
     ///
@@ -92,7 +92,7 @@ impl Registry {
         self.transport(url)?.listen(url).await
     }
 
-    /// [`Transport::topic`] of the transport that serves `url`.
+    /// Calls [`Transport::topic`] on the transport registered for `url`.
     ///
     /// # Errors
     ///

@@ -1,19 +1,20 @@
-//! The servers of a broker that has several.
+//! Tracks the servers of a clustered broker.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::{TransportError, TransportUrl};
 
-/// The most servers that are remembered for one broker.
+/// The maximum number of servers that are remembered for one broker.
 const LEARNT_SERVERS_MAX: usize = 16;
 
-/// The servers that brokers have named as their own, by the server in the URL of each broker.
+/// The cluster servers that each broker has advertised, keyed by the server in the broker's URL.
 #[derive(Debug, Default)]
 pub struct KnownServers(Mutex<BTreeMap<String, Vec<String>>>);
 
 impl KnownServers {
-    /// The URL at each server that may answer for it: its own, those of `also=`, then those that were learnt.
+    /// Returns one variant of `url` per candidate server: first the URL's own server, then the `also=` servers, then
+    /// the servers that the broker has advertised.
     pub fn of(&self, url: &TransportUrl) -> Vec<TransportUrl> {
         let learnt = self.learnt().get(&url.authority().to_string()).cloned();
         let others = url
@@ -28,12 +29,13 @@ impl KnownServers {
         servers
     }
 
-    /// Remembers the servers, each as `HOST:PORT`, that the broker of `url` has named. They replace the oldest ones.
+    /// Remembers the servers, each as `HOST:PORT`, that the broker of `url` has advertised. At the limit, the oldest
+    /// servers are forgotten.
     pub fn learn(&self, url: &TransportUrl, servers: impl IntoIterator<Item = String>) {
         let mut servers: Vec<String> = servers.into_iter().take(LEARNT_SERVERS_MAX).collect();
         let mut learnt = self.learnt();
         let known = learnt.entry(url.authority().to_string()).or_default();
-        // A broker names only the servers that are up.
+        // Keep previously known servers too, because a broker advertises only the servers that are currently up.
         known.retain(|server| !servers.contains(server));
         servers.append(known);
         servers.truncate(LEARNT_SERVERS_MAX);
@@ -44,7 +46,7 @@ impl KnownServers {
     ///
     /// # Errors
     ///
-    /// The first error that waiting will not mend, or else that of the URL's own server.
+    /// Returns the first permanent error, or else the error of the URL's own server.
     pub async fn first<T, F>(
         &self,
         url: &TransportUrl,

@@ -19,14 +19,14 @@ use crate::{Advance, Channel, Receipt, Received, TransportError, TransportErrorK
 use reader::{Item, Reader};
 use writer::Writer;
 
-/// The length that stands for the end of the stream.
+/// The special frame length that marks the end of the stream.
 const END_MARK: u32 = u32::MAX;
 
-/// Maximum time in ms for which a receiver waits until its answer to the peer's end mark is written. The answer stands
-/// behind all that the peer has not read yet.
+/// Maximum time in ms for which a receiver waits until its answer to the peer's end mark is written. The answer is
+/// queued behind all data that the peer has not read yet.
 const END_REPLY_MS_MAX: u64 = 10_000;
 
-/// An ordered and reliable [`Channel`] over any byte stream. Frames have up to 1 MiB.
+/// An ordered and reliable [`Channel`] over any byte stream. The maximum frame size is 1 MiB.
 ///
 /// ```
 /// use bytes::Bytes;
@@ -44,23 +44,24 @@ const END_REPLY_MS_MAX: u64 = 10_000;
 /// # }
 /// ```
 ///
-/// A frame is its length (`u32`, big-endian) and its bytes. The length `0xFFFFFFFF` is the end mark: `close` sends it, and
-/// succeeds when the peer's mark arrives. A stream that ends without a mark is lost. A resolved receipt means that the stream
-/// has taken the frame.
+/// A frame is encoded as its length (`u32`, big-endian), followed by its bytes. The length `0xFFFFFFFF` is the end
+/// mark: `close` sends it, and succeeds when the peer's mark arrives. A stream that ends without a mark counts as a
+/// lost connection. A resolved receipt means that the frame has been written to the stream.
 pub struct StreamChannel {
     peer: Arc<str>,
     medium: Medium,
     capability: ChannelProperties,
-    /// Turns true when this side closes, so that a waiting receiver makes way.
+    /// Turns true when this side closes, so that a waiting receiver stops waiting and releases the reader.
     closing: watch::Sender<bool>,
-    /// `Err`: nothing more is received, for this reason.
+    /// The reader, or the error that ended receiving.
     reader: Mutex<Result<Reader, TransportError>>,
     writer: Writer,
     advance: Arc<Advance>,
 }
 
 impl StreamChannel {
-    /// Starts a task that writes to `stream`, so it needs a runtime. `peer` names the other side in messages.
+    /// Creates a channel over `stream`. This spawns a writer task, so it must be called within a runtime. `peer`
+    /// identifies the other side in error messages.
     pub fn new(
         stream: impl AsyncRead + AsyncWrite + Send + 'static,
         peer: impl Into<String>,
@@ -99,14 +100,15 @@ impl StreamChannel {
         self
     }
 
-    /// Keeps `guard` until the channel ends or is dropped: a listener's permit, for example.
+    /// Keeps `guard`, such as a listener's connection permit, alive until the channel closes or is dropped.
     #[must_use]
     pub fn holding(self, guard: impl Any + Send) -> Self {
         self.writer.hold(Box::new(guard));
         self
     }
 
-    /// The signal of this channel, for a stream that also knows when its own bytes arrive.
+    /// Returns the channel's progress signal. A stream that knows when its sent bytes reach the peer can report that
+    /// progress through the signal.
     #[doc(hidden)]
     pub fn advance(&self) -> Arc<Advance> {
         Arc::clone(&self.advance)
@@ -117,12 +119,12 @@ impl StreamChannel {
         let open = reader.as_mut().map_err(|why| why.clone())?;
         let (why, is_marked) = match open.next().await {
             Ok(Item::Frame(frame)) => return Ok(frame),
-            Ok(Item::End) => (closed(&self.peer, "it closed the channel"), true),
+            Ok(Item::End) => (closed(&self.peer, "the peer closed the channel"), true),
             Err(why) => (why, false),
         };
         *reader = Err(why.clone());
         if is_marked {
-            // The peer waits for our mark, and the caller may drop this channel as soon as this returns.
+            // The peer waits for our end mark, and the caller may drop this channel as soon as this returns.
             self.writer.finish();
             let limit = Duration::from_millis(END_REPLY_MS_MAX);
             let _ = timeout(limit, self.writer.finished()).await;
@@ -132,8 +134,8 @@ impl StreamChannel {
         Err(why)
     }
 
-    /// Drops frames up to the peer's mark. A socket that is dropped with unread bytes resets the connection, and the reset may
-    /// overtake frames that the peer has not read yet.
+    /// Reads and discards frames until the peer's end mark arrives. A socket that is dropped with unread bytes resets
+    /// the connection, and the reset may overtake frames that the peer has not read yet.
     async fn await_mark(&self) -> Result<(), TransportError> {
         let mut reader = self.reader.lock().await;
         let open = reader.as_mut().map_err(|why| why.clone())?;

@@ -14,67 +14,67 @@ use crate::TransportError;
 
 /// A log of [`Record`]s that a broker keeps, and that any program can read and write.
 ///
-/// A topic ends with its connection: when the connection is lost, every reading and every call fails,
-/// later ones with `Closed`. Open the topic again, after as long as a [`Backoff`](crate::Backoff)
-/// says. The broker may have restarted without records that it had acknowledged, so then
-/// [look](Self::look) at the newest position that you remember before you go on.
+/// A `Topic` never reconnects. When its connection is lost, all reads and calls in progress fail, and later calls
+/// return `Closed`. Reopen the topic after a delay from a [`Backoff`](crate::Backoff). A restarted broker may have lost
+/// acknowledged records, so check your newest known position with [`look`](Self::look) before you continue.
 ///
-/// All methods may be called at the same time from several tasks. Implementations are judged by the
-/// suite in `dhlrs-transport-testkit`.
+/// All methods may be called concurrently from several tasks. Implementations are tested by the suite in
+/// `dhlrs-transport-testkit`.
 #[async_trait]
 pub trait Topic: Send + Sync {
-    /// Bytes of a record's body at most.
+    /// Returns the maximum size of a record's body in bytes.
     fn body_bytes_max(&self) -> usize;
 
-    /// Settings of the topic or its broker that do not fit its use: one sentence each, with the
-    /// remedy. Fixed once the topic is open.
+    /// Returns a warning for each topic or broker setting that is unsuitable for the topic's purpose. Each warning is
+    /// one sentence, and includes the fix. The list does not change after the topic is opened.
     fn warnings(&self) -> &[String] {
         &[]
     }
 
-    /// The number of partitions when the topic was opened. Records in different ones have no order.
+    /// Returns the number of partitions when the topic was opened. Records in different partitions are not ordered
+    /// relative to each other.
     fn partitions(&self) -> u32 {
         1
     }
 
-    /// Appends `records` in their order and returns the position of the last one; on a topic with
-    /// several partitions, the position of the last one in each partition that has got any.
+    /// Appends `records` in order, and returns the position of the last record. With several partitions, the position
+    /// covers the last record in each partition that received records.
     ///
-    /// Without any records, it returns where the topic ends.
+    /// If `records` is empty, returns the current end of the topic.
     ///
-    /// With `last`, nothing is appended unless the topic ends at that position. Topics with several
-    /// writers at a time by design, as on Kafka, ignore it.
+    /// If `last` is set, the append succeeds only if the topic ends at that position. Brokers designed for concurrent
+    /// writers, such as Kafka, ignore `last`.
     ///
-    /// If the call fails or its future is dropped, the topic has the first records up to any one of
-    /// them, or none.
+    /// If the call fails or its future is dropped, any prefix of the records may have been stored, including none or
+    /// all.
     ///
     /// # Errors
     ///
     /// - Nothing was appended: `BadRecord`, `RecordTooLarge`, `Conflict` if the topic does not end
     ///   at `last`, `Closed`, `Unavailable`, `Denied`.
-    /// - `Unacknowledged`: some of the records may be there. Read from the last known position to
-    ///   find out.
-    /// - `Duplicate`: the broker has dropped one of them for its header `id`.
+    /// - `Unacknowledged`: some of the records may have been stored. Read from the last known position to find out.
+    /// - `Duplicate`: the broker dropped a record because it had already seen the record's `id` header.
     async fn append(
         &self,
         records: Vec<Record>,
         last: Option<&Position>,
     ) -> Result<Position, TransportError>;
 
-    /// Begins to read the topic, without an end.
+    /// Starts reading the topic. After the existing records, the read waits for new records indefinitely.
     ///
     /// # Errors
     ///
-    /// `Closed`, `Unavailable`, `Denied`, `Malformed` if the position is not one of this broker's, or
-    /// `Conflict` if the topic ends before it: [look](Self::look) there.
+    /// Returns `Malformed` if the position is not valid for this broker. Returns `Conflict` if the topic ends before
+    /// the position; check the position with [`look`](Self::look). Can also fail with `Closed`, `Unavailable` or
+    /// `Denied`.
     async fn read(&self, from: ReadFrom) -> Result<Box<dyn Records>, TransportError>;
 
-    /// Reads at least the newest record of each key, in any order of keys, up to [`Reading::End`].
-    /// If a key comes again, the later record counts; one without a body removes the key. Records
-    /// without a key are left out, and headers may be.
+    /// Reads at least the newest record of each key, in any order of keys, up to [`Reading::End`]. If a key occurs
+    /// twice, the later record wins. A record without a body removes the key. Records without a key are skipped, and
+    /// headers may be omitted.
     ///
-    /// All records have one position: where the topic ended when the reading began. After it, a
-    /// caller reads on without missing anything.
+    /// All returned records carry the same position: the end of the topic when the read began. A caller that continues
+    /// after that position misses no records.
     ///
     /// # Errors
     ///
@@ -85,28 +85,28 @@ pub trait Topic: Send + Sync {
     ///
     /// # Errors
     ///
-    /// `Closed`, `Unavailable`, `Denied`, or `Malformed` if the position is not one of this broker's.
+    /// `Closed`, `Unavailable`, `Denied`, or `Malformed` if the position is not valid for this broker.
     async fn trim(&self, before: &Position) -> Result<(), TransportError>;
 
-    /// The position at which the topic ends, also if its last record is deleted. It is
-    /// [`Position::start`] if there never was a record.
+    /// Returns the position of the end of the topic, even if the last record has been deleted. Returns
+    /// [`Position::start`] if the topic has never had a record.
     ///
     /// # Errors
     ///
     /// `Closed`, `Unavailable` or `Denied`.
     async fn newest(&self) -> Result<Position, TransportError>;
 
-    /// Compares a remembered position with the topic.
+    /// Checks whether a saved position is still part of the topic's history, or the broker has been rolled back.
     ///
     /// # Errors
     ///
-    /// `Closed`, `Unavailable`, `Denied`, or `Malformed` if the position is not one of this broker's.
+    /// `Closed`, `Unavailable`, `Denied`, or `Malformed` if the position is not valid for this broker.
     async fn look(&self, at: &Position) -> Result<Look, TransportError>;
 
-    /// Whether the topic still has any record that was appended up to this position. `false` in these cases:
+    /// Returns whether the topic still has any record that was appended up to this position. `false` in these cases:
     ///
-    /// - The topic was emptied or created again since.
-    /// - Its retention has dropped all those records.
+    /// - The topic has since been emptied or recreated.
+    /// - The topic's retention policy has deleted all records up to the position.
     /// - [`latest`](Self::latest) may lack keys for another reason.
     ///
     /// # Errors
@@ -117,15 +117,15 @@ pub trait Topic: Send + Sync {
     }
 }
 
-/// Records that are being read from a [`Topic`]. Dropping it ends the reading.
+/// A stream of records from a [`Topic`]. Dropping the stream stops the read.
 #[async_trait]
 pub trait Records: Send {
     /// Waits for the next item. Dropping the future loses nothing.
     ///
     /// # Errors
     ///
-    /// Any error has ended the reading: `Closed` if the connection to the broker was lost, which ends
-    /// the topic, too; `Unavailable` if the broker stopped sending. Begin again after the last
+    /// Any error ends the read. `Closed` means that the connection to the broker was lost, so the topic must be
+    /// reopened too. `Unavailable` means that the broker stopped sending. Start a new read after the last received
     /// position.
     async fn next(&mut self) -> Result<Reading, TransportError>;
 }
@@ -136,17 +136,18 @@ pub trait Records: Send {
 pub enum Reading {
     /// One record.
     Record {
-        /// Covers this record and every one before it: [`ReadFrom::After`] it, nothing comes twice.
+        /// The position that covers this record and all earlier records. Resuming with [`ReadFrom::After`] at this
+        /// position repeats no record.
         position: Position,
         /// The record itself.
         record: Record,
     },
-    /// The topic has deleted records here that were not read. Where a broker cannot tell whether
-    /// any were left to read, it reports a gap.
+    /// Records at this point were deleted before they could be read. A gap is also reported if the broker cannot tell
+    /// whether unread records were deleted.
     Gap,
-    /// The reader has caught up: the topic had no more records when the reading began, or when the
-    /// last record was sent. The next call waits for a new one; after [`Topic::latest`] it gives
-    /// `End` again.
+    /// The reader has caught up: the topic had no more records when the reading began, or when the last record was
+    /// sent. The next call waits for a new record. In a read started by [`Topic::latest`], the next call instead
+    /// returns `End` again.
     End,
 }
 
@@ -158,8 +159,8 @@ pub enum ReadFrom {
     Start,
     /// After the record at this position.
     After(Position),
-    /// At the first record whose time is later than that of this position: the way on after the
-    /// broker has lost the record at it.
+    /// At the first record whose timestamp is later than this position's timestamp. Use this to continue after the
+    /// broker has lost the record at the position.
     Later(Position),
 }
 
@@ -167,23 +168,23 @@ pub enum ReadFrom {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Look {
-    /// The topic still has, or has deleted since, the record that was there. These are the records
-    /// at the position: at most one for each partition, none for a deleted one.
+    /// The position is still valid: its record either still exists or has since been trimmed. Contains the remaining
+    /// records at the position, at most one per partition.
     Stands(Vec<Record>),
-    /// The topic ends earlier, or another record stands there: the broker was rolled back.
+    /// The broker was rolled back: the topic ends before the position, or has a different record at the position.
     RolledBack,
 }
 
-/// The purpose of a topic. It decides the retention of a topic that is created because it is missing.
+/// The purpose of a topic. If the topic has to be created, the purpose determines its retention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Keeps {
-    /// Published changes: at least the newest record of each key.
+    /// Published changes. At least the newest record of each key is retained.
     Publication,
-    /// Commands: seven days of them.
+    /// Commands, which are retained for seven days.
     Commands,
-    /// The log of a replicated store: everything.
+    /// The log of a replicated store. All records are retained.
     Replicas,
-    /// The datagrams of links between nodes: ten minutes of them.
+    /// The datagrams of links between nodes, which are retained for ten minutes.
     Links,
 }

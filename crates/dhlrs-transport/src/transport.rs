@@ -1,4 +1,4 @@
-//! What a transport has to do.
+//! The interface that a transport implements.
 
 use async_trait::async_trait;
 
@@ -8,17 +8,17 @@ use crate::{
 
 /// A way to reach other processes, registered under one or more URL schemes.
 ///
-/// Options such as certificates are given to the implementation when it is built. Implementations
-/// are judged by the suite in `dhlrs-transport-testkit`.
+/// Options such as certificates are given to the implementation when it is built. Implementations are tested by the
+/// suite in `dhlrs-transport-testkit`.
 #[async_trait]
 pub trait Transport: Send + Sync {
-    /// Makes one attempt to open a channel to `url`, within a time limit of the transport's own. To stay connected, call it
-    /// again after the delay of a [`Backoff`](crate::Backoff). Dropping the future ends the attempt.
+    /// Makes one attempt to open a channel to `url`, with a timeout defined by the transport. To stay connected, call
+    /// it again after the delay of a [`Backoff`](crate::Backoff). Dropping the future ends the attempt.
     ///
     /// # Errors
     ///
-    /// `Unavailable` if the peer does not answer or cannot be reached. `Denied`, `WrongProtocol`, `BadUrl` or `BadOptions`
-    /// if a person has to change something.
+    /// `Unavailable` if the peer does not answer or cannot be reached. `Denied`, `WrongProtocol`, `BadUrl` or
+    /// `BadOptions` if the configuration must be fixed.
     async fn connect(&self, url: &TransportUrl) -> Result<Box<dyn Channel>, TransportError>;
 
     /// Begins to listen at `url`.
@@ -28,14 +28,13 @@ pub trait Transport: Send + Sync {
     /// `AddressInUse`, `Denied`, `BadUrl` or `BadOptions`.
     async fn listen(&self, url: &TransportUrl) -> Result<Box<dyn Listener>, TransportError>;
 
-    /// Makes one attempt to open the topic at `url`, within a time limit of the transport's own. A missing topic is created
-    /// with the retention of `keeps`; an existing one stays as it is.
+    /// Makes one attempt to open the topic at `url`, with a timeout defined by the transport. A missing topic is
+    /// created with the retention of `keeps`; an existing topic is not modified.
     ///
     /// # Errors
     ///
-    /// `Unsupported` if the transport has no topics, or the broker cannot keep any; `Unavailable`,
-    /// `Denied`, `WrongProtocol`, `BadUrl` or `BadOptions` as [`connect`](Self::connect); `Closed` if
-    /// the connection was lost at once.
+    /// `Unsupported` if the transport or the broker does not support topics; `Unavailable`, `Denied`, `WrongProtocol`,
+    /// `BadUrl` or `BadOptions` as for [`connect`](Self::connect); `Closed` if the connection was lost immediately.
     async fn topic(
         &self,
         url: &TransportUrl,
@@ -44,18 +43,18 @@ pub trait Transport: Send + Sync {
         let _ = keeps;
         Err(TransportError::new(
             TransportErrorKind::Unsupported,
-            format!("{url}: this transport has no topics; those of a broker have"),
+            format!("{url}: this transport has no topics; only broker transports do"),
         ))
     }
 
-    /// `None`: the transport is no radio.
+    /// Returns the transport's radio interface; `None` if this is not a radio transport.
     #[doc(hidden)]
     fn radio(&self) -> Option<&dyn RadioTransport> {
         None
     }
 }
 
-/// A place where peers connect. Dropping it stops listening; channels it gave live on.
+/// Accepts connections from peers. Dropping it stops listening, but accepted channels stay open.
 #[async_trait]
 pub trait Listener: Send + Sync {
     /// The URL of the listener, with its actual port. A peer passes it to `connect`.
@@ -64,19 +63,19 @@ pub trait Listener: Send + Sync {
     /// Whether only this process or this machine can connect.
     fn is_local(&self) -> bool;
 
-    /// Waits until the listener's state differs from `is_listening`. A listener at a broker does not listen while it has no
-    /// connection there. Any other one listens for as long as it lives.
+    /// Waits until the listener's state differs from `is_listening`. A listener at a broker stops listening while it is
+    /// disconnected from the broker. All other listeners listen until they are dropped.
     async fn changed(&self, is_listening: bool) {
         if is_listening {
             std::future::pending().await
         }
     }
 
-    /// Waits for the next channel. Dropping the future loses none. One caller is served at a time.
+    /// Waits for the next channel. Dropping the future loses no channel. One caller is served at a time.
     ///
     /// # Errors
     ///
-    /// `Closed` means that the listener has ended. Any other error is one attempt that failed on
-    /// its way in, for logs and counts; the listener goes on.
+    /// `Closed` means that the listener has ended. Any other error reports one failed incoming connection, for logs and
+    /// metrics; the listener continues.
     async fn accept(&self) -> Result<Box<dyn Channel>, TransportError>;
 }

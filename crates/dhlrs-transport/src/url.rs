@@ -1,4 +1,4 @@
-//! Where to connect and where to listen.
+//! The URLs that transports connect to and listen at.
 
 mod query;
 
@@ -11,7 +11,7 @@ use dhlrs_identity::PublicKey;
 use crate::{TransportError, TransportErrorKind};
 use query::Query;
 
-/// Bytes of a URL at most.
+/// The maximum length of a URL in bytes.
 pub const URL_BYTES_MAX: usize = 2_048;
 
 const SCHEME_BYTES_MAX: usize = 32;
@@ -24,19 +24,18 @@ const SCHEME_BYTES_MAX: usize = 32;
 /// # Ok::<(), dhlrs_transport::TransportError>(())
 /// ```
 ///
-/// The host is a name or an address of ASCII letters, digits, `-`, `.` and `_`, or an IPv6 address
-/// in brackets. `key` is the public key that the peer must prove, 64 lowercase hex digits; it is
-/// for the link, a transport passes over it. Brokers also have the options [`also`](Self::also),
-/// [`db`](Self::db), [`lists`](Self::lists) and [`history`](Self::history).
-/// No user name or password may stand before the host (they would reach logs; credentials are options of a transport), so no
-/// `@` anywhere, and no fragment. At most [`URL_BYTES_MAX`] bytes.
+/// The host is a name or an address of ASCII letters, digits, `-`, `.` and `_`, or an IPv6 address in brackets. `key`
+/// is the public key with which the peer must authenticate, as 64 lowercase hex digits; the link layer uses it, and
+/// transports ignore it. Brokers also have the options [`also`](Self::also), [`db`](Self::db), [`lists`](Self::lists)
+/// and [`history`](Self::history). A URL cannot contain `@` or a fragment. Credentials are options of the transport,
+/// because in a URL they would reach logs. A URL is limited to [`URL_BYTES_MAX`] bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransportUrl {
     scheme: Box<str>,
-    // Without brackets.
+    // The host. An IPv6 address is stored without brackets.
     host: Box<str>,
     port: Option<u16>,
-    // Empty, or begins with a slash.
+    // The path, which is either empty or begins with a slash.
     path: Box<str>,
     query: Query,
 }
@@ -47,31 +46,31 @@ impl TransportUrl {
         &self.scheme
     }
 
-    /// The host, an IPv6 address without its brackets.
+    /// Returns the host. An IPv6 address is returned without brackets.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// The port, if one is given. To listen at 0 is to take any free one.
+    /// Returns the port, if specified. Listening on port 0 selects any free port.
     pub fn port(&self) -> Option<u16> {
         self.port
     }
 
-    /// The path with its leading slash, or nothing.
+    /// Returns the path with its leading slash, or an empty string if there is no path.
     pub fn path(&self) -> &str {
         &self.path
     }
 
-    /// The name of the topic that `scheme://HOST[:PORT]/TOPIC` stands for.
+    /// Returns the name of the topic that `scheme://HOST[:PORT]/TOPIC` represents.
     ///
     /// # Errors
     ///
-    /// `BadUrl` if there is no path, one of several segments, or a key.
+    /// `BadUrl` if the path is missing or has several segments, or if the URL has a key.
     pub fn topic(&self) -> Result<&str, TransportError> {
         let name = self.path.strip_prefix('/').unwrap_or_default();
         if name.is_empty() || name.contains('/') || self.query.key.is_some() {
             return Err(bad(format!(
-                "{self}: write {}://{}/TOPIC; a topic is one word, and has no key",
+                "{self}: write {}://{}/TOPIC; a topic must be one word, and the URL must not have a key",
                 self.scheme,
                 self.authority()
             )));
@@ -79,17 +78,17 @@ impl TransportUrl {
         Ok(name)
     }
 
-    /// The public key that the peer must prove.
+    /// Returns the public key with which the peer must authenticate.
     pub fn key(&self) -> Option<PublicKey> {
         self.query.key
     }
 
-    /// The further servers of the broker that `also=HOST[:PORT]` names, each as `HOST[:PORT]`.
+    /// Returns the additional broker servers listed in `also=` options, each as `HOST[:PORT]`.
     pub fn also(&self) -> impl Iterator<Item = &str> {
         self.query.also.iter().map(AsRef::as_ref)
     }
 
-    /// The database of Redis that `db=N` chooses.
+    /// Returns the Redis database selected by `db=N`.
     pub fn db(&self) -> Option<u16> {
         self.query.db
     }
@@ -109,16 +108,16 @@ impl TransportUrl {
         self.query.mesh.as_deref()
     }
 
-    /// The bytes an hour that `budget=5kB/h` lets a node send by radio.
+    /// Returns the radio budget in bytes per hour, from an option such as `budget=5kB/h`.
     pub fn budget_bytes_per_h(&self) -> Option<u64> {
         self.query.budget_bytes_per_h
     }
 
-    /// The same URL at the server `HOST[:PORT]`, and with no further ones.
+    /// Returns this URL with its server replaced by `server` (`HOST[:PORT]`), and without `also=` options.
     ///
     /// # Errors
     ///
-    /// `BadUrl` if that is no server.
+    /// `BadUrl` if `server` is invalid.
     pub fn at_server(&self, server: &str) -> Result<Self, TransportError> {
         let (host, port) = parse_authority(server).map_err(bad)?;
         let host = host.into();
@@ -129,11 +128,11 @@ impl TransportUrl {
         })
     }
 
-    /// The URL of another topic at the same broker.
+    /// Returns the URL of another topic at the same broker.
     ///
     /// # Errors
     ///
-    /// `BadUrl` if the name cannot stand in a URL.
+    /// `BadUrl` if the name is not valid in a URL.
     pub fn with_topic(&self, name: &str) -> Result<Self, TransportError> {
         let mut url: Self = format!("{}://{}/{name}", self.scheme, self.authority()).parse()?;
         url.query = Query {
@@ -145,28 +144,28 @@ impl TransportUrl {
         Ok(url)
     }
 
-    /// The same URL without further servers. It still names the same topic.
+    /// Returns this URL without its `also=` options. The result refers to the same topic.
     #[must_use]
     pub fn without_also(mut self) -> Self {
         self.query.also.clear();
         self
     }
 
-    /// The same URL with another port, as a listener reports it.
+    /// Returns this URL with a different port. A listener uses this to report its actual port.
     #[must_use]
     pub fn with_port(mut self, port: u16) -> Self {
         self.port = Some(port);
         self
     }
 
-    /// This URL without its key. Both ends of a channel have this part in common.
+    /// Returns this URL without its key. Both ends of a channel have this part in common.
     #[must_use]
     pub fn without_key(mut self) -> Self {
         self.query.key = None;
         self
     }
 
-    /// The host and the port as the authority of a URL spells them.
+    /// Returns the URL's authority, `HOST[:PORT]`.
     pub fn authority(&self) -> impl fmt::Display + '_ {
         Authority(self)
     }
@@ -177,15 +176,15 @@ impl FromStr for TransportUrl {
 
     /// # Errors
     ///
-    /// `BadUrl`, with what is wrong and how it should read.
+    /// Parses a URL. On failure, returns `BadUrl` with the problem and the expected form.
     fn from_str(text: &str) -> Result<Self, TransportError> {
         if text.len() > URL_BYTES_MAX {
             return Err(bad(format!("{} bytes, limit {URL_BYTES_MAX}", text.len())));
         }
         if text.contains('@') {
-            // The text is not repeated: it may hold a password.
+            // Do not include the URL in the error, because it may contain a password.
             return Err(bad(
-                "user names and passwords are options of the transport (`--credentials FILE`), not its URL",
+                "user names and passwords belong in the options of the transport (`--credentials FILE`), not in the URL",
             ));
         }
         if let Some(wrong) = text.chars().find(|c| !c.is_ascii_graphic()) {
@@ -193,7 +192,7 @@ impl FromStr for TransportUrl {
         }
         let Some((scheme, rest)) = text.split_once("://") else {
             return Err(bad(format!(
-                "{text:?}: write SCHEME://HOST:PORT, as ws://127.0.0.1:7411"
+                "{text:?}: write SCHEME://HOST:PORT, such as ws://127.0.0.1:7411"
             )));
         };
         check_scheme(scheme)?;
@@ -225,8 +224,8 @@ pub(crate) fn check_scheme(scheme: &str) -> Result<(), TransportError> {
     let rest = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b"+-.".contains(&b);
     if !starts_well || !scheme.bytes().all(rest) || scheme.len() > SCHEME_BYTES_MAX {
         return Err(bad(format!(
-            "scheme {scheme:?}: lowercase letters, digits, + - . only, a letter first, at most \
-             {SCHEME_BYTES_MAX} bytes"
+            "invalid scheme {scheme:?}: it must start with a letter, contain only lowercase \
+             letters, digits and + - . and have at most {SCHEME_BYTES_MAX} bytes"
         )));
     }
     Ok(())
@@ -248,7 +247,7 @@ fn parse_authority(authority: &str) -> Result<(&str, Option<u16>), String> {
     } else {
         match authority.split_once(':') {
             Some((_, port)) if port.contains(':') => {
-                return Err("an IPv6 address needs brackets, as ws://[::1]:7411".to_owned());
+                return Err("an IPv6 address needs brackets, such as ws://[::1]:7411".to_owned());
             }
             Some((host, port)) => (check_name(host)?, Some(port)),
             None => (check_name(authority)?, None),
@@ -256,7 +255,7 @@ fn parse_authority(authority: &str) -> Result<(&str, Option<u16>), String> {
     };
     let port = port
         .map(|digits| {
-            // `u16::from_str` takes "+3" and "007"; a port must have one spelling only.
+            // `u16::from_str` accepts "+3" and "007", but a port must have exactly one string form.
             digits
                 .parse::<u16>()
                 .ok()

@@ -1,15 +1,15 @@
-//! Nodes that went away without a change of their own.
+//! Nodes that were removed together with an ancestor, and so have no `Change` of their own.
 
 use dhlrs_bag::{Change, ChangeKind, NodeId};
 use dhlrs_path::DEPTH_MAX;
 
 use crate::reach::loses_children;
 
-/// How many nodes of one revision are noted; of a larger one none is.
+/// The maximum number of nodes recorded for one revision. If a revision removes more nodes, no nodes are recorded.
 pub const DEPARTED_NODES_MAX: usize = 262_144;
 
-/// The bag nodes that one revision removed together with an enclosing bag, each with its parent. The change names only the
-/// enclosing bag, so a subscriber that follows a bag node inside it looks here.
+/// Records the descendants of the bags that one revision removed, with the parent of each descendant. A change reports
+/// only the removed bag. This record is needed to tell whether a subscribed node was inside that bag.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Departed {
     nodes: Vec<(NodeId, NodeId)>,
@@ -17,7 +17,7 @@ pub struct Departed {
 }
 
 impl Departed {
-    /// Notes a node and the bag that it is in, which may depart too.
+    /// Records a removed node and its parent bag, which may have been removed too.
     pub fn push(&mut self, node: NodeId, bag: NodeId) {
         if self.nodes.len() >= DEPARTED_NODES_MAX {
             self.nodes = Vec::new();
@@ -28,12 +28,12 @@ impl Departed {
         }
     }
 
-    /// Whether nothing departed.
+    /// Returns whether no nodes were removed together with an ancestor.
     pub fn is_empty(&self) -> bool {
         self.nodes.is_empty() && !self.is_incomplete
     }
 
-    /// Whether there were too many to note.
+    /// Returns whether there were too many removed nodes to record.
     pub(crate) fn is_incomplete(&self) -> bool {
         self.is_incomplete
     }
@@ -47,7 +47,7 @@ impl Departed {
         self.nodes.len() * size_of::<(NodeId, NodeId)>()
     }
 
-    /// The bags around a node before the change that took it away, if it was this one.
+    /// Returns the ancestors that a node had before this change, if this change removed the node.
     pub(crate) fn around(&self, id: NodeId, change: &Change) -> Option<Vec<NodeId>> {
         if change.kind != ChangeKind::Remove && !loses_children(change) {
             return None;

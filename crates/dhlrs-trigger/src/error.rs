@@ -1,4 +1,4 @@
-//! Why a subscription, a list of kinds or a place in the window was refused.
+//! Errors for subscriptions, lists of kinds, and positions in the replay window.
 
 use std::error::Error;
 use std::fmt;
@@ -6,17 +6,17 @@ use std::fmt;
 use crate::kinds::Kinds;
 use crate::triggers::SUBSCRIPTIONS_MAX;
 
-/// A subscription that was not made.
+/// The error returned when a subscription cannot be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubscribeError {
     kind: SubscribeErrorKind,
 }
 
-/// Why the subscription was not made.
+/// Why the subscription was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum SubscribeErrorKind {
-    /// There are [`SUBSCRIPTIONS_MAX`] already.
+    /// The limit of [`SUBSCRIPTIONS_MAX`] subscriptions has been reached.
     TooMany,
     /// The key is in use.
     KeyInUse,
@@ -27,7 +27,7 @@ impl SubscribeError {
         Self { kind }
     }
 
-    /// Why it was not made.
+    /// Returns the kind of the error.
     pub const fn kind(&self) -> SubscribeErrorKind {
         self.kind
     }
@@ -39,7 +39,7 @@ impl fmt::Display for SubscribeError {
             SubscribeErrorKind::TooMany => {
                 write!(
                     f,
-                    "too many subscriptions: limit {SUBSCRIPTIONS_MAX} a store"
+                    "too many subscriptions: limit {SUBSCRIPTIONS_MAX} per store"
                 )
             }
             SubscribeErrorKind::KeyInUse => f.write_str("the key of the subscription is in use"),
@@ -49,7 +49,7 @@ impl fmt::Display for SubscribeError {
 
 impl Error for SubscribeError {}
 
-/// A text that is no list of kinds.
+/// The string is not a valid list of kinds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KindsError {
     at: usize,
@@ -60,7 +60,7 @@ impl KindsError {
         Self { at }
     }
 
-    /// The byte at which the first unknown word begins.
+    /// Returns the byte offset of the first unknown word.
     pub const fn at(&self) -> usize {
         self.at
     }
@@ -79,7 +79,7 @@ impl fmt::Display for KindsError {
 
 impl Error for KindsError {}
 
-/// A failed push to a window, or a failed read of it.
+/// An error from pushing to or reading from a replay window.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WindowError {
     kind: WindowErrorKind,
@@ -89,17 +89,17 @@ pub struct WindowError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum WindowErrorKind {
-    /// The revision to begin at is no longer kept. Begin at `oldest` or later, and read the tree.
+    /// The requested start revision is no longer retained. Start at `oldest` or later, and re-read the tree.
     Compacted {
         /// The oldest revision that is kept.
         oldest: u64,
     },
-    /// The revision to begin at is beyond the next one: it belongs to another history.
+    /// The requested start revision is later than the store's next revision, so it must come from a different history.
     Beyond {
         /// The next revision.
         next: u64,
     },
-    /// The pushed changes are older than the kept ones.
+    /// The pushed changes are older than the changes already in the window.
     OutOfOrder {
         /// The next revision.
         next: u64,
@@ -126,12 +126,15 @@ impl fmt::Display for WindowError {
                 write!(f, "compacted: the oldest revision that is kept is {oldest}")
             }
             WindowErrorKind::Beyond { next } => {
-                write!(f, "the revision is beyond the next one, which is {next}")
+                write!(
+                    f,
+                    "the revision is in the future: the next revision is {next}"
+                )
             }
             WindowErrorKind::OutOfOrder { next, found } => {
                 write!(
                     f,
-                    "revision {found} came after it was due: the next one is {next}"
+                    "revision {found} arrived too late: the next revision is {next}"
                 )
             }
         }

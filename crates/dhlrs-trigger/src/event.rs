@@ -1,4 +1,4 @@
-//! What a subscriber is told.
+//! The event that a subscriber receives.
 
 use std::ops::Deref;
 
@@ -7,10 +7,10 @@ use dhlrs_bag::{
 };
 use dhlrs_path::{NodeName, Path};
 
-/// The changes that one subscriber is notified of at once.
+/// The changes that one subscriber receives in one notification.
 ///
-/// One change, or the changes of one transaction that the subscriber matches, in order, none merged. Methods about "the
-/// change" describe the first of them.
+/// An event contains either one change, or all matching changes of one transaction, in order and unmerged. Methods that
+/// refer to "the change" describe the first change.
 #[derive(Debug)]
 pub struct Event<'a> {
     pub(crate) meta: &'a Meta,
@@ -27,19 +27,20 @@ pub struct Event<'a> {
 pub enum EventKind {
     /// One change.
     Change(ChangeKind),
-    /// Changes that were made all or none.
+    /// Changes that were applied atomically.
     Transaction,
 }
 
-/// Where the subscriber stands to a change.
+/// The position of a subscriber relative to a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Level {
-    /// It listens to the node, or to one below a node that is gone, moved, renamed or set anew.
+    /// The subscription's target is the changed node. Alternatively, the target is a descendant of a node that was
+    /// removed, moved, renamed or replaced.
     Node,
-    /// It listens to a bag: 0 is the one that holds the node, −1 the one around it, and so on to
-    /// the root. 1 is the node itself, when its children were sorted or replaced.
+    /// The subscription is on a bag. Level 0 is the changed node's parent, −1 its grandparent, and so on to the root.
+    /// Level 1 is the changed node itself, when its children were sorted or replaced.
     Bag(i32),
-    /// It listens to a pattern or a branch.
+    /// The subscription is on a pattern or a branch.
     Pattern,
 }
 
@@ -53,7 +54,7 @@ pub struct EventChange<'a> {
 }
 
 impl<'a> Event<'a> {
-    /// One change, or a transaction.
+    /// Returns the kind of the event: a single change or a transaction.
     pub fn kind(&self) -> EventKind {
         match self.is_transaction {
             true => EventKind::Transaction,
@@ -61,38 +62,37 @@ impl<'a> Event<'a> {
         }
     }
 
-    /// The matching changes, in order; at least one.
+    /// Returns the matching changes, in order; at least one.
     pub fn changes(&self) -> &'a [EventChange<'a>] {
         self.changes
     }
 
-    /// The change, or the first one of a transaction.
+    /// Returns the event's change. For a transaction, returns the first change.
     pub fn first(&self) -> &'a EventChange<'a> {
         self.first
     }
 
-    /// Where the subscriber stands to the change.
+    /// The position of the subscriber relative to the change.
     pub fn level(&self) -> Level {
         self.first.level
     }
 
-    /// The path of the changed node, from the root on.
+    /// Returns the full path of the changed node.
     pub fn path(&self) -> &'a Path<'static> {
         &self.first.change.path
     }
 
-    /// The path of the changed node from the subscriber's bag on; see
-    /// [`EventChange::relative_path`].
+    /// Returns the path of the changed node relative to the subscriber's bag; see [`EventChange::relative_path`].
     pub fn relative_path(&self) -> Option<Path<'a>> {
         self.first.relative_path()
     }
 
-    /// The content that the bag node showed before the change.
+    /// Returns the visible content of the bag node before the change.
     pub fn old(&self) -> &'a Shown {
         &self.first.change.old
     }
 
-    /// The content that the bag node shows after the change.
+    /// Returns the visible content of the bag node after the change.
     #[expect(clippy::new_ret_no_self, reason = "it answers to `old`")]
     pub fn new(&self) -> &'a Shown {
         &self.first.change.new
@@ -103,12 +103,12 @@ impl<'a> Event<'a> {
         &self.first.change.attributes
     }
 
-    /// The place of the node in its bag, where it matters.
+    /// Returns the index of the node in its bag, if the change includes an index.
     pub fn index(&self) -> Option<u64> {
         self.first.change.index
     }
 
-    /// Why; `autocreate` for a bag that came to be because something below it was set.
+    /// Returns the reason for the change; `autocreate` for a bag created because a descendant was set.
     pub fn reason(&self) -> Option<&'a str> {
         match self.first.change.autocreated {
             true => Some(AUTOCREATE),
@@ -116,12 +116,12 @@ impl<'a> Event<'a> {
         }
     }
 
-    /// The process that wanted it.
+    /// The process that requested the change.
     pub fn origin(&self) -> Option<&'a NodeName> {
         self.meta.origin.as_ref()
     }
 
-    /// The message that brought it.
+    /// The message that carried the change.
     pub fn msg_id(&self) -> Option<MsgId> {
         self.meta.msg_id
     }
@@ -131,18 +131,18 @@ impl<'a> Event<'a> {
         self.meta.revision
     }
 
-    /// All that is known of where it came from.
+    /// All metadata about the origin of the change.
     pub fn meta(&self) -> &'a Meta {
         self.meta
     }
 
-    /// The subscriber that is notified, so that it can unsubscribe itself.
+    /// Returns the subscriber that is notified, so that it can unsubscribe itself.
     pub fn subscriber(&self) -> SubscriberId {
         self.subscriber
     }
 
-    /// The tree of the event's revision, if the subscriber asked for it. `None` if it subscribed between the making of the
-    /// revision and its dispatch.
+    /// Returns the tree at the event's revision, if the subscription requested the tree. Returns `None` if the
+    /// subscription was created after the revision was written but before it was dispatched.
     pub fn tree(&self) -> Option<&'a Snapshot> {
         self.tree
     }
@@ -156,24 +156,25 @@ impl<'a> EventChange<'a> {
         self.change
     }
 
-    /// Where the subscriber stands to it.
+    /// The position of the subscriber relative to this change.
     pub fn level(&self) -> Level {
         self.level
     }
 
-    /// Whether the changed bag node is above the subscription's target: the change has taken the target along, or has
-    /// replaced it.
+    /// Whether the changed bag node is an ancestor of the subscription's target, so that the change affects the target
+    /// too.
     pub fn is_above(&self) -> bool {
         self.is_above
     }
 
-    /// The path of the changed bag node, relative to the subscriber:
+    /// Returns the path of the changed bag node, relative to the subscriber:
     ///
     /// - for the bag node itself, the empty path
-    /// - for a bag at level 0, one label; for the next bag, two labels
+    /// - for a subscriber of the parent bag (level 0), one label; for the grandparent, two labels
     /// - for a pattern, the whole path
     ///
-    /// A bag that the bag node has left gets the former path. `None` if the change is above the subscriber.
+    /// If the node was moved out of the subscriber's bag, the result is the node's old path. Returns `None` if the
+    /// changed node is an ancestor of the subscription's target.
     pub fn relative_path(&self) -> Option<Path<'a>> {
         if self.is_above {
             return None;

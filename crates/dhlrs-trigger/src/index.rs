@@ -1,4 +1,4 @@
-//! All subscriptions of a store, filed so that a change finds those that it reaches.
+//! An index of a store's subscriptions, for finding the subscriptions that a change affects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,19 +16,19 @@ use crate::trie::PatternTrie;
 pub(crate) struct Reach {
     pub(crate) key: u64,
     pub(crate) stage: Stage,
-    /// The change is of a node above what was subscribed to.
+    /// Whether the changed node is above the subscription's target.
     pub(crate) is_above: bool,
 }
 
-/// When in the order of a dispatch a subscription is served.
+/// The stage of a dispatch in which a subscription is notified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
     Node,
-    /// A bag of the chain of levels. The root has depth 0.
+    /// A bag that the event passes as it propagates up to the root. The root has depth 0.
     Bag {
         level: i32,
         depth: usize,
-        /// It is a bag that the node has left.
+        /// Whether the target is a bag that the node has left.
         is_left: bool,
     },
     Pattern,
@@ -42,7 +42,7 @@ pub(crate) struct Index {
     bags: BTreeMap<NodeId, BTreeSet<u64>>,
     branches: BTreeMap<NodeId, BTreeSet<u64>>,
     places: BTreeMap<NodeId, Around>,
-    // Which of the places lie below a node.
+    // For each node, the tracked nodes below it.
     below: BTreeMap<NodeId, BTreeSet<NodeId>>,
 }
 
@@ -59,7 +59,7 @@ struct Around {
 }
 
 impl Index {
-    /// An index for patterns that come from strangers; nothing that can be seen depends on the seed.
+    /// Creates a seeded index, for untrusted patterns. The seed does not affect observable behaviour.
     pub(crate) fn with_seed(seed: u64) -> Self {
         Self {
             patterns: PatternTrie::with_seed(seed),
@@ -75,7 +75,7 @@ impl Index {
         self.entries.contains_key(&key)
     }
 
-    /// The caller sees to it that the key is new.
+    /// The caller must ensure that the key is new.
     pub(crate) fn insert(&mut self, key: u64, target: Target, kinds: Kinds) {
         match &target {
             Target::Pattern(pattern) => self.patterns.insert(pattern, key),
@@ -135,8 +135,9 @@ impl Index {
         self.places.remove(&id);
     }
 
-    /// Says whom the change reaches, each once, in place of what `reaches` holds, and follows the
-    /// nodes that it moved. Every change of the store has to come here once, in order.
+    /// Replaces the content of `reaches` with the subscribers that the change reaches, without duplicates. Also updates
+    /// the positions of tracked nodes that the change moved. Every change of the store must be passed in exactly once,
+    /// in order.
     pub(crate) fn reach(
         &mut self,
         change: &Change,
@@ -237,7 +238,8 @@ impl Index {
     }
 }
 
-/// The chain of levels of a change: the bags that the node has left, then those that it is in.
+/// Returns the bags through which a change propagates: first a moved node's former ancestors, then its current
+/// ancestors.
 fn chain(change: &Change) -> impl Iterator<Item = (NodeId, Stage)> {
     let stage = |at: usize, of: usize, is_left| Stage::Bag {
         level: -i32::try_from(at).unwrap_or(i32::MAX),

@@ -1,4 +1,5 @@
-//! What a branch that comes, goes or moves as one is to those who listen to places inside of it.
+//! Expands the insertion, removal or move of a whole branch into one change per node. Subscribers to paths inside the
+//! branch receive these changes.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,26 +12,30 @@ use dhlrs_path::{Path, Pattern};
 use crate::reach::{paths, touches_below};
 use crate::window::change_bytes;
 
-/// The most bytes, by [`change_bytes`], of the changes inside branches that a subscriber gets for one revision: some 12,000
-/// short values. Each further branch is reported as one change.
+/// A change of a whole branch is expanded into per-node changes. This constant limits their total size per subscriber
+/// and revision. The limit is measured by [`change_bytes`], and allows about 12,000 short values. Beyond this limit,
+/// each branch is reported as a single change.
 pub const INSIDE_BYTES_MAX: usize = 4 << 20;
 
-/// How many moves of one node are followed within a revision, if they are made in an order that nobody makes.
+/// The maximum number of moves of one node that are followed within a revision. Only unusual sequences of moves reach
+/// this limit.
 const MOVES_FOLLOWED_MAX: usize = 16;
 
 /// The changes of whole branches in one revision, with the trees that hold their content.
 ///
-/// Only the tree before the first of these changes and the tree after the revision count. Bag nodes that came and went in
-/// between are not reported.
+/// Only two trees are compared: the tree before the first branch change, and the tree after the revision. Bag nodes
+/// that were added and removed in between are not reported.
 #[derive(Debug, Clone, Default)]
 pub struct Inside {
-    /// The trees before and after. A revision that only adds children to one bag needs none before.
+    /// The trees before and after the changes. The earlier tree is not needed if the revision only adds children to one
+    /// bag.
     trees: Option<(Option<Snapshot>, Snapshot)>,
-    /// The bag to which the revision added children. `None`: it changed something else too.
+    /// The bag to which the revision added children. `None`: the revision also made other changes.
     added_to: Option<NodeId>,
-    /// The paths where branches came, went or gave way, none of them inside of another, by the first change there.
+    /// The regions: non-overlapping paths where branches were added, removed or replaced. The key is the index of the
+    /// first change at the path.
     regions: BTreeMap<usize, Vec<Region>>,
-    /// Changes that are told with the regions that they touch.
+    /// The indexes of changes that touch one of `regions`, and are therefore reported as part of that region.
     covered: BTreeSet<usize>,
     has_moves: bool,
 }
@@ -38,26 +43,27 @@ pub struct Inside {
 #[derive(Debug, Clone)]
 struct Region {
     path: Path<'static>,
-    /// The node at the path has no change of its own: it came out of another region, or went into one.
+    /// Whether the node at the path must be reported too. That node has no change of its own if it moved out of or into
+    /// another region.
     with_top: bool,
 }
 
-/// A change cannot be described for a subscriber. Either the trees are not available, or the branch is too large and the
-/// subscriber does not want the kind of the branch's own change.
+/// The error for a branch change that cannot be reported to a subscriber. Either the revision's snapshots are not
+/// available, or the branch is too large to report node by node and the subscription excludes this kind of change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NotKept;
 
 /// The changes of one revision that one subscriber gets.
 #[derive(Debug, Default)]
 pub struct Told<'c> {
-    /// In the order of the changes that brought them about.
+    /// The reported changes, in the order of the original changes that caused them.
     pub changes: Vec<Cow<'c, Change>>,
     inside_bytes: usize,
 }
 
 impl Inside {
-    /// `before` is the tree before the change with the number `from`, and no branch changed before that; `after` gives the
-    /// tree that the revision left, if it is needed.
+    /// `before` is the tree before the change at index `from`. No change with a lower index affects a branch. `after`
+    /// supplies the tree after the revision on demand.
     pub fn new(
         changes: &[Change],
         from: usize,
@@ -79,7 +85,8 @@ impl Inside {
         }
         let is_inside = |path: &Path<'static>| above(path).any(|path| tops.contains_key(path));
         let (mut covered, mut judged) = (BTreeSet::new(), BTreeMap::new());
-        // A place that something left for a region is judged like one, and so is what had come there from elsewhere.
+        // If a node moved into a changed branch (a region), its old path becomes a region too. This rule applies
+        // transitively.
         for _ in 0..MOVES_FOLLOWED_MAX {
             let known = covered.len();
             for (at, change) in changes.iter().enumerate().skip(from).rev() {
@@ -104,7 +111,7 @@ impl Inside {
             }
         }
         let mut regions = BTreeMap::<usize, Vec<Region>>::new();
-        // One region is told with all that is in it, so none stands in another.
+        // A region is reported with all its content, so regions must not be nested.
         let is_alone = |path: &Path<'static>| !above(path).any(|path| judged.contains_key(path));
         let outermost = tops.values().filter(|(_, path)| !is_inside(path));
         let alone = judged
@@ -116,7 +123,8 @@ impl Inside {
                 with_top: judged.contains_key(path.as_str()),
             });
         }
-        // Only moves are followed by id. Each new bag node of a replica copies a part of that index.
+        // The id index is needed only to follow moves. Retaining it is costly: each new bag node of a replica would
+        // copy part of the index.
         let trimmed = |tree: Snapshot| match has_moves {
             true => tree,
             false => tree.without_id_index(),
@@ -137,8 +145,8 @@ impl Inside {
         self.regions.is_empty()
     }
 
-    /// Drops the trees and returns `true`, if those of the very next revision serve this one too. They do if both only add
-    /// children to the same bag.
+    /// Drops the trees and returns `true` if the next revision's trees can be used instead. That is the case if both
+    /// revisions only add children to the same bag.
     #[doc(hidden)]
     pub fn drop_trees_for(&mut self, next: &Self) -> bool {
         let is_served =
@@ -149,7 +157,7 @@ impl Inside {
         is_served
     }
 
-    /// A copy with the trees of the later revision for which its own were dropped.
+    /// Returns a copy that uses the trees of `later`, replacing the trees that `drop_trees_for` dropped.
     #[doc(hidden)]
     #[must_use]
     pub fn with_trees_of(&self, later: &Self) -> Self {
@@ -160,7 +168,7 @@ impl Inside {
     }
 }
 
-/// The bag of these changes, if all are inserts into one bag.
+/// Returns the parent bag if all changes are inserts into the same bag.
 fn added_to(changes: &[Change]) -> Option<NodeId> {
     let bag = changes.first()?.ancestors.first()?;
     let adds = |change: &Change| {
@@ -169,7 +177,7 @@ fn added_to(changes: &[Change]) -> Option<NodeId> {
     changes.iter().all(adds).then_some(*bag)
 }
 
-/// The paths above a path, from the root on.
+/// Returns the ancestor paths of a path, starting at the root.
 fn above<'p>(path: &'p Path<'_>) -> impl Iterator<Item = &'p str> {
     let text = path.as_str();
     let mut start = 0;
@@ -180,7 +188,8 @@ fn above<'p>(path: &'p Path<'_>) -> impl Iterator<Item = &'p str> {
     })
 }
 
-/// Whether a change is one of nodes below its own, too. What a resolver gives is told as a whole, and was never stored.
+/// Whether a change also affects the descendants of its node. A resolver's result is never stored, and is reported as a
+/// whole.
 fn holds_something(change: &Change) -> bool {
     let holds = |shown: &Shown| matches!(shown, Shown::Branch { nodes } if *nodes > 0);
     change.kind != ChangeKind::Resolve
@@ -189,9 +198,9 @@ fn holds_something(change: &Change) -> bool {
         && (holds(&change.old) || holds(&change.new))
 }
 
-/// Adds what the change with the number `at` is to the subscriber of a pattern: itself if its node fits, and a change of
-/// their own for the nodes that fit inside of the branches that it was the first to touch. Without `inside`, of a revision
-/// whose trees were given up.
+/// Adds to `told` the changes that a pattern's subscriber receives for the change at index `at`. The change itself is
+/// added if its node matches. If it is the first change to touch a branch, one change is also added for each matching
+/// node inside that branch. `inside` is `None` if the revision's snapshots were dropped.
 pub(crate) fn tell<'c>(
     pattern: &Pattern,
     change: &'c Change,
@@ -200,7 +209,8 @@ pub(crate) fn tell<'c>(
     wants: impl Fn(&Change) -> bool,
     told: &mut Told<'c>,
 ) -> Result<(), NotKept> {
-    // What a resolver gives was never stored, so that nobody can say what is in it: who listens there hears of it as one.
+    // A resolver's result was never stored, so its content is unknown. Subscribers to paths inside the result get a
+    // single change.
     let is_whole = change.kind == ChangeKind::Resolve || change.invalidated;
     let is_whole = is_whole && touches_below(change);
     let fits = paths(change)
@@ -251,9 +261,9 @@ pub(crate) fn tell<'c>(
     Ok(())
 }
 
-/// Whether a node below the path may fit.
+/// Whether a node below the path may match.
 fn reaches_inside(pattern: &Pattern, path: &Path<'_>) -> bool {
-    // No pattern is that long: nothing below a path so deep can fit one.
+    // Parsing fails only if the path is so long that nothing below it can match any pattern.
     let below = Pattern::parse(&match path.is_root() {
         true => "*.**".to_owned(),
         false => format!("{path}.*.**"),
@@ -265,7 +275,7 @@ fn reaches_inside(pattern: &Pattern, path: &Path<'_>) -> bool {
 struct Look<'a> {
     pattern: &'a Pattern,
     inside: &'a Inside,
-    /// `None`: all branches are new.
+    /// The tree before the changes. `None`: all branches are new.
     before: Option<&'a Snapshot>,
     after: &'a Snapshot,
     found: Vec<Change>,
@@ -278,7 +288,7 @@ impl<'a> Look<'a> {
         self.before?.stored_node(path)
     }
 
-    /// `false` if there is more than may be told.
+    /// Returns `false` if there are too many changes to report.
     fn region(&mut self, region: &Region, wants: &impl Fn(&Change) -> bool) -> bool {
         let gone = self.node_before(&region.path);
         let here = self.after.stored_node(&region.path);
@@ -320,14 +330,15 @@ impl<'a> Look<'a> {
         true
     }
 
-    /// What became of a node that fitted before, unless another one has its place.
+    /// Returns the change for a node that matched the pattern before the revision. Returns `None` if another node now
+    /// has that path.
     fn left(&self, path: &Path<'static>, was: &BagNode<'_>) -> Option<Change> {
         if self.after.stored_node(path).is_some() {
             return None;
         }
         if let Some(node) = self.elsewhere(self.after, was) {
             let now = node.path();
-            // Where something stood before, that has changed.
+            // If the destination already had a node, that node is reported as changed instead of as a move.
             if self.node_before(&now).is_none() {
                 return Some(moved(&now, &node, path.clone(), was));
             }
@@ -339,7 +350,7 @@ impl<'a> Look<'a> {
         })
     }
 
-    /// What a node that fits now was before: another one in its place, the same one elsewhere, or nothing.
+    /// Returns the change for a node that matches now: it replaced another node, moved here, or is new.
     fn is_there(&self, path: &Path<'static>, node: &BagNode<'_>) -> Option<Change> {
         if let Some(was) = self.node_before(path) {
             return difference(path, &was, node);
@@ -347,7 +358,7 @@ impl<'a> Look<'a> {
         if let Some(was) = self.before.and_then(|before| self.elsewhere(before, node)) {
             let old_path = was.path();
             if self.after.stored_node(&old_path).is_none() {
-                // A node that fitted is told where it was.
+                // A node that matched the pattern before the revision is reported at its old path.
                 let is_told = self.pattern.matches_path(&old_path);
                 return (!is_told).then(|| moved(path, node, old_path, &was));
             }
@@ -383,11 +394,11 @@ fn moved(
     }
 }
 
-/// What became of a place: nothing, if the new node holds and has what the old one did.
+/// Returns the change at a path. `None` if the new node has the same content and attributes as the old node.
 fn difference(path: &Path<'static>, was: &BagNode<'_>, is: &BagNode<'_>) -> Option<Change> {
     let (old, new) = (shown(was), shown(is));
     let attributes = attributes(was.attributes(), is.attributes());
-    // A bag tells its size only. What is in it is compared node by node.
+    // A bag reports only its size. Its children are compared node by node.
     let is_other = match (&old, &new) {
         (Shown::Branch { .. }, Shown::Branch { .. }) => false,
         _ => old != new,

@@ -1,4 +1,4 @@
-//! Whom a change concerns, for subscribers that are no callbacks.
+//! Finds the subscribers that a change affects, without invoking callbacks.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,10 @@ use crate::kinds::Kinds;
 use crate::target::Target;
 use crate::triggers::SUBSCRIPTIONS_MAX;
 
-/// Keys with their subscriptions. The caller gives a key its meaning: a watch, a forward, a binding of a resolver.
+/// A set of subscriptions, each identified by a key. The caller decides what a key represents, such as a watch, a
+/// forward or a resolver binding.
 ///
-/// The cost of a change grows with the keys that it reaches, not with the registered ones.
+/// The cost of matching a change depends on the number of affected keys, not on the number of registered keys.
 #[derive(Debug, Default)]
 pub struct Interests {
     index: Index,
@@ -23,7 +24,7 @@ pub struct Interests {
 pub struct Interest {
     /// The key.
     pub key: u64,
-    /// The places of the matching changes in [`Changes::list`], in order; at least one.
+    /// The positions of the matching changes in [`Changes::list`], in order; at least one.
     pub matching: Vec<usize>,
 }
 
@@ -35,8 +36,8 @@ impl Interest {
 }
 
 impl Interests {
-    /// No key yet. Take a random seed where patterns come from strangers; nothing that can be seen
-    /// depends on it.
+    /// Creates an empty set. Use a random seed if patterns are untrusted. The seed does not affect observable
+    /// behaviour.
     pub fn with_seed(seed: u64) -> Self {
         Self {
             index: Index::with_seed(seed),
@@ -47,7 +48,7 @@ impl Interests {
     ///
     /// # Errors
     ///
-    /// `KeyInUse`, or `TooMany` beyond [`SUBSCRIPTIONS_MAX`].
+    /// Returns `KeyInUse` if the key is already registered, or `TooMany` if [`SUBSCRIPTIONS_MAX`] would be exceeded.
     pub fn insert(
         &mut self,
         key: u64,
@@ -64,12 +65,12 @@ impl Interests {
         Ok(())
     }
 
-    /// Forgets a key; whether it was there.
+    /// Removes a key. Returns whether it was present.
     pub fn remove(&mut self, key: u64) -> bool {
         self.index.remove(key)
     }
 
-    /// How many keys there are.
+    /// Returns the number of registered keys.
     pub fn len(&self) -> usize {
         self.index.len()
     }
@@ -79,8 +80,9 @@ impl Interests {
         self.index.len() == 0
     }
 
-    /// The keys that the changes concern, each with its changes. A change above a target counts once. The caller must pass
-    /// all changes of a store once and in order, because targets are followed when they move.
+    /// Returns the keys that the changes concern, each with its changes. A change to an ancestor of a target is
+    /// reported once. The caller must pass all changes of a store once and in order, because targets are followed when
+    /// they move.
     pub fn matching(&mut self, changes: &Changes) -> Vec<Interest> {
         let mut found = BTreeMap::<u64, Vec<usize>>::new();
         let mut reaches = Vec::new();

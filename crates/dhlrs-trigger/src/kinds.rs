@@ -9,7 +9,8 @@ use crate::error::KindsError;
 
 /// A set of kinds of change.
 ///
-/// In a transaction, the kind of each change is tested; the kind `transaction` takes every change of any transaction.
+/// Each change of a transaction is filtered by its own kind. The special kind `transaction` matches every change of any
+/// transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Kinds(u16);
 
@@ -20,7 +21,7 @@ const fn bit(kind: ChangeKind) -> u16 {
 }
 
 impl Kinds {
-    /// No kind.
+    /// The empty set.
     pub const NONE: Self = Self(0);
 
     /// Every change of a transaction, and nothing else.
@@ -29,12 +30,12 @@ impl Kinds {
     /// Every kind.
     pub const ALL: Self = Self((1 << (ChangeKind::ALL.len() + 1)) - 1);
 
-    /// This kind alone.
+    /// Creates a set that contains only this kind.
     pub const fn of(kind: ChangeKind) -> Self {
         Self(bit(kind))
     }
 
-    /// These kinds and those.
+    /// The union of both sets.
     pub const fn and(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
@@ -44,7 +45,8 @@ impl Kinds {
         self.0 & bit(kind) != 0
     }
 
-    /// Whether a change of this kind is wanted, alone or as a part of a transaction.
+    /// Returns whether the set matches a change of this kind. `in_transaction` specifies whether the change is part of
+    /// a transaction.
     pub const fn wants(self, kind: ChangeKind, in_transaction: bool) -> bool {
         self.contains(kind) || in_transaction && self.0 & Self::TRANSACTION.0 != 0
     }
@@ -70,7 +72,7 @@ impl FromIterator<ChangeKind> for Kinds {
     }
 }
 
-/// Reads words with commas between them: `value,attrs`.
+/// Parses a comma-separated list of kinds, such as `value,attrs`.
 impl FromStr for Kinds {
     type Err = KindsError;
 

@@ -1,10 +1,13 @@
-//! Subscriptions to changes: their matching, their order, and the reactions of subscribers.
+//! Subscriptions to changes in a tree: matching, delivery order, and the reactions of subscribers.
 //!
-//! A subscriber names a node, a bag, a branch, or a [`Pattern`](dhlrs_path::Pattern) over the whole tree, and the
-//! [kinds](Kinds) of change that it wants. [`Triggers`] calls callbacks: those of the node, then of its bag (level 0), of
-//! the bag around (level −1) and so on to the root, then those of patterns. A callback never writes the tree; it answers
-//! with [`Reactions`]. [`Interests`] finds the subscribers of a change without calling them, and a [`Window`] keeps the last
-//! changes for subscribers that read at their own pace.
+//! A subscription covers a node, a bag, a branch, or a [`Pattern`](dhlrs_path::Pattern) over the whole tree, and
+//! selects the [kinds](Kinds) of change to receive.
+//!
+//! - [`Triggers`] runs callbacks. Callbacks on the changed node run first. Next come callbacks on its parent (level 0),
+//!   its grandparent (level −1), and so on up to the root. Callbacks on patterns run last. A callback never writes to
+//!   the tree; it requests writes through [`Reactions`].
+//! - [`Interests`] finds the subscribers of a change without calling them.
+//! - A [`Window`] is a replay window: it buffers recent changes for subscribers that read at their own pace.
 //!
 //! ```
 //! use dhlrs_bag::{Bag, Changes, Edit, Meta};
@@ -29,8 +32,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! No tree is read and none is written here: changes carry the ids and paths of their revision. The caller executes the
-//! emissions, and gives the keys their meaning.
+//! This crate neither reads nor writes a tree: changes carry the ids and paths of their revision. The caller executes
+//! the writes that subscribers emit, and defines the meaning of subscriber keys.
 
 mod departed;
 mod error;

@@ -1,5 +1,4 @@
-//! Whether and how a change reaches one subscriber. What follows from it for many at once is in
-//! `index`.
+//! Whether and how a change reaches one subscriber. `index` applies these rules to many subscribers at once.
 
 use std::borrow::Cow;
 
@@ -10,9 +9,8 @@ use crate::inside::{Inside, NotKept, Told, tell};
 use crate::kinds::Kinds;
 use crate::target::{Place, Target};
 
-/// Whether a change is one of everything below its node too: a node that is removed, moved or
-/// renamed takes all along, and content that is a branch, or was one, comes and goes as a whole.
-/// A bag that came to be because something below it was set is none.
+/// Whether a change also affects all descendants of its node. This is true of a removal, a move, a rename, and a change
+/// whose old or new content is a branch. It is not true of an autocreated bag.
 pub fn touches_below(change: &Change) -> bool {
     match change.kind {
         ChangeKind::Remove | ChangeKind::Move | ChangeKind::Rename | ChangeKind::Replace => true,
@@ -20,29 +18,29 @@ pub fn touches_below(change: &Change) -> bool {
         ChangeKind::Insert | ChangeKind::Resolve => {
             !change.autocreated && (change.old.is_branch() || change.new.is_branch())
         }
-        // From branch to branch it would be a `Replace`: this one is about the resolver.
+        // Replacing a branch with a branch would be a `Replace`, so this change concerns the resolver.
         ChangeKind::Value | ChangeKind::ValueAndAttributes => {
             !change.autocreated && change.old.is_branch() != change.new.is_branch()
         }
     }
 }
 
-/// Whether a change concerns a bag node that matches the pattern, judged by its paths alone. Bag nodes that come or go with
-/// a branch count. The attributes that the pattern names are ignored.
+/// Returns whether a change concerns a bag node that matches the pattern, judging only by the change's paths. Bag nodes
+/// that are inserted or removed with a branch are included. The pattern's attribute query is ignored.
 pub fn touches(pattern: &Pattern, change: &Change) -> bool {
     let below = touches_below(change);
     paths(change)
         .any(|path| pattern.matches_path(path) || below && pattern.intersects_subtree(path))
 }
 
-/// Whether a change is about the children of its node, and so concerns those who listen to that
-/// bag.
+/// Whether a change affects the children of the changed node. Such a change also concerns bag subscriptions on that
+/// node.
 pub(crate) fn is_inside(change: &Change) -> bool {
     matches!(change.kind, ChangeKind::Sort | ChangeKind::Replace)
 }
 
-/// Whether the attributes that the pattern's query names are touched, or the pattern has no query.
-/// Where a node comes or goes, all of it does.
+/// Whether the pattern has no query, or the change affects the attributes in its query. Adding or removing a node
+/// affects all its attributes.
 pub(crate) fn touches_attributes(pattern: &Pattern, change: &Change) -> bool {
     let Some(query) = pattern.query() else {
         return true;
@@ -57,19 +55,20 @@ pub(crate) fn touches_attributes(pattern: &Pattern, change: &Change) -> bool {
     }
 }
 
-/// The paths that a change is about: the present one, and the one before it.
+/// Returns the changed node's current path, and its old path if it was moved or renamed.
 pub(crate) fn paths(change: &Change) -> impl Iterator<Item = &Path<'static>> {
     std::iter::once(&change.path).chain(&change.old_path)
 }
 
-/// The bags that a change happened in, present and former; some may come twice.
+/// Returns the changed node's current and former ancestors. The result may contain duplicates.
 pub(crate) fn bags(change: &Change) -> impl Iterator<Item = &NodeId> {
     change.ancestors.iter().chain(&change.old_ancestors)
 }
 
-/// One target with its kinds, which follows its node where it goes.
+/// A filter that selects changes by target and kind. If the target is a node, the selector follows the node across
+/// moves.
 ///
-/// It judges one change after the other, in order, as a reader of a [`Window`] does.
+/// A selector examines changes one at a time and in order, as a reader of a [`Window`] does.
 ///
 /// [`Window`]: crate::Window
 #[derive(Debug, Clone)]
@@ -79,7 +78,7 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Selects these kinds of change there.
+    /// Creates a selector for these kinds of change at `target`.
     pub fn new(target: impl Into<Target>, kinds: Kinds) -> Self {
         Self {
             target: target.into(),
@@ -87,14 +86,15 @@ impl Selector {
         }
     }
 
-    /// Adds the subscriber's view of the change with the number `at`. For a pattern, this is the change itself if its bag
-    /// node matches, and a change for each matching bag node that came, went or moved with an enclosing branch. The caller
-    /// must pass every change once, in order. `inside` belongs to the revision; `None` if it was dropped.
+    /// Adds the changes that the subscriber receives for the change at index `at`. A pattern's subscriber receives the
+    /// change itself if the changed node matches. The subscriber also receives a change for each matching bag node that
+    /// was added, removed or moved with an enclosing branch. The caller must pass every change once, in order. `inside`
+    /// holds the revision's branch contents, and is `None` if they were dropped.
     ///
     /// # Errors
     ///
-    /// If the change cannot be described without `inside`, or if a branch is too large and the subscriber does not want the
-    /// kind of the branch's own change. Nothing is added then.
+    /// Fails if `inside` is needed but is `None`. Also fails if a branch is too large to report node by node, and the
+    /// subscription excludes this kind of change. On error, nothing is added.
     pub fn tell<'c>(
         &mut self,
         changes: &'c Changes,
@@ -115,7 +115,8 @@ impl Selector {
         tell(pattern, change, at, inside, wants, told)
     }
 
-    /// Whether a change that reaches the target is of a wanted kind, and of an attribute that it names.
+    /// Returns whether a change that reaches the target has a selected kind, and matches the target's attribute query,
+    /// if any.
     pub(crate) fn wants(&self, change: &Change, in_transaction: bool) -> bool {
         let touches = match &self.target {
             Target::Pattern(pattern) => touches_attributes(pattern, change),
@@ -124,17 +125,17 @@ impl Selector {
         touches && self.kinds.wants(change.kind, in_transaction)
     }
 
-    /// Whether the change is one of those. Every change has to be shown to it once, in order.
+    /// Whether the change is selected. The caller must pass every change once, in order.
     pub fn selects(&mut self, change: &Change, in_transaction: bool) -> bool {
         let reached = self.reaches(change);
         self.follow(change);
         reached && self.kinds.wants(change.kind, in_transaction)
     }
 
-    /// Whether it may be one of those, as far as can be said without following the node.
+    /// Whether the change may be selected. This check does not track the position of the subscribed node.
     pub(crate) fn may_select(&self, change: &Change, in_transaction: bool) -> bool {
         let reached = match &self.target {
-            // It is told of the nodes in a branch that fit, each by a change of its own kind.
+            // Each matching node in a branch is reported as a separate change, with its own kind.
             Target::Pattern(pattern) if touches_below(change) => {
                 let pattern = pattern.without_query();
                 return paths(change).any(|path| pattern.intersects_subtree(path));
@@ -145,7 +146,7 @@ impl Selector {
         reached && self.kinds.wants(change.kind, in_transaction)
     }
 
-    /// The branch that holds all matches of its pattern. `None`: it follows a node.
+    /// Returns the path of the branch that contains all matches of the pattern; `None` if the target is a node.
     pub(crate) fn branch(&self) -> Option<Path<'_>> {
         match &self.target {
             Target::Pattern(pattern) => Some(pattern.literal_prefix()),
@@ -153,7 +154,7 @@ impl Selector {
         }
     }
 
-    /// The node that it follows, if it does.
+    /// Returns the node that the selector follows; `None` if the target is a pattern.
     pub fn follows(&self) -> Option<NodeId> {
         match &self.target {
             Target::Pattern(_) => None,
@@ -161,8 +162,9 @@ impl Selector {
         }
     }
 
-    /// Goes on from another place of the node that it follows. For a reader that begins in the past
-    /// or was passed by its window, with [`Window::place_at`](crate::Window::place_at).
+    /// Sets the tracked position of the followed node. Use this method with
+    /// [`Window::place_at`](crate::Window::place_at) for a reader that starts at an old revision or has fallen behind
+    /// the replay window.
     pub fn resume_at(&mut self, place: Place) {
         if let Target::Node(own) | Target::Bag(own) | Target::Branch(own) = &mut self.target {
             *own = place;
@@ -205,7 +207,7 @@ impl Selector {
     }
 }
 
-/// Whether a change can put the bags around any node in question.
+/// Whether a change can alter the ancestors of any node.
 pub(crate) fn changes_places(change: &Change) -> bool {
     match change.kind {
         ChangeKind::Insert | ChangeKind::Remove | ChangeKind::Move | ChangeKind::Replace => true,
@@ -218,8 +220,8 @@ pub(crate) fn loses_children(change: &Change) -> bool {
     change.kind == ChangeKind::Replace || change.old.is_branch() && !change.new.is_branch()
 }
 
-/// The bags around a node after a change, if they are others than before; none around one that is
-/// gone.
+/// Returns the ancestors of a node after a change, if the change altered the ancestors. A removed node has no
+/// ancestors.
 pub(crate) fn ancestors_after(
     id: NodeId,
     ancestors: &[NodeId],
@@ -239,8 +241,8 @@ pub(crate) fn ancestors_after(
     }
 }
 
-/// The bags around a node before a change, if they are others than after it: the change undone. None
-/// around one that was made by it; one that went with a bag is not known here.
+/// Returns the ancestors of a node before a change, if the change altered them. A node created by the change had no
+/// ancestors. Nodes removed together with a bag are not handled here.
 pub(crate) fn ancestors_before(
     id: NodeId,
     ancestors: &[NodeId],

@@ -1,4 +1,4 @@
-//! What a subscriber may answer.
+//! The reactions that a subscriber can request.
 
 use std::fmt;
 
@@ -10,30 +10,30 @@ use crate::event::Event;
 use crate::target::Subscription;
 use crate::triggers::SUBSCRIPTIONS_MAX;
 
-/// The most edits that one call of a subscriber may emit. With more, the call counts as failed, and none of its reactions is
-/// executed.
+/// The maximum number of edits that one call of a subscriber may emit. If a call emits more, the call counts as failed,
+/// and none of its reactions is executed.
 pub const EMISSIONS_MAX: usize = 1024;
 
-/// Whether an event goes on up the chain of levels.
+/// Whether an event propagates to the enclosing bags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Flow {
-    /// It goes on.
+    /// The event propagates.
     Continue,
     /// Stops the event: later subscribers of the same bag, and subscribers of the enclosing bags, are not notified.
-    /// Subscribers of patterns and branches always are. It has an effect only from the subscriber of a bag.
+    /// Subscribers of patterns and branches are still notified. Only the subscriber of a bag can stop an event.
     Stop,
 }
 
-/// Where an edit goes.
+/// The store to which an emitted edit is sent.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Destination {
-    /// To the store of the event. In a replicated store, only in answer to writes of this process: if each replica has the
-    /// same subscriber, exactly one answers.
+    /// The store that produced the event. In a replicated store, the edit is applied only if this process made the
+    /// triggering write. So if every replica has the same subscriber, exactly one replica reacts.
     Here,
-    /// To the store that the event is of, whichever replica has made the change: for the one process
-    /// that is to answer for all.
+    /// The store that produced the event, regardless of which replica made the change. Use it in the single process
+    /// that reacts on behalf of all replicas.
     HereForAll,
-    /// To any store of any process.
+    /// The store at this address, in any process.
     Store(StoreAddress),
 }
 
@@ -43,30 +43,30 @@ impl From<StoreAddress> for Destination {
     }
 }
 
-/// An edit that a subscriber wants done.
+/// An edit requested by a subscriber.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Emission {
-    /// Where it goes.
+    /// The store to which the edit is sent.
     pub to: Destination,
     /// The requested edit.
     pub edit: GuardedEdit,
     /// The reason, which subscribers of the resulting change see.
     pub reason: Option<Text>,
-    /// The subscribers that led to it: those of the event, then the one that emits.
+    /// The chain of subscribers that caused the edit: the event's own chain, followed by the emitting subscriber.
     pub cause: Vec<SubscriberId>,
 }
 
 pub(crate) type Callback = Box<dyn FnMut(&Event<'_>, &mut Reactions) -> Flow + Send>;
 
-/// The answer of a subscriber to one event. It is executed after the dispatch, except that unsubscribing takes effect at
-/// once. If the subscriber panics or reports a failure, none of it is executed.
+/// The actions that a subscriber requests in response to one event. They are executed after the dispatch, except that
+/// unsubscribing takes effect immediately. If the subscriber panics or reports a failure, no action is executed.
 pub struct Reactions {
     pub(crate) emissions: Vec<(Destination, GuardedEdit, Option<Text>)>,
     pub(crate) subscribed: Vec<(SubscriberId, Subscription, Callback)>,
     pub(crate) unsubscribed: Vec<SubscriberId>,
     pub(crate) failure: Option<Box<str>>,
     pub(crate) ids: Ids,
-    // How many subscriptions there are besides those made here.
+    // The number of existing subscriptions, excluding subscriptions created by these reactions.
     pub(crate) subscriptions: usize,
 }
 
@@ -82,23 +82,23 @@ impl Reactions {
         }
     }
 
-    /// Wants an edit done, there.
+    /// Requests an edit at the destination `to`.
     pub fn emit(&mut self, to: impl Into<Destination>, edit: impl Into<GuardedEdit>) {
         self.emissions.push((to.into(), edit.into(), None));
     }
 
-    /// Wants an edit done in the store that the event is of.
+    /// Requests an edit in the store that produced the event.
     pub fn emit_here(&mut self, edit: impl Into<GuardedEdit>) {
         self.emit(Destination::Here, edit);
     }
 
-    /// Requests an edit in the store of the event. In a replicated store, it does so also in answer to the writes of other
-    /// replicas. Only one process should call it: N processes make N edits.
+    /// Requests an edit in the store that produced the event, even if another replica made the triggering write. Only
+    /// one process should call this method: N processes would make N edits.
     pub fn emit_here_for_all(&mut self, edit: impl Into<GuardedEdit>) {
         self.emit(Destination::HereForAll, edit);
     }
 
-    /// Wants an edit done, and says why.
+    /// Requests an edit, with a reason.
     pub fn emit_because(
         &mut self,
         to: impl Into<Destination>,
@@ -109,11 +109,11 @@ impl Reactions {
             .push((to.into(), edit.into(), Some(reason.into())));
     }
 
-    /// Subscribes a callback. It is notified of the revisions after this one.
+    /// Subscribes a callback, starting with the revision after the event's revision.
     ///
     /// # Errors
     ///
-    /// `TooMany` beyond [`SUBSCRIPTIONS_MAX`].
+    /// Returns `TooMany` if [`SUBSCRIPTIONS_MAX`] would be exceeded.
     pub fn on(
         &mut self,
         subscription: impl Into<Subscription>,
@@ -128,7 +128,8 @@ impl Reactions {
         Ok(id)
     }
 
-    /// Unsubscribes any subscriber at once, also the calling one, or one whose turn would have come in this dispatch.
+    /// Unsubscribes a subscriber immediately. A subscriber may remove itself, or a subscriber that this dispatch has
+    /// not called yet.
     pub fn off(&mut self, subscriber: SubscriberId) {
         self.subscribed.retain(|(id, ..)| *id != subscriber);
         self.unsubscribed.push(subscriber);
@@ -151,7 +152,7 @@ impl fmt::Debug for Reactions {
     }
 }
 
-/// Makes the names of subscribers: 8 bytes of their store's own, 8 that count.
+/// Generates subscriber ids: 8 bytes that identify the store, and an 8-byte counter.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Ids {
     pub(crate) space: u64,
@@ -169,7 +170,7 @@ impl Ids {
         SubscriberId(number.to_be_bytes())
     }
 
-    /// The key of a subscriber of this store.
+    /// Returns the key of a subscriber of this store.
     pub(crate) fn key(&self, id: SubscriberId) -> Option<u64> {
         let number = u128::from_be_bytes(id.0);
         let is_ours = (number >> 64) as u64 == self.space;

@@ -1,17 +1,17 @@
-//! What a subscriber listens to.
+//! The target of a subscription.
 
 use dhlrs_bag::{BagNode, NodeId};
 use dhlrs_path::Pattern;
 
 use crate::kinds::Kinds;
 
-/// The id of a bag node and its present place. The subscriber looks both up in the tree once, so that this crate needs no
-/// tree.
+/// The id of a bag node and its current position. The subscriber looks both up in the tree once, so that this crate
+/// needs no tree.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     /// The node.
     pub id: NodeId,
-    /// The bags around it, the containing one first, the root last; none around the root itself.
+    /// The node's ancestors, from the parent up to the root. Empty for the root.
     pub ancestors: Vec<NodeId>,
 }
 
@@ -22,7 +22,7 @@ impl Place {
         ancestors: Vec::new(),
     };
 
-    /// Where a node is. O(depth).
+    /// Returns the id and the ancestors of `node`. O(depth).
     pub fn of(node: &BagNode<'_>) -> Self {
         Self {
             id: node.id(),
@@ -33,19 +33,19 @@ impl Place {
 
 /// The bag nodes that a subscriber listens to.
 ///
-/// All of them hear of a change above them too: when a bag around is removed, moved, renamed or set
-/// to a branch, that one event reaches them once.
+/// Every target also receives changes to its ancestors: when an enclosing bag is removed, moved, renamed or set to a
+/// branch, the subscriber gets that event once.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
-    /// The places that fit, in the whole tree. With a query, the attributes that it names there.
+    /// All matching paths in the tree. With a query, the specified attributes at those paths.
     Pattern(Pattern),
-    /// This node alone. It is followed where it goes.
+    /// Only this node. The subscription follows it when it moves.
     Node(Place),
-    /// The descendants of this bag at any depth, as one link of the chain of levels: a subscriber further down may stop the
-    /// event on its way up. The bag is followed when it moves.
+    /// The descendants of this bag, at any depth. Events propagate upwards, so the subscriber of a nested bag can stop
+    /// an event before it reaches this bag. The subscription follows the bag when it moves.
     Bag(Place),
-    /// This node and everything below it, like a pattern: no subscriber can stop the event. The node is followed when it
-    /// moves.
+    /// This node and all its descendants. As with a pattern, other subscribers cannot stop the event. The subscription
+    /// follows the node when it moves.
     Branch(Place),
 }
 
@@ -64,7 +64,7 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// To every kind of change, without the tree.
+    /// Subscribes to every kind of change, without a snapshot of the tree.
     pub fn to(target: impl Into<Target>) -> Self {
         Self {
             target: target.into(),
@@ -73,7 +73,7 @@ impl Subscription {
         }
     }
 
-    /// Only these kinds.
+    /// Restricts the subscription to these kinds of change.
     #[must_use]
     pub fn kinds(self, kinds: impl Into<Kinds>) -> Self {
         Self {
@@ -82,7 +82,7 @@ impl Subscription {
         }
     }
 
-    /// Its events come with the tree of their revision.
+    /// Requests the tree of the revision with each event.
     #[must_use]
     pub fn with_tree(self) -> Self {
         Self { tree: true, ..self }

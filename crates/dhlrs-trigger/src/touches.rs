@@ -1,4 +1,5 @@
-//! The last entry of a window that has touched each branch, so that the reader of a quiet branch need not read the others.
+//! Tracks the last replay window entry that touched each branch. If a reader's branch has not changed, the reader can
+//! skip the unread entries.
 
 use std::hash::BuildHasher;
 
@@ -9,25 +10,25 @@ use hashbrown::HashMap;
 
 use crate::reach::{paths, touches_below};
 
-/// The depth below which all branches count as the one around them. It bounds the memory of a change.
+/// Branches deeper than this are attributed to their ancestor at this depth. This bounds the memory used per change.
 const STEPS_MAX: usize = 6;
 
-/// Branches are known by the hashes of their paths. A collision only makes a reader read more.
+/// Branches are identified by the hashes of their paths. A collision only makes a reader scan more entries.
 #[derive(Debug)]
 pub(crate) struct Touches {
     by_branch: HashMap<u64, Ends, FixedState>,
     /// The number of branches after the last pruning.
     pruned_len: usize,
-    /// The number of the first entry that is not noted yet.
+    /// The sequence number of the first entry that has not been recorded yet.
     pub(crate) next_entry: u64,
 }
 
-/// Numbers of the entries behind the last changes of a branch. 0: there was no such change.
+/// The entry numbers that follow a branch's most recent changes. 0: there was no such change.
 #[derive(Clone, Copy, Debug, Default)]
 struct Ends {
-    /// Behind the last change at or below its top.
+    /// The entry after the last change at or below the branch's top node.
     any: u64,
-    /// Behind the last change of its top that concerned all below it.
+    /// Like `any`, but only for changes of the top node that affect the whole branch, such as a removal or a move.
     whole: u64,
 }
 
@@ -40,7 +41,7 @@ impl Touches {
         }
     }
 
-    /// Notes the next entry.
+    /// Records the branches that the next entry touches.
     pub(crate) fn note(&mut self, changes: &[Change]) {
         self.next_entry += 1;
         for change in changes {
@@ -57,7 +58,7 @@ impl Touches {
         }
     }
 
-    /// Forgets the entries before this one. Amortised O(1).
+    /// Forgets the entries before `entry`. Amortised O(1).
     pub(crate) fn forget_before(&mut self, entry: u64) {
         self.next_entry = self.next_entry.max(entry);
         if self.by_branch.len() > 2 * self.pruned_len {
@@ -66,7 +67,8 @@ impl Touches {
         }
     }
 
-    /// Whether this entry or a later one may concern a bag node at or below `top`. O(depth).
+    /// Whether any replay window entry from sequence number `entry` onwards may concern a bag node at or below `top`.
+    /// O(depth).
     pub(crate) fn has_since(&self, top: &Path<'_>, entry: u64) -> bool {
         for branch in self.branches_to(top) {
             let ends = self.by_branch.get(&branch).copied().unwrap_or_default();
@@ -77,7 +79,7 @@ impl Touches {
         true
     }
 
-    /// The root, and each further branch on the way to a path.
+    /// Returns the hash of the root, and of each deeper branch along the path.
     fn branches_to<'a>(&self, path: &'a Path<'a>) -> impl Iterator<Item = u64> + use<'a> {
         let hasher = self.by_branch.hasher().clone();
         let mut steps = path.step_texts().take(STEPS_MAX);

@@ -1,5 +1,4 @@
-//! Patterns in a tree of their steps, so that a change finds those that fit it without looking at
-//! the others.
+//! A trie of patterns, to find the patterns that match a change without scanning the others.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, Hasher};
@@ -9,16 +8,16 @@ use dhlrs_path::{Path, Pattern};
 use foldhash::quality::FixedState;
 use hashbrown::HashTable;
 
-/// Keys filed under patterns.
+/// A map from patterns to keys.
 ///
-/// The cost of a lookup grows with its matches: `O(steps × patterns that begin like it)` node visits, each with one hashed
-/// lookup, however many patterns there are. Queries of patterns do not count.
+/// A lookup visits `O(steps × patterns with a matching prefix)` trie nodes, with one hash lookup each, regardless of
+/// the total number of patterns. The attribute queries of patterns are ignored.
 #[derive(Debug, Clone)]
 pub struct PatternTrie {
-    // Slot 0 is the root. A free slot has no keys and nothing below it.
+    // Index 0 is the root. An unused entry has no keys and no children.
     nodes: Vec<TrieNode>,
     free: Vec<usize>,
-    // The nodes that stand for labels, by what is above them and the label.
+    // The label nodes, indexed by parent and label.
     labels: HashTable<usize>,
     hasher: FixedState,
 }
@@ -26,16 +25,16 @@ pub struct PatternTrie {
 #[derive(Debug, Clone, Default)]
 struct TrieNode {
     parent: usize,
-    // Its canonical spelling; neither `*` nor `**` is the spelling of a label.
+    // The canonical spelling of this node's step. A label is never spelled `*` or `**`, so wildcards are unambiguous.
     step: Box<str>,
     below: Vec<usize>,
-    // Its place in what is below its parent.
+    // The index in the parent's `below`.
     place: usize,
-    // What is below it for `*` and for `**`.
+    // The child for `*`. The next field is the child for `**`.
     any: Option<usize>,
     any_depth: Option<usize>,
     keys: BTreeSet<u64>,
-    // It stands for `**`, so it may take any number of steps.
+    // Whether this node is `**`, which matches any number of steps.
     is_any_depth: bool,
 }
 
@@ -49,8 +48,8 @@ impl Default for PatternTrie {
 }
 
 impl PatternTrie {
-    /// A trie whose index is seeded; take a random seed where patterns come from strangers.
-    /// Nothing that can be seen depends on it.
+    /// Creates a trie with a seeded index. Use a random seed if patterns are untrusted. The seed does not affect
+    /// observable behaviour.
     pub fn with_seed(seed: u64) -> Self {
         Self {
             nodes: vec![TrieNode::default()],
@@ -65,7 +64,7 @@ impl PatternTrie {
         self.nodes.first().is_none_or(TrieNode::is_bare)
     }
 
-    /// Files a key under a pattern. The same key may stand under several.
+    /// Registers a key under a pattern. A key may be registered under several patterns.
     pub fn insert(&mut self, pattern: &Pattern, key: u64) {
         let mut at = 0;
         for step in pattern.step_texts() {
@@ -109,7 +108,7 @@ impl PatternTrie {
         at
     }
 
-    /// Takes a key from under a pattern; whether it was there.
+    /// Removes a key from a pattern. Returns whether it was present.
     pub fn remove(&mut self, pattern: &Pattern, key: u64) -> bool {
         let mut at = 0;
         for step in pattern.step_texts() {
@@ -125,7 +124,7 @@ impl PatternTrie {
         was_there
     }
 
-    /// Takes a node away that has nothing, and names the one above it.
+    /// Removes an empty node, and returns its parent.
     fn take(&mut self, at: usize) -> usize {
         let node = mem::take(&mut self.nodes[at]);
         self.free.push(at);
@@ -147,7 +146,7 @@ impl PatternTrie {
         node.parent
     }
 
-    /// The node below another one that stands for this step of a pattern.
+    /// Returns the child of a node for this step of a pattern.
     fn next(&self, at: usize, step: &str) -> Option<usize> {
         match step {
             ANY => self.nodes[at].any,
@@ -164,17 +163,17 @@ impl PatternTrie {
         self.labels.find(edge(at, hash), is_it).copied()
     }
 
-    /// Collects the keys of all patterns that the path's place fits.
+    /// Collects the keys of all patterns that match the path.
     pub fn at(&self, path: &Path<'_>, keys: &mut impl Extend<u64>) {
         for at in self.walk(path) {
             keys.extend(self.nodes[at].keys.iter().copied());
         }
     }
 
-    /// Collects the keys of all patterns that the path's place or one below it fits; one that fits
-    /// in several ways may come several times.
+    /// Collects the keys of all patterns that match the path or a path below it. A pattern that matches in several ways
+    /// may be reported more than once.
     pub fn at_or_below(&self, path: &Path<'_>, keys: &mut impl Extend<u64>) {
-        // Whatever a pattern still asks for after the path, some place below fulfils it.
+        // Any steps that remain in a pattern after the path can be matched by some descendant.
         let mut stack = self.walk(path);
         while let Some(at) = stack.pop() {
             let node = &self.nodes[at];
@@ -183,7 +182,7 @@ impl PatternTrie {
         }
     }
 
-    /// The nodes that the path leads to, each once.
+    /// Returns the nodes that the path leads to, each once.
     fn walk(&self, path: &Path<'_>) -> Vec<usize> {
         let (mut here, mut next) = (Vec::with_capacity(8), Vec::with_capacity(8));
         here.push(0);
@@ -205,7 +204,7 @@ impl PatternTrie {
         here
     }
 
-    /// A `**` may take no step.
+    /// A `**` can match zero steps.
     fn pass_any_depth(&self, here: &mut Vec<usize>) {
         let mut seen = 0;
         while let Some(&at) = here.get(seen) {
@@ -230,7 +229,7 @@ fn hash(hasher: &FixedState, step: &str) -> u64 {
     hasher.finish()
 }
 
-// One step is hashed once for all the nodes that it may follow.
+// Combines a parent with the hash of a step, so that a step is hashed only once for all candidate parents.
 fn edge(parent: usize, hash: u64) -> u64 {
     hash ^ (parent as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }

@@ -19,42 +19,42 @@ use crate::reach::{Selector, touches_below};
 use crate::reactions::{Callback, EMISSIONS_MAX, Emission, Flow, Ids, Reactions};
 use crate::target::{Subscription, Target};
 
-/// The most subscriptions of one store.
+/// The maximum number of subscriptions of one store.
 pub const SUBSCRIPTIONS_MAX: usize = 1_000_000;
 
 /// The callbacks of one store.
 ///
 /// The subscribers of a change are called in this order:
 ///
-/// - those of its bag node
-/// - those whose bag node is taken along by the change of a bag above it
-/// - those of its bag (level 0), of the enclosing bag (−1), and so on to the root
-/// - those of patterns and branches
+/// - subscribers of the changed bag node
+/// - subscribers of descendants that the change also affects
+/// - subscribers of the node's bag (level 0), of the enclosing bag (−1), and so on to the root
+/// - subscribers of patterns and branches
 ///
-/// Subscribers of one place are called in the order in which they subscribed. A move also notifies the bags that the bag
-/// node has left. Of the bags of both chains the deepest comes first; at equal depth, the bag that was left.
+/// Subscribers of one target are called in the order in which they subscribed. A move also notifies the bags that the
+/// bag node has left. Old and new ancestors are notified deepest first. At equal depth, the old ancestor comes first.
 ///
-/// Each subscriber gets the changes of a transaction as one event: first the subscribers of bag nodes, then those of bags,
-/// the deepest first, then those of patterns.
+/// Each subscriber receives the changes of a transaction as one event. Node subscribers are called first, then bag
+/// subscribers (deepest first), then pattern subscribers.
 pub struct Triggers {
     index: Index,
     subscribers: BTreeMap<u64, Subscriber>,
     tree_readers: BTreeMap<u64, Selector>,
     ids: Ids,
-    // Empty between two dispatches, and kept for their room.
+    // Empty between dispatches; kept to reuse the allocation.
     planned: Vec<Call>,
     reaches: Vec<Reach>,
 }
 
-/// The most calls that a key is looked for in, one by one.
+/// The maximum number of calls that are searched linearly for a key.
 const LOOKED_THROUGH_MAX: usize = 8;
-/// The most planned calls that there is room for between two dispatches.
+/// The maximum capacity of the buffer of pending callback calls that is retained between dispatches.
 const PLANNED_KEPT_MAX: usize = 64;
 
 struct Subscriber {
     callback: Callback,
     wants_tree: bool,
-    /// Of a pattern: what it is told of a change that the index found.
+    /// For a pattern, selects the changes to deliver from the candidates that the index found.
     pattern: Option<Selector>,
 }
 
@@ -67,14 +67,14 @@ pub struct Dispatched {
     pub failures: Vec<Failure>,
 }
 
-/// A subscriber that failed at one event. It stays subscribed.
+/// A subscriber's failure while it handled one event. The subscriber stays subscribed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     /// The subscriber that failed.
     pub subscriber: SubscriberId,
-    /// How.
+    /// The kind of the failure.
     pub kind: FailureKind,
-    /// The revision at which it did.
+    /// The revision at which the subscriber failed.
     pub revision: u64,
 }
 
@@ -90,20 +90,20 @@ pub enum FailureKind {
     TooManyEmissions(usize),
     /// The subscriber emitted edits in answer to an event that its own earlier edits had caused. The edits are dropped.
     Loop {
-        /// The subscribers on the way, the first one first.
+        /// The subscribers in the causal chain, the earliest first.
         chain: Vec<SubscriberId>,
     },
-    /// It wanted to emit, but [`CAUSE_SUBSCRIBERS_MAX`] subscribers had already led to the event.
-    /// The edits are dropped.
+    /// The subscriber emitted edits, but [`CAUSE_SUBSCRIBERS_MAX`] subscribers were already in the event's causal
+    /// chain. The edits are dropped.
     TooDeep {
-        /// The subscribers on the way, the first one first.
+        /// The subscribers in the causal chain, the earliest first.
         chain: Vec<SubscriberId>,
     },
 }
 
 impl Triggers {
-    /// Creates an empty set of subscribers. `space` distinguishes them from the subscribers of all other stores: use 8
-    /// random bytes, or any number that no other store has.
+    /// Creates an empty set of subscribers. `space` makes the subscriber ids unique across stores: use 8 random bytes,
+    /// or any number that no other store has.
     pub fn new(space: u64) -> Self {
         Self {
             index: Index::with_seed(space),
@@ -115,11 +115,11 @@ impl Triggers {
         }
     }
 
-    /// Subscribes a callback. It must not block.
+    /// Subscribes a callback. The callback must not block.
     ///
     /// # Errors
     ///
-    /// `TooMany` beyond [`SUBSCRIPTIONS_MAX`].
+    /// Returns `TooMany` if [`SUBSCRIPTIONS_MAX`] would be exceeded.
     pub fn on(
         &mut self,
         subscription: impl Into<Subscription>,
@@ -144,7 +144,7 @@ impl Triggers {
                 .insert(key, Selector::new(target.clone(), kinds));
         }
         let (target, kinds, pattern) = match target {
-            // What it is told of a branch may be of another kind than the change of the branch.
+            // The changes reported inside a branch may differ in kind from the change of the branch itself.
             Target::Pattern(pattern) => (
                 Target::Pattern(pattern.without_query()),
                 Kinds::ALL,
@@ -163,7 +163,7 @@ impl Triggers {
         );
     }
 
-    /// Unsubscribes; whether there was such a subscriber.
+    /// Unsubscribes. Returns whether the subscriber existed.
     pub fn off(&mut self, subscriber: SubscriberId) -> bool {
         let Some(key) = self.ids.key(subscriber) else {
             return false;
@@ -173,7 +173,7 @@ impl Triggers {
         self.subscribers.remove(&key).is_some()
     }
 
-    /// How many subscribers there are.
+    /// Returns the number of subscribers.
     pub fn len(&self) -> usize {
         self.subscribers.len()
     }
@@ -183,9 +183,9 @@ impl Triggers {
         self.subscribers.is_empty()
     }
 
-    /// Whether these changes may reach a subscriber that asks for the tree, and so need a snapshot
-    /// of their revision. It may be asked before the changes are due to be dispatched; it says yes
-    /// for every subscriber that follows a node. O(subscribers that ask for the tree × changes).
+    /// Returns whether dispatching these changes may need a snapshot of their revision, because an affected subscriber
+    /// requests the tree. This method may be called ahead of the dispatch, so it assumes that all subscriptions on a
+    /// node or bag are affected. O(subscribers that request the tree × changes).
     pub fn wants_tree(&self, changes: &Changes) -> bool {
         self.tree_readers.values().any(|reader| {
             changes
@@ -195,8 +195,8 @@ impl Triggers {
         })
     }
 
-    /// Finds out whom the changes reach, and calls nobody yet. All changes of a store have to come
-    /// here once, in order: nodes are followed where they go.
+    /// Determines which subscribers the changes reach, without calling them. Every change of a store must be passed in
+    /// exactly once and in order, because subscriptions follow nodes that move.
     fn plan(&mut self, changes: &Changes, plan: &mut Vec<Call>) {
         let at_once = if changes.transaction {
             changes.list.len().max(1)
@@ -206,7 +206,8 @@ impl Triggers {
         let mut at = 0;
         for list in changes.list.chunks(at_once) {
             let first = plan.len();
-            // Where the call of a key is, once there are more than one looks through.
+            // Maps each subscriber's key to the index of its call. The map is used once there are too many calls for a
+            // linear search.
             let mut places = BTreeMap::<u64, usize>::new();
             for change in list {
                 self.index
@@ -241,20 +242,21 @@ impl Triggers {
         }
     }
 
-    /// Notifies every subscriber that the changes reach. `tree` is the tree of their revision; it is needed only where
-    /// [`wants_tree`](Self::wants_tree) says so.
+    /// Notifies every subscriber that the changes reach. `tree` is the tree of their revision; it is needed only if
+    /// [`wants_tree`](Self::wants_tree) returns `true`.
     ///
     /// The caller must pass all changes of a store once, in order. A subscription that a subscriber makes during the
     /// dispatch gets only later changes.
     ///
-    /// A pattern's subscriber hears of a branch as one change. With
-    /// [`dispatch_inside`](Self::dispatch_inside) it hears of the nodes in it that fit.
+    /// A pattern's subscriber receives a branch as one change. With [`dispatch_inside`](Self::dispatch_inside) it
+    /// receives a change for each matching node in the branch.
     pub fn dispatch(&mut self, changes: &Changes, tree: Option<&Snapshot>) -> Dispatched {
         self.tell_all(changes, tree, None)
     }
 
-    /// Like [`dispatch`](Self::dispatch), but also notifies the subscribers of patterns of each matching bag node that came,
-    /// went or moved with a branch: an event each, or one for those of a transaction.
+    /// Like [`dispatch`](Self::dispatch), but also notifies the subscribers of patterns of each matching bag node that
+    /// was added, removed or moved with a branch. Each node produces a separate event, except that a transaction
+    /// produces a single event.
     pub fn dispatch_inside(
         &mut self,
         changes: &Changes,
@@ -278,7 +280,7 @@ impl Triggers {
         };
         let mut plan = mem::take(&mut self.planned);
         self.plan(changes, &mut plan);
-        // Which changes were stopped, by a subscriber of which bag.
+        // For each change whose propagation was stopped, the bag at which a subscriber stopped the propagation.
         let mut stopped = BTreeMap::<usize, Stopped>::new();
         for call in plan.drain(..) {
             let Some(found) = self.subscribers.get_mut(&call.key) else {
@@ -345,7 +347,8 @@ impl Triggers {
         dispatched
     }
 
-    /// Calls one subscriber with what it sees, if that is anything and it is still there.
+    /// Calls a subscriber with its changes. Does nothing if there are no changes, or if the subscriber has
+    /// unsubscribed.
     fn call(&mut self, key: u64, seen: &[EventChange<'_>], round: &mut Round<'_>) -> Flow {
         let (Some(first), Some(found)) = (seen.first(), self.subscribers.get_mut(&key)) else {
             return Flow::Continue;
@@ -380,7 +383,7 @@ impl Triggers {
         flow
     }
 
-    /// Takes over what a subscriber answered, and says what was wrong with it.
+    /// Collects a subscriber's reactions, and reports any problem with them.
     fn settle(
         &mut self,
         id: SubscriberId,
@@ -433,7 +436,7 @@ impl Triggers {
     }
 }
 
-/// What is told in one dispatch, and what has come of it so far.
+/// The input of one dispatch, and its results so far.
 struct Round<'a> {
     changes: &'a Changes,
     tree: Option<&'a Snapshot>,
@@ -441,7 +444,7 @@ struct Round<'a> {
     subscribed: Vec<(SubscriberId, Subscription, Callback)>,
 }
 
-/// Where the level chain of a change ends.
+/// The bag at which a subscriber stopped the propagation of a change.
 #[derive(Clone, Copy)]
 pub(crate) struct Stopped {
     depth: usize,
@@ -449,24 +452,24 @@ pub(crate) struct Stopped {
 }
 
 impl Stopped {
-    // Of two bags as deep, one that the node has left and one that it is in, each is its own.
+    // At equal depth, a moved node's old ancestor and new ancestor are treated separately.
     fn is_before(self, depth: usize, is_left: bool) -> bool {
         depth < self.depth || (depth == self.depth && is_left == self.is_left)
     }
 }
 
-/// One call of one subscriber, planned.
+/// A pending call of one subscriber's callback.
 struct Call {
     key: u64,
-    // When the first of its changes reached it.
+    // The position in the dispatch order at which the first change reached the subscriber.
     order: usize,
-    // The earliest stage at which one of its changes reaches it, and how deep that is.
+    // The earliest stage at which a change reaches the subscriber, and the depth within that stage.
     stage: (u8, Reverse<usize>),
     first: Told,
     others: Vec<Told>,
 }
 
-/// Where a change stands in the list, and how it reaches a subscriber.
+/// The index of a change in the list, and how it reaches a subscriber.
 struct Told {
     at: usize,
     reach: Reach,
@@ -491,7 +494,7 @@ impl Call {
         }
     }
 
-    /// Nodes, what is below a node, bags from the deepest to the root, patterns.
+    /// The dispatch order: nodes, targets below a node, bags from the deepest to the root, then patterns.
     fn rank(&self) -> (u8, Reverse<usize>, usize, u64) {
         let (stage, depth) = self.stage;
         let order = if stage == 2 { self.order } else { 0 };
@@ -502,7 +505,8 @@ impl Call {
         std::iter::once(&self.first).chain(&self.others)
     }
 
-    /// What a pattern's subscriber is told, each with whether it is a change above the pattern.
+    /// Returns the changes for a pattern's subscriber. Each flag is true if the changed node is an ancestor of the
+    /// paths that the pattern matches.
     fn told<'c>(
         &self,
         selector: &mut Selector,
@@ -515,7 +519,8 @@ impl Call {
             let Some(change) = changes.list.get(*at) else {
                 continue;
             };
-            // Of a branch that holds too much it hears as a whole, whatever the kind: it could not learn of it otherwise.
+            // An oversized branch is reported as a single change, even if the subscription excludes that kind of
+            // change. Otherwise the subscriber would miss the changes inside the branch.
             let is_told_whole = match inside {
                 Some(_) => selector.tell(changes, *at, inside, &mut told).is_err(),
                 None => selector.wants(change, changes.transaction),
@@ -534,7 +539,7 @@ impl Call {
     fn stop(&self, stopped: &mut BTreeMap<usize, Stopped>) {
         for Told { at, reach } in self.reaches() {
             if let Stage::Bag { depth, is_left, .. } = reach.stage {
-                // The deepest bags are called first: the first to stop a change is the deepest.
+                // The deepest bags are called first, so the first stop recorded for a change is the deepest stop.
                 stopped.entry(*at).or_insert(Stopped { depth, is_left });
             }
         }
@@ -608,7 +613,7 @@ impl fmt::Display for Failure {
                 )
             }
             FailureKind::Loop { chain } => {
-                f.write_str("loop, its edits are dropped")?;
+                f.write_str("loop detected, so its edits are dropped")?;
                 write_chain(f, chain)
             }
             FailureKind::TooDeep { chain } => {

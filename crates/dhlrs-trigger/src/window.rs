@@ -1,4 +1,4 @@
-//! The last changes of a store, for those who read them at their own pace.
+//! The replay window: recent changes of a store, for readers that proceed at their own pace.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,18 +11,18 @@ use crate::reach::{Selector, ancestors_before};
 use crate::target::Place;
 use crate::touches::Touches;
 
-/// The default number of changes that a window keeps.
+/// The default number of changes that a replay window keeps.
 pub const WINDOW_CHANGES_MAX: usize = 100_000;
 
-/// The default number of bytes of changes that a window keeps.
+/// The default number of bytes of changes that a replay window keeps.
 pub const WINDOW_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// How much a window keeps. The newest revision is kept however large it is.
+/// The capacity of a replay window. The newest revision is kept however large it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WindowLimits {
-    /// The most changes.
+    /// The maximum number of changes.
     pub changes_max: usize,
-    /// The most bytes, by an estimate of the memory of the changes.
+    /// The maximum estimated memory use of the changes, in bytes.
     pub bytes_max: usize,
 }
 
@@ -35,22 +35,23 @@ impl Default for WindowLimits {
     }
 }
 
-/// The last revisions of a store, each whole, oldest first.
+/// A replay window with the most recent complete revisions of a store, oldest first.
 ///
-/// Changes of overlays are kept too, for the present readers. A reader that begins or resumes does not get them, because
-/// they are no part of the store's history.
+/// Overlay changes are kept too, but only for readers that are already active. A reader that starts or resumes skips
+/// earlier overlay changes, because they are not part of the store's history.
 #[derive(Debug)]
 pub struct Window {
     limits: WindowLimits,
     entries: VecDeque<Entry>,
-    // The number of the first entry; an entry keeps its number for ever.
+    // The sequence number of the first entry; an entry keeps its number for ever.
     first: u64,
     changes: usize,
     bytes: usize,
-    // Every revision from here on is kept.
+    // The oldest retained revision. All later revisions are retained too.
     oldest: u64,
     next: u64,
-    /// `None` until a reader is behind. Such readers update it, so that a write pays nothing for it.
+    /// The index of touched branches; `None` until a reader falls behind. Lagging readers update the index, so it adds
+    /// no cost to writes.
     touches: Option<Touches>,
 }
 
@@ -62,18 +63,18 @@ struct Entry {
     is_overlay: bool,
 }
 
-/// Where a reader of a window is.
+/// A reader's position in a replay window.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor {
     entry: u64,
-    // Overlays before this entry are history to this reader.
+    // This reader ignores overlay changes before this entry.
     live_from: u64,
-    // The revision that is due.
+    // The next revision to read.
     revision: u64,
 }
 
 impl Cursor {
-    /// The next revision of which the reader has seen nothing.
+    /// Returns the first revision that the reader has not seen.
     pub const fn revision(&self) -> u64 {
         self.revision
     }
@@ -82,18 +83,18 @@ impl Cursor {
 /// The next item for a reader of a [`Window`].
 #[derive(Debug, Clone)]
 pub enum Next {
-    /// A revision with changes that were asked for.
+    /// A revision that contains changes matching the selector.
     Delivered {
-        /// All of the revision.
+        /// All changes of the revision.
         changes: Arc<Changes>,
-        /// The places of the matching changes in its list, in order; at least one.
+        /// The positions of the matching changes in `changes.list`, in order; at least one.
         matching: Vec<usize>,
     },
-    /// There is no more for now.
+    /// The reader has seen all changes so far.
     CaughtUp,
-    /// The window passed the reader. It goes on at the oldest revision that is kept.
+    /// The reader fell behind the replay window. It continues at the oldest retained revision.
     Lagged {
-        /// How many revisions it lost; 0 if they were overlays alone.
+        /// The number of revisions that the reader missed; 0 if it missed only overlay changes.
         revisions: u64,
         /// The oldest revision that is kept.
         oldest: u64,
@@ -101,7 +102,7 @@ pub enum Next {
 }
 
 impl Window {
-    /// An empty window of a store whose next revision is `next`.
+    /// Creates an empty replay window for a store whose next revision is `next`.
     pub fn new(next: u64, limits: WindowLimits) -> Self {
         Self {
             limits,
@@ -115,22 +116,23 @@ impl Window {
         }
     }
 
-    /// Adds changes, and drops the oldest ones beyond the limits. Changes that are all of overlays carry the present
-    /// revision, others the next one or a later one. Amortised O(changes).
+    /// Adds changes, and evicts the oldest changes if a limit is exceeded. A batch of only overlay changes carries the
+    /// current revision. Any other batch must carry the next revision or a later revision. Amortised O(changes).
     ///
     /// # Errors
     ///
-    /// `OutOfOrder`: the revision is older than that. Nothing is added.
+    /// Returns `OutOfOrder` if the batch's revision is too old. Nothing is added.
     pub fn push(&mut self, changes: impl Into<Arc<Changes>>) -> Result<(), WindowError> {
         self.push_with(changes, Departed::default())
     }
 
-    /// Like [`push`](Self::push), but also keeps the bag nodes that went with removed or replaced bags. A reader needs them
-    /// if it follows one of them and begins at an earlier revision.
+    /// Like [`push`](Self::push), but also records the bag nodes that were inside removed or replaced bags. A reader
+    /// may later subscribe to one of these nodes, starting at a revision before the removal. The record lets the window
+    /// find where the node was.
     ///
     /// # Errors
     ///
-    /// As those of `push`.
+    /// The same errors as `push`.
     pub fn push_with(
         &mut self,
         changes: impl Into<Arc<Changes>>,
@@ -185,7 +187,7 @@ impl Window {
         }
     }
 
-    /// The oldest revision that is kept, or the next one if none is.
+    /// Returns the oldest retained revision, or the next revision if no revision is retained.
     pub const fn oldest(&self) -> u64 {
         self.oldest
     }
@@ -195,7 +197,8 @@ impl Window {
         self.next
     }
 
-    /// The changes of the revisions after this one, the oldest first. `None`: some are no longer kept. `O(log n)`.
+    /// Returns the changes of all revisions after `revision`, oldest first. Returns `None` if any of those revisions is
+    /// no longer retained. `O(log n)`.
     #[doc(hidden)]
     pub fn after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
         let is_before = |entry: &Entry| entry.changes.meta.revision <= revision;
@@ -209,7 +212,7 @@ impl Window {
         self.first + self.entries.len() as u64
     }
 
-    /// Begins to read with the next change.
+    /// Returns a cursor that starts at the next change to be pushed.
     pub fn begin_now(&self) -> Cursor {
         Cursor {
             entry: self.end(),
@@ -218,8 +221,8 @@ impl Window {
         }
     }
 
-    /// Begins to read with the changes that were pushed last, also if they are of overlays. For a reader that has seen all
-    /// earlier ones.
+    /// Returns a cursor that starts at the most recently pushed changes, even if they are overlay changes. Use this for
+    /// a reader that has seen all earlier changes.
     pub fn begin_at_last(&self) -> Cursor {
         let entry = self.end().saturating_sub(1).max(self.first);
         let revision = match self.entries.back() {
@@ -233,11 +236,11 @@ impl Window {
         }
     }
 
-    /// Begins to read, or goes on after an interruption, at a revision. O(log n).
+    /// Starts or resumes reading at a revision. O(log n).
     ///
     /// # Errors
     ///
-    /// `Compacted`: the revision is no longer kept. `Beyond`: it is beyond the next one.
+    /// Returns `Compacted` if the revision is no longer retained, or `Beyond` if it is later than the next revision.
     pub fn begin_at(&self, revision: u64) -> Result<Cursor, WindowError> {
         if revision < self.oldest {
             return Err(WindowError::new(WindowErrorKind::Compacted {
@@ -249,7 +252,7 @@ impl Window {
                 next: self.next,
             }));
         }
-        // Overlays carry the revision before them, so revisions never fall.
+        // Overlay changes carry the preceding revision, so revisions never decrease.
         let before = self
             .entries
             .partition_point(|entry| entry.changes.meta.revision < revision);
@@ -260,14 +263,14 @@ impl Window {
         })
     }
 
-    /// The place of a bag node just before the cursor's next changes, computed from its place after all kept changes
-    /// (nowhere, if it is gone). The changes in between are undone, so the bag node need not exist any more. A bag node that
-    /// never existed is nowhere. O(changes since).
+    /// Returns where a bag node was in the tree at the point in history that the cursor has reached. `now` is the
+    /// node's position after all retained changes, or `None` if the node is gone. The changes in between are undone, so
+    /// the node need not exist any more. Returns `None` for a node that never existed. O(changes since the cursor).
     ///
     /// # Errors
     ///
-    /// `Compacted`: it is gone, and may have been among [too many](crate::DEPARTED_NODES_MAX) that
-    /// went at once.
+    /// `Compacted`: the bag node is gone, and its former position is unknown. One revision removed [too
+    /// many](crate::DEPARTED_NODES_MAX) nodes to record them all.
     pub fn place_at(
         &self,
         cursor: &Cursor,
@@ -300,16 +303,18 @@ impl Window {
         }
     }
 
-    /// Moves a reader behind all kept changes. Use it for a reader that had caught up, if [`Interests`](crate::Interests)
-    /// shows that the later changes do not concern it. Otherwise it would count as lagging although it missed nothing. Its
-    /// selector does not see the skipped changes, so if it follows a bag node, the interest must include moves.
+    /// Advances a reader's cursor to the end of the replay window. Use this for a reader that had caught up, if
+    /// [`Interests`](crate::Interests) shows that the later changes do not concern that reader. Otherwise the reader
+    /// would count as lagging although it missed nothing. The reader's selector does not see the skipped changes, so if
+    /// the selector follows a bag node, the interest must include moves.
     pub fn skip(&self, cursor: &mut Cursor) {
         cursor.entry = self.end();
         cursor.revision = self.next;
     }
 
-    /// Moves a reader behind all kept changes, if none of those that it lacks touches the branch of its pattern. O(depth),
-    /// plus the changes since the last call for any reader. `seed` keeps writers from choosing paths with equal hashes.
+    /// Advances a reader's cursor to the end of the replay window, if no unread change touches the branch that the
+    /// selector's pattern covers. O(depth), plus the changes since the last call for any reader. `seed` keeps writers
+    /// from choosing paths with equal hashes.
     #[doc(hidden)]
     pub fn skip_if_quiet(&mut self, cursor: &mut Cursor, selector: &Selector, seed: u64) {
         let is_behind = (self.first..self.end()).contains(&cursor.entry);
@@ -327,7 +332,7 @@ impl Window {
         }
     }
 
-    /// Goes on to the next revision with changes that the selector selects. O(skipped changes).
+    /// Advances to the next revision with changes that the selector selects. O(skipped changes).
     pub fn next(&self, cursor: &mut Cursor, selector: &mut Selector) -> Next {
         if cursor.entry < self.first {
             let revisions = self.oldest.saturating_sub(cursor.revision);
@@ -364,14 +369,15 @@ impl Window {
     }
 }
 
-/// Whether the change is none of the store's history and took no revision.
+/// Whether the change is outside the store's history and did not create a revision.
 fn is_overlay(change: &Change) -> bool {
     change.kind == ChangeKind::Resolve || change.invalidated
 }
 
-/// About how much memory a change takes.
+/// Estimates the memory use of a change, in bytes.
 pub fn change_bytes(change: &Change) -> usize {
-    // The sizes at 64 bits, on every processor: the members of a cluster must report a large revision alike.
+    // The 64-bit sizes are used on every platform, because all members of a cluster must report a large revision
+    // identically.
     const CHANGE_BYTES: usize = 272;
     const ATTRIBUTE_BYTES: usize = 72;
 

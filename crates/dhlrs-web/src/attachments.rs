@@ -1,8 +1,9 @@
-//! The calls about attachments, and their upload to the base.
+//! Attachment calls, and uploads to the server.
 
 use dhlrs_bag::{Attributes, Edit, Name, Value};
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
-use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, RefusalKind};
+use dhlrs_path::Path;
+use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, RefusalKind, Written};
 use serde_json::json;
 
 use crate::blob_disk::{BlobDisk, check_size};
@@ -14,20 +15,45 @@ use crate::log::encoded;
 use crate::process::Process;
 use crate::writing::{Writer, answer};
 
-/// The pause after a round of uploads of which one has failed.
+/// The delay before the next round of uploads, after an upload has failed.
 const UPLOAD_RETRY_MS: u64 = 5_000;
-/// The pause while the engine downloads as many attachments as it may.
+/// The delay before retrying a fetch while the engine is at its limit of concurrent downloads.
 const FETCH_RETRY_MS: u64 = 100;
-/// The pause before an upload asks again how far the base has fetched its attachment. Each idle poll adds as much.
+/// The interval at which an upload polls the progress of the server's own fetch. Each idle poll lengthens the interval by this
+/// amount.
 const PROGRESS_POLL_MS: u64 = 250;
-/// The polls without progress after which the fetch counts as given up, and the upload sends the rest: about 1 min.
+/// The number of polls without progress after which the server's fetch is considered abandoned, and the upload sends
+/// the rest: about 1 min.
 const IDLE_POLLS_MAX: u64 = 21;
 
-/// The content is stored first, so that no bag node names a lost one.
+/// Attaches a file. The content is stored first, so that no bag node refers to a missing blob.
 pub(crate) async fn attach(writer: Writer<'_>, content: &[u8]) -> Result<Instruction> {
     let Writer { store, call } = writer;
     let (path, disk) = (call.bag_node(store).await?, BlobDisk(store));
     let (id, is_new) = keep(disk, content).await?;
+    let written = write_attributes(writer, &path, id).await;
+    let is_refused = written
+        .as_ref()
+        .is_err_and(|failure| failure.kind != "outcome_unknown");
+    store.with_kept(|kept| kept.attaching.remove(&id));
+    if is_refused && is_new {
+        delete(store, vec![id]).await?;
+    }
+    Ok(answer(
+        &written?,
+        &format!(r#","blob":"{}","size":{}"#, id.hash, id.size_bytes),
+    ))
+}
+
+/// Resolves a conflict in favour of one attachment. Its content may be at another node.
+pub(crate) async fn settle_file(writer: Writer<'_>) -> Result<Instruction> {
+    let path = writer.call.bag_node(writer.store).await?;
+    let written = write_attributes(writer, &path, named_id(writer.call)?).await?;
+    Ok(answer(&written, ""))
+}
+
+async fn write_attributes(writer: Writer<'_>, path: &Path<'static>, id: BlobId) -> Result<Written> {
+    let call = writer.call;
     let mime = if call.mime.is_empty() {
         "application/octet-stream"
     } else {
@@ -51,21 +77,17 @@ pub(crate) async fn attach(writer: Writer<'_>, content: &[u8]) -> Result<Instruc
         }
         .into()
     });
-    let written = writer.edit(&path, edits.into()).await;
-    let is_refused = written
-        .as_ref()
-        .is_err_and(|failure| failure.kind != "outcome_unknown");
-    store.with_kept(|kept| kept.attaching.remove(&id));
-    if is_refused && is_new {
-        delete(store, vec![id]).await?;
-    }
-    Ok(answer(
-        &written?,
-        &format!(r#","blob":"{}","size":{}"#, id.hash, id.size_bytes),
-    ))
+    writer.edit(path, edits.into()).await
 }
 
-/// Stores a content for its upload. Returns its id, which is among `attaching` now, and whether the database lacked it.
+fn named_id(call: &Call) -> Result<BlobId> {
+    Ok(BlobId {
+        hash: call.hash.parse().map_err(Failure::usage)?,
+        size_bytes: call.size,
+    })
+}
+
+/// Stores a blob for upload, and adds it to `attaching`. Returns its id, and whether it is new to the database.
 async fn keep(disk: BlobDisk<'_>, content: &[u8]) -> Result<(BlobId, bool)> {
     check_size(content.len() as u64)?;
     let mut outline = OutlineBuilder::new();
@@ -106,7 +128,7 @@ async fn keep(disk: BlobDisk<'_>, content: &[u8]) -> Result<(BlobId, bool)> {
     stored.map(|()| (id, is_new))
 }
 
-/// The content, and its media type as JSON.
+/// Returns the content of an attachment, and its media type as JSON.
 pub(crate) async fn fetch(store: &Handle, call: &Call) -> Result<Instruction> {
     let path = call.bag_node(store).await?;
     let attributes = store
@@ -120,6 +142,18 @@ pub(crate) async fn fetch(store: &Handle, call: &Call) -> Result<Instruction> {
             format!("{path}: nothing is attached to it"),
         )
     })?;
+    let mime = json!(attributes.get("mime").and_then(Value::as_text));
+    Ok(Instruction::answer(mime.to_string()).with_bytes(download(store, id).await?))
+}
+
+/// Fetches the blob with the call's hash and size, even if no bag node currently refers to it.
+pub(crate) async fn fetch_file(store: &Handle, call: &Call) -> Result<Instruction> {
+    let content = download(store, named_id(call)?).await?;
+    Ok(Instruction::answer("null".to_owned()).with_bytes(content))
+}
+
+/// Returns the stored content, which the engine first fetches if it is missing.
+async fn download(store: &Handle, id: BlobId) -> Result<Vec<u8>> {
     check_size(id.size_bytes)?;
     let BlobReply::Outline(outline) =
         ask_here(store, BlobRequest::Outline { id, fetch: true }).await?
@@ -141,40 +175,36 @@ pub(crate) async fn fetch(store: &Handle, call: &Call) -> Result<Instruction> {
             BlobReply::Piece(bytes) if outline.fits(index, &bytes) => content.extend(bytes),
             _ => {
                 return Err(Failure::corrupt(format!(
-                    "the attachment of {path} is damaged"
+                    "the attachment {} is damaged",
+                    id.hash
                 )));
             }
         }
     }
-    Ok(
-        Instruction::answer(json!(attributes.get("mime").and_then(Value::as_text)).to_string())
-            .with_bytes(content),
-    )
+    Ok(content)
 }
 
-/// An unsent content by its hash. After a revocation, no bag node names it.
+/// Reads a stored blob by its hash, without contacting the server.
 pub(crate) async fn content(store: &Handle, hash: &str) -> Result<Instruction> {
-    let id = store.with_kept(|kept| {
-        kept.uploads
-            .iter()
-            .find(|id| id.hash.to_string() == hash)
-            .copied()
-    });
-    let id = id.ok_or_else(|| {
-        Failure::refused(RefusalKind::NoBlob, "no unsent attachment has this hash")
-    })?;
-    Ok(Instruction::answer("null".to_owned()).with_bytes(
-        store
-            .shared
-            .values(BlobDisk(store).key("piece", id))
-            .await?
-            .concat(),
-    ))
+    let absent = || Failure::refused(RefusalKind::NoBlob, "no stored attachment has this hash");
+    let outlines: Vec<Outline> = store
+        .shared
+        .decoded(store.key(&format!("outline/{hash}")))
+        .await?;
+    let mut ids = outlines.iter().map(Outline::id);
+    let id = ids
+        .find(|id| id.hash.to_string() == hash)
+        .ok_or_else(absent)?;
+    let disk = BlobDisk(store);
+    disk.whole(id).await?.ok_or_else(absent)?;
+    let pieces = store.shared.values(disk.key("piece", id)).await?;
+    Ok(Instruction::answer("null".to_owned()).with_bytes(pieces.concat()))
 }
 
-/// Deletes the attachments that the base has, and those that nothing names. Answers with their bytes.
+/// Deletes the attachments that are on the server or unreferenced. Returns the number of bytes freed.
 ///
-/// It asks the base for each, which may have come back from a backup. One that the base lacks is uploaded again.
+/// Checks each attachment with the server, because the server may have been restored from a backup. Missing attachments
+/// are uploaded again.
 pub(crate) async fn free_space(store: &Handle) -> Result<Instruction> {
     let (disk, mut ids, mut lacking) = (BlobDisk(store), Vec::new(), Vec::new());
     for id in store
@@ -187,7 +217,7 @@ pub(crate) async fn free_space(store: &Handle) -> Result<Instruction> {
         if store.shared.with(|process| process.base.is_none()) {
             return Err(Failure::refused(
                 RefusalKind::Unavailable,
-                "freeing space needs a link to the base",
+                "freeing space needs a link to the server",
             ));
         }
         match store
@@ -219,7 +249,7 @@ pub(crate) async fn free_space(store: &Handle) -> Result<Instruction> {
     Ok(Instruction::answer(bytes.to_string()))
 }
 
-/// Takes out the attachments that no bag node, concurrent value or draft names. Costs O(bag nodes) if there are any `ids`.
+/// Extracts the attachments that no bag node, concurrent value or draft refers to. Costs O(bag nodes) if there are any `ids`.
 fn take_unnamed(store: &Handle, ids: &mut Vec<BlobId>) -> Vec<BlobId> {
     let named = store.shared.with(|process| {
         process
@@ -237,7 +267,7 @@ fn take_unnamed(store: &Handle, ids: &mut Vec<BlobId>) -> Vec<BlobId> {
     .collect()
 }
 
-/// Returns the bytes of the deleted attachments.
+/// Deletes attachments, and returns their total size in bytes.
 async fn delete(store: &Handle, mut ids: Vec<BlobId>) -> Result<u64> {
     store.with_kept(|kept| {
         ids.retain(|id| !kept.attaching.contains(id));
@@ -263,10 +293,10 @@ pub(crate) fn attached(attributes: &Attributes) -> Option<BlobId> {
     })
 }
 
-/// Uploads each own attachment. One that the base refuses does not hold back the others.
+/// Uploads all local attachments. An attachment that the server refuses does not block the others.
 pub(crate) async fn upload_all(store: Handle) {
     let due = |process: &mut Process| {
-        // The base could prune an attachment that arrives before the change that names it.
+        // The server could prune an attachment that arrives before the change that refers to it.
         process
             .engine
             .store(store.name())
@@ -282,7 +312,7 @@ pub(crate) async fn upload_all(store: Handle) {
                 failed.push(id);
             }
         }
-        // The removal of its bag node ends the attempts with an attachment that the base does not take.
+        // If the server keeps refusing an attachment, removing its bag node stops the retries.
         let deleted = delete(&store, take_unnamed(&store, &mut failed)).await;
         let failure = deleted.err().or(failure.filter(|_| !failed.is_empty()));
         store.with_kept(|kept| {
@@ -315,7 +345,7 @@ async fn upload(store: &Handle, id: BlobId) -> Result<()> {
         if held <= index {
             return Err(Failure::refused(
                 RefusalKind::Unavailable,
-                "the base has lost pieces of an attachment",
+                "the server has lost pieces of an attachment",
             ));
         }
         index = held;
@@ -329,7 +359,8 @@ async fn upload(store: &Handle, id: BlobId) -> Result<()> {
     Ok(())
 }
 
-/// Waits while the base fetches an attachment itself, as with `attachments=all`. Returns the pieces that it has then.
+/// Waits while the server fetches an attachment itself, as with `attachments=all`. Returns the number of pieces that
+/// the server has afterwards.
 async fn wait_for_fetch(store: &Handle, outline: &Outline, mut held: u32) -> Result<u32> {
     let id = outline.id();
     let is_fetched = || store.with_kept(|kept| kept.fetched.contains(&id));
@@ -347,7 +378,7 @@ async fn wait_for_fetch(store: &Handle, outline: &Outline, mut held: u32) -> Res
     Ok(held)
 }
 
-/// The pieces that the base has after a request.
+/// Sends a request, and returns the number of pieces that the server has afterwards.
 async fn held_after(store: &Handle, request: BlobRequest) -> Result<u32> {
     match store
         .shared

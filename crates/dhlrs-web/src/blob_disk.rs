@@ -16,10 +16,10 @@ use crate::instruction::Instruction;
 use crate::log::encoded;
 use crate::process::Kept;
 
-/// An attachment passes through the memory of the page as a whole.
+/// The maximum size of an attachment. The page must hold the whole attachment in memory.
 const BLOB_BYTES_MAX: u64 = 64 << 20;
 
-/// Executes the jobs of the engine, one after the other.
+/// Executes the engine's blob jobs, one after the other.
 pub(crate) async fn serve(store: Handle) {
     loop {
         let (job, request) = store
@@ -42,11 +42,12 @@ pub(crate) async fn serve(store: Handle) {
     }
 }
 
-/// Notes the fetches of unsent attachments. Each waits for the uploaded piece in flight: its answer would overtake that piece,
-/// and the base would ask for the piece again.
+/// Returns the next job, and records remote fetches of unsent attachments. Such a fetch waits while a piece of the
+/// attachment is being uploaded. Otherwise the response would overtake that piece, and the server would request the
+/// piece again.
 fn next_job(kept: &mut Kept) -> Option<(u64, BlobRequest)> {
     for (index, (_, request)) in kept.blob_jobs.iter().enumerate() {
-        // The calls of the page set `fetch`, and other nodes do not.
+        // Requests from the page set `fetch`. Requests from other nodes do not.
         if let BlobRequest::Outline { id, fetch } | BlobRequest::Piece { id, fetch, .. } = request
             && !fetch
         {
@@ -135,7 +136,7 @@ impl BlobDisk<'_> {
                     .is_some_and(|outline| outline.fits(index, &bytes));
                 if !fits || !self.has_first(id, index).await? {
                     return Err(Failure::bad_input(
-                        "that is not the next piece of an attachment",
+                        "the data is not the next piece of the attachment",
                     ));
                 }
                 self.0

@@ -1,4 +1,4 @@
-//! The calls of an application. Their options and answers are those of `/v2/` of the HTTP API.
+//! The calls of an application. Their options and results match `/v2/` of the HTTP API.
 
 use dhlrs_json::document::by_places;
 use dhlrs_path::Path;
@@ -12,25 +12,27 @@ use crate::instruction::Instruction;
 use crate::reading::Reader;
 use crate::settings::{signer, welcome_json};
 use crate::writing::Writer;
-use crate::{attachments, following, status};
+use crate::{attachments, following, returning, status, unsent};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Call {
-    op: String,
+    pub(crate) op: String,
     store: String,
     /// A path or a pattern.
     pub(crate) path: String,
     pub(crate) body: String,
-    /// A text that only the repetitions of this call share.
+    /// The idempotency key, which only retries of this call share.
     pub(crate) key: String,
-    /// `missing`, `present` or a revision.
+    /// The precondition: `missing`, `present` or a revision.
     pub(crate) condition: Option<String>,
     pub(crate) reason: Option<String>,
     pub(crate) update: bool,
     pub(crate) parts: bool,
     pub(crate) confirm: bool,
     pub(crate) files: bool,
+    /// Whether all records are treated as unsent.
+    whole: bool,
     /// The list that an item moves to.
     pub(crate) to: Option<String>,
     /// The index of an inserted or moved item.
@@ -45,16 +47,20 @@ pub(crate) struct Call {
     pub(crate) fields: Option<String>,
     pub(crate) count: bool,
     pub(crate) after: Option<String>,
-    /// The name of the live query. Empty: the query is not followed.
+    /// The name of the live query. Empty: the query is not live.
     pub(crate) follow: String,
     pub(crate) siblings: bool,
     pub(crate) before: Option<String>,
     pub(crate) name: String,
     pub(crate) mime: String,
+    /// The hash of an attachment.
+    pub(crate) hash: String,
+    /// The size of an attachment, in bytes.
+    pub(crate) size: u64,
 }
 
 impl Call {
-    /// The path, whose steps `#N` count as in the JSON.
+    /// Returns the call's path, with each `#N` step resolved in the order of the JSON list.
     pub(crate) async fn path(&self, store: &Handle) -> Result<Path<'static>> {
         by_places(store, &self.path.parse()?).await
     }
@@ -62,15 +68,15 @@ impl Call {
     pub(crate) async fn bag_node(&self, store: &Handle) -> Result<Path<'static>> {
         Some(self.path(store).await?)
             .filter(|path| path.query().is_none())
-            .ok_or_else(|| Failure::usage("this call takes a bag node, not an attribute"))
+            .ok_or_else(|| Failure::usage("this call requires a bag node, not an attribute"))
     }
 }
 
 pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Result<Instruction> {
     let call: &Call = &serde_json::from_str(json)
-        .map_err(|error| Failure::usage(format!("an option is wrong: {error}")))?;
+        .map_err(|error| Failure::usage(format!("invalid option: {error}")))?;
     if call.op == "welcome" {
-        return welcome(shared, content.try_into().ok()).await;
+        return welcome(shared, content.as_chunks().0).await;
     }
     let address = shared.with(|process| {
         Some(
@@ -84,7 +90,7 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
     let address = address.ok_or_else(|| {
         Failure::refused(
             RefusalKind::NoStore,
-            format!("there is no copy of {}", call.store),
+            format!("there is no replica of {}", call.store),
         )
     })?;
     let store = &Handle {
@@ -116,28 +122,40 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
         "dropDrafts" => writer.decide(DraftsRequest::Drop).await,
         "attach" => attachments::attach(writer, &content).await,
         "fetch" => attachments::fetch(store, call).await,
+        "fetchFile" => attachments::fetch_file(store, call).await,
+        "settleFile" => attachments::settle_file(writer).await,
         "content" => attachments::content(store, &call.name).await,
         "freeSpace" => attachments::free_space(store).await,
         "status" => status::status(store),
         "unsent" => status::unsent(store),
+        "unsentRecords" => unsent::records(store, &call.path.parse()?, call.whole),
+        "return" => returning::finish(store).await,
         "stateHash" => status::state_hash(store),
         other => Err(Failure::refused(
             RefusalKind::Unsupported,
-            format!("a copy in a browser has no `{other}`"),
+            format!("a browser replica does not support `{other}`"),
         )),
     }
 }
 
-/// Asks the base for the name and the stores of this key. With a `seed`, this key is an invitation, and enrols that one.
-async fn welcome(shared: &Shared, seed: Option<[u8; 32]>) -> Result<Instruction> {
+/// Asks the server for the name and the stores assigned to this process's key. If `seeds` is not empty, the process's
+/// key is an invitation, and enrols the key of the first seed. A second seed identifies the old key to replace.
+async fn welcome(shared: &Shared, seeds: &[[u8; 32]]) -> Result<Instruction> {
     let key = shared.with(|process| process.engine.keys().signer.public_key());
-    let request = seed.map_or(AdminRequest::Welcome, |seed| {
-        AdminRequest::enrol(&signer(seed), &key)
-    });
-    match shared
-        .ask_base(None, AnyRequest::Admin(Box::new(request)))
-        .await?
-    {
+    let request = match *seeds {
+        [] => AdminRequest::Welcome,
+        [seed] => AdminRequest::enrol(&signer(seed), &key),
+        [seed, old, ..] => AdminRequest::enrol_again(&signer(seed), &signer(old), &key),
+    };
+    let ask = |request| shared.ask_base(None, AnyRequest::Admin(Box::new(request)));
+    let reply = match (ask(request).await, seeds) {
+        // A server of an earlier release treats the new key as a new replica.
+        (Err(failure), [seed, _]) if failure.is(RefusalKind::Unsupported) => {
+            ask(AdminRequest::enrol(&signer(*seed), &key)).await
+        }
+        (reply, _) => reply,
+    };
+    match reply? {
         AnyReply::Admin(ref reply) if let AdminReply::Welcome(welcome) = &**reply => {
             Ok(Instruction::answer(welcome_json(welcome)))
         }

@@ -14,10 +14,11 @@ use crate::failure::{Failure, Result};
 use crate::handle::{Handle, Shared};
 use crate::instruction::Instruction;
 use crate::process::Process;
+use crate::returning::{self, OldSettings};
 use crate::settings::Settings;
 use crate::{attachments, blob_disk, call, status};
 
-/// The most calls that run at a time. Further ones wait in their order.
+/// The maximum number of concurrent calls. Further calls are queued in order.
 const RUNNING_CALLS_MAX: usize = 128;
 
 const WEB_SOCKET: ChannelProperties = ChannelProperties {
@@ -32,8 +33,8 @@ const WEB_SOCKET: ChannelProperties = ChannelProperties {
 
 type Task = Pin<Box<dyn Future<Output = ()>>>;
 
-/// One process. For each event, the page calls [`set_time`](Self::set_time), the method of the event and [`run`](Self::run).
-/// Then it takes the instructions.
+/// Drives one browser replica. For each event, the page calls [`set_time`](Self::set_time), the method of the event and
+/// [`run`](Self::run). The page then collects the resulting instructions.
 #[cfg_attr(target_family = "wasm", wasm_bindgen::prelude::wasm_bindgen)]
 pub struct Driver {
     shared: Shared,
@@ -41,13 +42,13 @@ pub struct Driver {
     upkeep: Vec<Task>,
     running: Vec<Task>,
     waiting: VecDeque<Task>,
-    /// The values of the job that is being reported.
+    /// The values read by the database job whose result the page is reporting.
     values: Vec<Vec<u8>>,
 }
 
 #[cfg_attr(target_family = "wasm", wasm_bindgen::prelude::wasm_bindgen)]
 impl Driver {
-    /// `settings` is JSON, and `entropy` has 32 random bytes.
+    /// Starts the driver. `settings` must be JSON, and `entropy` must contain 32 random bytes.
     ///
     /// # Errors
     ///
@@ -56,7 +57,7 @@ impl Driver {
         Self::new(settings, entropy).map_err(|failure| failure.message)
     }
 
-    /// Sets both clocks, in ms.
+    /// Sets the wall clock and the monotonic clock, in ms.
     pub fn set_time(&mut self, wall_ms: f64, monotonic_ms: f64) {
         self.shared.with(|process| {
             process.now = Time {
@@ -66,7 +67,7 @@ impl Driver {
         });
     }
 
-    /// A WebSocket to the base is open.
+    /// Reports that a WebSocket to the server is open.
     pub fn connected(&mut self, link: u32) {
         let (link, side) = (
             LinkId::new(link.into()),
@@ -86,7 +87,7 @@ impl Driver {
         });
     }
 
-    /// A message of a WebSocket has arrived.
+    /// Delivers a message received on a WebSocket.
     pub fn received(&mut self, link: u32, frame: Vec<u8>) {
         self.shared.with(|process| {
             process.step(Input::Link(LinkInput::Frame {
@@ -96,7 +97,7 @@ impl Driver {
         });
     }
 
-    /// A WebSocket has ended.
+    /// Reports that a WebSocket has closed.
     pub fn disconnected(&mut self, link: u32) {
         self.shared.with(|process| {
             process.step(Input::Link(LinkInput::Closed {
@@ -105,23 +106,23 @@ impl Driver {
         });
     }
 
-    /// Ends the link and its session, so that the base keeps nothing for this process.
+    /// Closes the link and its session, so that the server keeps no state for this process.
     pub fn shut_down(&mut self) {
         self.shared.with(|process| process.step(Input::ShutDown));
     }
 
-    /// The next value of the job that [`done`](Self::done) will report.
+    /// Adds a value to the result of the database job that [`done`](Self::done) will report next.
     pub fn found(&mut self, value: Vec<u8>) {
         self.values.push(value);
     }
 
-    /// A job of the database has succeeded.
+    /// Reports that a database job has succeeded.
     pub fn done(&mut self, job: u32) {
         self.shared
             .with(|process| process.finish_job(job, Ok(std::mem::take(&mut self.values))));
     }
 
-    /// A job of the database has failed, and has changed nothing.
+    /// Reports that a database job has failed, and has changed nothing.
     pub fn failed(&mut self, job: u32, is_full: bool, message: &str) {
         let kind = if is_full {
             RefusalKind::StoreFull
@@ -132,7 +133,7 @@ impl Driver {
             .with(|process| process.finish_job(job, Err(Failure::refused(kind, message))));
     }
 
-    /// Begins a call of the application. `content` is that of an attachment, or the seed that an invitation enrols.
+    /// Begins a call of the application. `content` is an attachment's content, or the seed that an invitation enrols.
     pub fn call(&mut self, id: u32, json: String, content: Vec<u8>) {
         let shared = self.shared.clone();
         self.waiting.push_back(Box::pin(async move {
@@ -147,7 +148,8 @@ impl Driver {
         }));
     }
 
-    /// Runs all tasks until they wait. Returns the monotonic time in ms at which it is due again. `None`: not before an event.
+    /// Runs all tasks until they wait. Returns the monotonic time in ms at which to call `run` again. `None`: no call
+    /// is needed until the next event.
     pub fn run(&mut self) -> Option<f64> {
         self.shared.with(|process| {
             if process
@@ -185,7 +187,7 @@ impl Driver {
             .map(|ms| ms as f64)
     }
 
-    /// The next instruction. `None`: there is none.
+    /// Returns the next instruction, or `None` if the queue is empty.
     pub fn next_instruction(&mut self) -> Option<Instruction> {
         self.shared.with(|process| process.instructions.pop_front())
     }
@@ -200,10 +202,9 @@ impl Driver {
         let upkeep = addresses
             .into_iter()
             .flat_map(|address| {
-                upkeep(Handle {
-                    shared: shared.clone(),
-                    address,
-                })
+                let old = settings.uncompared(address.store());
+                let shared = shared.clone();
+                upkeep(Handle { shared, address }, old)
             })
             .collect();
         Ok(Self {
@@ -217,13 +218,13 @@ impl Driver {
     }
 }
 
-fn upkeep(store: Handle) -> [Task; 4] {
+fn upkeep(store: Handle, old: Vec<OldSettings>) -> [Task; 4] {
     [
         Box::pin(blob_disk::serve(store.clone())),
         Box::pin(attachments::upload_all(store.clone())),
         Box::pin(status::follow(store.clone())),
         Box::pin(async move {
-            let opened = store.recover().await;
+            let opened = returning::recover(&store, &old).await;
             if let Err(failure) = &opened
                 && failure.is(RefusalKind::Unavailable)
             {

@@ -35,11 +35,17 @@ impl Failure {
     }
 
     pub(crate) fn corrupt(why: impl Display) -> Self {
-        Self::new("corrupt", format!("the stored copy cannot be read: {why}"))
+        Self::new(
+            "corrupt",
+            format!("the stored replica cannot be read: {why}"),
+        )
     }
 
     pub(crate) fn unexpected() -> Self {
-        Self::new("unexpected", "the store's answer does not fit the request")
+        Self::new(
+            "unexpected",
+            "the store's answer does not match the request",
+        )
     }
 
     pub(crate) fn is(&self, kind: RefusalKind) -> bool {

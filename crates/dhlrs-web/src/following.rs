@@ -1,4 +1,4 @@
-//! The live queries of a page. Each has a name, by which the instruction `changed` asks the page to search again.
+//! The live queries of a page. The instruction `changed` gives the page the name of a query to run again.
 
 use dhlrs_engine::CallId;
 use dhlrs_engine::port::Input;
@@ -8,7 +8,7 @@ use crate::failure::Result;
 use crate::handle::{Handle, TIMEOUT_MS};
 use crate::instruction::Instruction;
 
-/// The request for the next result of a live query. The first call with a name begins the query.
+/// Returns the request for the next result of a live query. The first call with a name begins the query.
 pub(crate) async fn request(store: &Handle, name: &str, search: Search) -> Result<AnyRequest> {
     let shared = &store.shared;
     let live = |call: CallId| {
@@ -27,7 +27,7 @@ pub(crate) async fn request(store: &Handle, name: &str, search: Search) -> Resul
         ends_if_away: false,
         timeout_ms: TIMEOUT_MS,
     });
-    // The store has answered already, so no other call with the name comes between.
+    // The store has answered already, so no other call with the same query name can intervene.
     shared
         .until(|process| process.answers.remove(&call))
         .await?;
@@ -35,7 +35,7 @@ pub(crate) async fn request(store: &Handle, name: &str, search: Search) -> Resul
     Ok(AnyRequest::SearchAgain(live(call)))
 }
 
-/// Ends a live query. Its other followers are told to search, and so begin it again.
+/// Stops a live query. Its other followers are notified to search again, which restarts the query.
 pub(crate) fn end(store: &Handle, name: &str) -> Instruction {
     store.shared.with(|process| {
         if let Some(call) = process.followed.remove(name) {

@@ -1,4 +1,4 @@
-//! The requests of tasks, to the engine and to the database.
+//! Lets tasks send requests to the engine and to the database.
 
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,10 +21,10 @@ use crate::instruction::Instruction;
 use crate::log::Log;
 use crate::process::{Kept, Process};
 
-/// A piece of an attachment may take this long on a thin line.
+/// The request timeout. A piece of an attachment may take this long on a slow link.
 pub(crate) const TIMEOUT_MS: u64 = 120_000;
 
-/// The process, for the driver and all tasks. They share one thread, so the lock never waits.
+/// The process state, shared by the driver and all tasks. They share one thread, so the lock is never contended.
 #[derive(Clone, Debug)]
 pub(crate) struct Shared(Arc<Mutex<Process>>);
 
@@ -60,7 +60,7 @@ impl Shared {
         .await;
     }
 
-    /// The values whose keys begin with `prefix`, in the order of the keys.
+    /// Returns the values whose keys begin with `prefix`, in the order of the keys.
     pub(crate) async fn values(&self, prefix: String) -> Result<Vec<Vec<u8>>> {
         let job = self.with(Process::next_id);
         self.with(|process| {
@@ -103,7 +103,7 @@ impl Shared {
         Ok(self.until(|process| process.answers.remove(&call)).await?)
     }
 
-    /// Waits for a link, and fails as soon as that has ended.
+    /// Sends a request to the server. Waits for a link first, and fails as soon as that link closes.
     pub(crate) async fn ask_base(
         &self,
         store: Option<StoreName>,
@@ -125,7 +125,7 @@ impl Shared {
                 process.step(Input::Cancel { call });
                 Some(Err(Failure::new(
                     "unavailable",
-                    "the link to the base has ended",
+                    "the link to the server has ended",
                 )))
             }
             answer => Some(answer?.map_err(Failure::from)),
@@ -159,7 +159,7 @@ impl Handle {
         self.address.store()
     }
 
-    /// The key of the database for something of this store.
+    /// Returns a database key in this store's namespace.
     pub(crate) fn key(&self, rest: &str) -> String {
         format!("{}/{rest}", self.name())
     }
@@ -252,7 +252,7 @@ impl Handle {
         }
     }
 
-    /// The page with the rows of all later ones.
+    /// Extends the page with the rows of all later pages.
     pub(crate) async fn completed(&self, mut page: Page) -> Result<Page> {
         while let Some(cursor) = page.next {
             let AnyReply::Page(mut next) = self.ask(AnyRequest::NextPage(cursor)).await? else {
@@ -264,7 +264,7 @@ impl Handle {
         Ok(page)
     }
 
-    /// The children of one of the trees that each replica offers by name.
+    /// Reads the children of a view, which is a named tree that every replica provides.
     pub(crate) async fn view(
         &self,
         name: &str,
@@ -292,7 +292,7 @@ pub(crate) fn read_of(path: &Path<'_>, depth: u16) -> Read {
     }
 }
 
-/// Each row of depth 0, with its value or the rows below it.
+/// Returns each row of depth 0, with its value or the rows below it.
 pub(crate) fn contents(rows: Vec<ReadRow>) -> Result<Vec<(ReadRow, Content)>> {
     let (mut rows, mut contents) = (rows.into_iter().peekable(), Vec::new());
     while let Some(top) = rows.next() {

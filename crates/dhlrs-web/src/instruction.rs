@@ -1,6 +1,6 @@
 //! The instructions to the page.
 
-/// An instruction to the page, which executes them in their order.
+/// An instruction to the page, which executes instructions in order.
 ///
 /// | kind | the page |
 /// |---|---|
@@ -19,11 +19,11 @@
 )]
 #[derive(Debug, Default)]
 pub struct Instruction {
-    /// The row of the table.
+    /// The kind of instruction, as listed in the table above.
     pub kind: String,
-    /// The number of a link, a job or a call.
+    /// The id of a link, a job or a call.
     pub id: u32,
-    /// A short text.
+    /// A short string, whose meaning depends on `kind`.
     pub key: String,
     /// JSON, or a message.
     pub text: String,

@@ -5,8 +5,9 @@
 //! assert!(error.contains("damaged or incomplete"));
 //! ```
 //!
-//! The page gives a driver the time, frames, calls and the results of its database, and executes its instructions. The
-//! merge and the protocol are those of `dhlrs-engine`. This crate does no IO, and only that package uses its interface.
+//! The page feeds the driver with the time, frames, calls and database results, and executes its instructions. `dhlrs-engine`
+//! implements the merge and the protocol. This crate does no IO, and its interface is private to the npm package. Identifiers
+//! call the server `base`.
 
 mod attachments;
 mod blob_disk;
@@ -19,8 +20,10 @@ mod instruction;
 mod log;
 mod process;
 mod reading;
+mod returning;
 mod settings;
 mod status;
+mod unsent;
 mod writing;
 
 #[doc(hidden)]

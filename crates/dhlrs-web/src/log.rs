@@ -1,4 +1,4 @@
-//! The log of a store in the database: the chunks of one checkpoint, then the batches behind it.
+//! The log of a store in the database: the chunks of one checkpoint, then the batches after it.
 
 use dhlrs_path::StoreName;
 use dhlrs_store::{Image, Recovered};
@@ -52,7 +52,8 @@ impl Log {
         self.put(false, records.iter().map(Vec::as_slice).collect())
     }
 
-    /// The changes that replace the log by an image. `None`: the log has gone on, or the image cannot be encoded.
+    /// Returns the database changes that replace the log with a checkpoint image. `None`: the log has advanced, or the
+    /// image cannot be encoded.
     pub(crate) fn replace(&mut self, ticket: u64, image: &Image) -> Option<Vec<Instruction>> {
         let deletion =
             (ticket == self.last_ticket).then(|| Instruction::delete(self.prefix.clone()));

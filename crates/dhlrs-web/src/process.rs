@@ -23,22 +23,22 @@ pub(crate) struct Process {
     pub(crate) now: Time,
     pub(crate) instructions: VecDeque<Instruction>,
     pub(crate) answers: BTreeMap<CallId, AnyAnswer>,
-    /// The stream of each live query, by its name.
+    /// The stream of each live query, keyed by query name.
     pub(crate) followed: BTreeMap<String, CallId>,
-    /// The values that finished jobs of the database have read.
+    /// The results of finished database jobs, keyed by job id.
     pub(crate) results: BTreeMap<u32, Result<Vec<Vec<u8>>>>,
-    /// The neighbour. `None`: there is no link.
+    /// The server. `None`: there is no link.
     pub(crate) base: Option<Arc<Peer>>,
-    /// The failure of a log. After it, nothing is logged or acknowledged.
+    /// The failure of a log. Once this is set, nothing is logged or acknowledged.
     failure: Option<Failure>,
-    /// Monotonic time in ms at which the first sleeping task wakes. `None`: none sleeps.
+    /// Monotonic time in ms at which the first sleeping task wakes. `None`: no task is sleeping.
     pub(crate) wake_ms: Option<u64>,
-    /// Whether a task has gone on, so that another one may too.
+    /// Whether a task has made progress, which may unblock another task.
     pub(crate) has_advanced: bool,
     kept: BTreeMap<StoreName, Kept>,
-    /// The jobs of the logs, each with the input that reports its success.
+    /// The pending database jobs that write logs, each with the input that reports its success.
     log_jobs: BTreeMap<u32, Input>,
-    /// The number of the last call or job.
+    /// The most recently assigned call or job id.
     last_id: u32,
     last_label_ms: u64,
     random: blake3::OutputReader,
@@ -50,19 +50,19 @@ pub(crate) struct Kept {
     pub(crate) log: Log,
     /// The last published revision.
     revision: Option<Revision>,
-    /// `None`: the log is being read.
+    /// The result of opening the store. `None`: the log is still being read.
     pub(crate) opened: Option<Result<()>>,
-    /// The last event of each own feed that the base has, as the database says.
+    /// The last event of each local feed that the server has acknowledged, as stored in the database.
     pub(crate) confirmed: BTreeMap<FeedId, u64>,
-    /// The own attachments that the base may lack.
+    /// The local attachments that the server may lack.
     pub(crate) uploads: BTreeSet<BlobId>,
-    /// The `uploads` of which another node has asked for a part over the present link.
+    /// The `uploads` that another node has started to fetch over the current link.
     pub(crate) fetched: BTreeSet<BlobId>,
-    /// The upload that has a piece in flight. `None`: none has.
+    /// The upload that has a piece in flight. `None`: no piece is in flight.
     pub(crate) sending: Option<BlobId>,
-    /// The contents that a call is attaching. Other calls leave them alone.
+    /// The blobs that a call is currently attaching. Other calls must not delete them.
     pub(crate) attaching: BTreeSet<BlobId>,
-    /// The last refusal of an upload. `None`: the last round had none.
+    /// The last refusal of an upload. `None`: the last round of uploads had no refusal.
     pub(crate) upload_failure: Option<Failure>,
     pub(crate) blob_jobs: VecDeque<(u64, BlobRequest)>,
 }
@@ -110,7 +110,7 @@ impl Process {
         self.last_id
     }
 
-    /// Each label takes a millisecond of its own, so that labels sort in the order of the calls.
+    /// Generates a label. Each label uses a distinct millisecond, so that labels sort in the order of the calls.
     pub(crate) fn new_label(&mut self) -> Uuid {
         let mut random = [0; 10];
         self.random.fill(&mut random);
@@ -122,7 +122,7 @@ impl Process {
         self.instructions.push_back(Instruction::new("changed", 0));
     }
 
-    /// Returns the number of the job.
+    /// Starts a database job that commits the changes, and returns the job's id.
     pub(crate) fn commit(&mut self, changes: Vec<Instruction>) -> u32 {
         let job = self.next_id();
         self.instructions.extend(changes);
@@ -145,7 +145,7 @@ impl Process {
         }
     }
 
-    /// The failure of a log, once no other log can still take a write.
+    /// Returns the failure of a log, once no other log can still accept a write.
     pub(crate) fn final_failure(&self) -> Option<Failure> {
         self.failure.clone().filter(|_| self.log_jobs.is_empty())
     }
@@ -163,15 +163,15 @@ impl Process {
         self.instructions.push_back(Instruction::new("stopped", 0));
     }
 
-    /// Returns the result, if it is known at once.
+    /// Executes an output of the engine. Returns the result if it is available immediately.
     fn execute(&mut self, output: Output) -> Option<Input> {
         let at_link = |kind, link: LinkId| Instruction::new(kind, link.get() as u32);
-        let unsupported = || Refusal::new(RefusalKind::Unsupported, "this is a copy in a browser");
+        let unsupported = || Refusal::new(RefusalKind::Unsupported, "this is a browser replica");
         match output {
             Output::Send { link, frame } => {
                 self.instructions
                     .push_back(at_link("send", link).with_bytes(frame.into()));
-                // A page is not told when a frame has left. The window of the link bounds the browser's buffer.
+                // A page is not notified when a frame has been sent. The link's flow control bounds the browser's buffer.
                 return Some(Input::Link(LinkInput::Sent { link, frames: 1 }));
             }
             Output::Close { link } => self.instructions.push_back(at_link("close", link)),
@@ -182,10 +182,10 @@ impl Process {
             Output::LinkDown { link, ending, .. } => {
                 self.base = None;
                 self.kept.values_mut().for_each(|kept| kept.fetched.clear());
-                let key = if ending.kind == EndingKind::Denied {
-                    "denied"
-                } else {
-                    ""
+                let key = match ending.kind {
+                    EndingKind::Denied => "denied",
+                    EndingKind::WrongKey => "other_base",
+                    _ => "",
                 };
                 self.instructions.push_back(
                     at_link("down", link)
@@ -227,7 +227,8 @@ impl Process {
                 job,
                 request,
             } => self.kept(&store).blob_jobs.push_back((job, request)),
-            // Some reads publish the same tree again. A page that reads after each change would never rest.
+            // Some reads publish the same tree again. If notified of these, a page that reads after each change would
+            // loop forever.
             Output::Published {
                 store, revision, ..
             } => {
@@ -242,9 +243,11 @@ impl Process {
                 self.instructions
                     .push_back(Instruction::new("changed", 0).with_key(name));
             }
-            Output::Warning(text) => self
-                .instructions
-                .push_back(Instruction::new("warning", 0).with_text(text)),
+            Output::Warning(text) => {
+                self.instructions
+                    .push_back(Instruction::new("warning", 0).with_text(text));
+                self.note_new_status();
+            }
             Output::Work { store, work } => {
                 return work.run().map(|worked| Input::Worked { store, worked });
             }
@@ -260,9 +263,12 @@ impl Process {
                     result: Err(unsupported()),
                 });
             }
-            // A checkpoint has replaced the log already, and the only neighbour is known.
-            Output::Prune { .. } | Output::Announced { .. } | Output::Names(_) => {}
-            // There are no resolvers, rules, topics, root keys and strong stores.
+            // Nothing to do: a checkpoint has replaced the log already, and the only neighbour is known.
+            Output::Prune { .. }
+            | Output::Announced { .. }
+            | Output::Names(_)
+            | Output::Roster(_) => {}
+            // A browser replica has no resolvers, rules, topics, root keys or strong stores.
             Output::Resolve { .. }
             | Output::CancelResolve { .. }
             | Output::Call { .. }

@@ -8,8 +8,8 @@ use dhlrs_json::document::{
 };
 use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more, summary_members};
 use dhlrs_json::{
-    FoundConflict, Names, asked, chosen, draft_json, event_json, match_json, moment, query_value,
-    row_json,
+    FoundConflict, Listing, Names, asked, chosen, draft_json, event_json, match_json, moment,
+    query_value, row_json,
 };
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{
@@ -41,7 +41,7 @@ impl Reader<'_> {
         }
         let tree = match &self.call.at {
             Some(at) => ReadTree::Past(moment(at).ok_or_else(|| {
-                Failure::usage("the option `at` is a time, or a stamp of the history")
+                Failure::usage("the option `at` must be a time, or a timestamp from the history")
             })?),
             None => ReadTree::Present,
         };
@@ -66,7 +66,7 @@ impl Reader<'_> {
         Ok(Instruction::answer(json).with_key(page.revision))
     }
 
-    /// The rows of `?items`, one in each line, so that a watch can compare them as texts.
+    /// Returns the rows of `?items`, one per line, so that a watch can compare them as strings.
     pub(crate) async fn items(self) -> Result<Instruction> {
         let path = self.call.bag_node(self.store).await?;
         let page = self
@@ -204,10 +204,10 @@ impl Reader<'_> {
                 break;
             }
         }
+        let (view, arguments) = Listing::cut_view(&rows, limit, self.call.siblings);
         let names = self.names();
-        Ok(Instruction::answer(list(
-            rows.iter().map(|row| event_json(row, &names)),
-        )))
+        let rows = rows.iter().map(|row| event_json(row, &names));
+        self.with_cut(rows.collect(), view, arguments).await
     }
 
     pub(crate) async fn conflicts(self) -> Result<Instruction> {
@@ -223,9 +223,22 @@ impl Reader<'_> {
             FoundConflict::of_rows(&rows).ok_or_else(Failure::unexpected)?,
             self.names(),
         );
-        Ok(Instruction::answer(list(
-            conflicts.iter().map(|conflict| conflict.to_json(&names)),
-        )))
+        let rows = conflicts.iter().map(|conflict| conflict.to_json(&names));
+        self.with_cut(rows.collect(), views::CONFLICTS_CUT, Attributes::new())
+            .await
+    }
+
+    /// Builds the response for a history or conflict list, which has no revision. The response's `key` is the time up
+    /// to which entries may be missing, or empty if the list is complete.
+    async fn with_cut(
+        &self,
+        rows: Vec<String>,
+        view: &str,
+        arguments: Attributes,
+    ) -> Result<Instruction> {
+        let listing = Listing::new(rows, &self.store.view(view, &Path::ROOT, arguments).await?);
+        let cut_time = listing.cut_time().unwrap_or_default();
+        Ok(Instruction::answer(list(listing.rows)).with_key(cut_time))
     }
 
     pub(crate) async fn token(self) -> Result<Instruction> {
@@ -282,16 +295,18 @@ impl Reader<'_> {
         }
         Err(Failure::refused(
             RefusalKind::Timeout,
-            format!("the copy still lacks events of the token after {REACH_MS_MAX} ms"),
+            format!(
+                "the replica still lacks events that the token refers to after {REACH_MS_MAX} ms"
+            ),
         ))
     }
 
-    /// The answer, and whether further records match.
+    /// Returns the search result, and whether further records match.
     async fn search(self, pattern: Pattern, is_shallow: bool) -> Result<(Searched, bool)> {
         if pattern.as_path().is_some() {
             return Err(Failure::new(
                 "bad_address",
-                "a query needs a pattern: `orders.*` are the records in the bag `orders`",
+                "a query needs a pattern: `orders.*` matches the records in the bag `orders`",
             ));
         }
         let call = self.call;
@@ -327,7 +342,7 @@ impl Reader<'_> {
         }
     }
 
-    /// A copy meets no other node than its base.
+    /// Returns the known node names. A browser replica has no peer other than its server.
     fn names(self) -> Names {
         self.store.shared.with(|process| {
             let mut names = Names::default();
@@ -344,7 +359,7 @@ impl Reader<'_> {
 }
 
 fn arguments(json: &str) -> Result<Attributes> {
-    let wrong = || Failure::usage("the option `args` is an object of scalars and flat lists");
+    let wrong = || Failure::usage("the option `args` must be an object of scalars and flat lists");
     let Document::Object(members) = Document::parse(json)? else {
         return Err(wrong());
     };

@@ -1,27 +1,30 @@
-//! The key, the name and the stores of a copy, which it gets by an invitation.
+//! The key, name and stores of a browser replica, which it receives through an invitation.
 
 use std::sync::Arc;
 
 use dhlrs_engine::{Config, Engine};
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, PublicKey, SecretKey};
+use dhlrs_path::StoreName;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
-use dhlrs_store::{Authority, Replication};
+use dhlrs_store::{Authority, Keys, Replication};
 use dhlrs_wire::access::{Invitation, Welcome};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::failure::{Failure, Result};
+use crate::returning::OldSettings;
 
-/// The changes after which a checkpoint may replace the log. No watch resumes here, so no more are kept.
+/// The number of changes after which a checkpoint may replace the log. Watches never resume in a browser, so older
+/// changes are not needed.
 const WINDOW_CHANGES_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
 pub(crate) struct Settings {
     seed: [u8; 32],
     name: String,
-    /// The key of the node that has invited the copy.
+    /// The key of the node that has invited the replica.
     base: String,
-    /// Empty while an invitation is redeemed.
+    /// The replica's stores. Empty while an invitation is being redeemed.
     stores: Vec<StoreSettings>,
 }
 
@@ -30,11 +33,20 @@ struct StoreSettings {
     name: String,
     root: Option<String>,
     writable: bool,
+    /// The secret of the key that writes this store. `None`: the link's key is used.
+    seed: Option<[u8; 32]>,
+    #[serde(default)]
+    uncompared: Vec<OldSettings>,
 }
 
 impl Settings {
     pub(crate) fn base(&self) -> Result<PublicKey> {
         self.base.parse().map_err(Failure::corrupt)
+    }
+
+    pub(crate) fn uncompared(&self, store: &StoreName) -> Vec<OldSettings> {
+        let own = self.stores.iter().filter(|own| own.name == store.as_str());
+        own.flat_map(|own| own.uncompared.clone()).collect()
     }
 
     pub(crate) fn engine(&self, entropy: [u8; 32]) -> Result<Engine> {
@@ -57,8 +69,8 @@ impl Settings {
 impl StoreSettings {
     fn open(&self, engine: &mut Engine) -> Result<()> {
         let name = self.name.parse().map_err(Failure::corrupt)?;
-        let (entropy, mut replication) =
-            (engine.entropy_for(&name), Replication::new(engine.keys()));
+        let entropy = engine.entropy_for(&name);
+        let mut replication = Replication::new(self.seed.map_or_else(|| engine.keys(), keys));
         replication.root = self
             .root
             .as_deref()
@@ -75,8 +87,16 @@ impl StoreSettings {
         if let Some(store) = engine.store_mut(&name) {
             store.set_read_only(!self.writable);
             store.continue_feed_and_shares();
+            store.save_drafts_without_feed();
         }
         Ok(())
+    }
+}
+
+pub(crate) fn keys(seed: [u8; 32]) -> Keys {
+    Keys {
+        signer: Arc::new(signer(seed)),
+        verifier: Arc::new(Ed25519Verifier),
     }
 }
 
@@ -84,17 +104,17 @@ pub(crate) fn signer(seed: [u8; 32]) -> Ed25519Signer {
     Ed25519Signer::new(SecretKey::from_bytes(seed))
 }
 
-/// The `name` and the `stores` of the settings.
+/// Returns the `name` and the `stores` of the settings.
 pub(crate) fn welcome_json(welcome: &Welcome) -> String {
     let stores = welcome.stores.iter().map(|store| json!({ "name": store.name.as_str(), "root": store.root.map(|root| root.to_string()), "writable": store.is_writable }));
     json!({ "name": welcome.name.as_ref().map(ToString::to_string), "stores": Vec::from_iter(stores) }).to_string()
 }
 
-/// The `seed`, the `base` and the time `until` of an invitation, as JSON.
+/// Returns the `seed`, the `base` and the time `until` of an invitation, as JSON.
 ///
 /// # Errors
 ///
-/// The text is no invitation.
+/// The string is not an invitation.
 #[cfg_attr(target_family = "wasm", wasm_bindgen::prelude::wasm_bindgen)]
 pub fn read_invitation(text: &str) -> Result<String, String> {
     let invitation: Invitation = text.parse()?;

@@ -1,10 +1,10 @@
-//! The changes and attachments that the base lacks, and the problems of a copy.
+//! The changes and attachments that the server lacks, and the problems of a replica.
 
 use std::collections::BTreeSet;
 
 use dhlrs_json::hex;
-use dhlrs_store::Store;
-use dhlrs_wire::ProblemKind;
+use dhlrs_store::{CutOff, Store};
+use dhlrs_wire::{Problem, ProblemKind};
 use serde_json::json;
 
 use crate::attachments::attached;
@@ -14,10 +14,10 @@ use crate::instruction::Instruction;
 use crate::log::encoded;
 use crate::process::Process;
 
-/// The least time between two commits of acknowledgements.
+/// The minimum interval between two commits of acknowledgements.
 const CONFIRM_MS_MIN: u64 = 200;
 
-/// Costs O(unsent events).
+/// Returns the status of the replica. Costs O(unsent events).
 pub(crate) fn status(handle: &Handle) -> Result<Instruction> {
     let (confirmed, attachments, upload_failure) = handle.with_kept(|kept| {
         (
@@ -26,21 +26,23 @@ pub(crate) fn status(handle: &Handle) -> Result<Instruction> {
             kept.upload_failure.clone(),
         )
     });
-    let (now, key) = handle
+    let key = handle
         .shared
-        .with(|process| (process.now, process.engine.keys().signer.public_key()));
+        .with(|process| process.engine.keys().signer.public_key());
+    let problems = handle
+        .shared
+        .with(|process| process.engine.problems_of(process.now, handle.name()));
     answer(handle, |store| {
+        let has_other_root = problems
+            .iter()
+            .any(|problem| problem.kind == ProblemKind::RootMismatch);
         let failures = upload_failure
             .filter(|_| attachments > 0)
             .into_iter()
-            .map(|failure| (failure.kind, failure.message));
-        let problems = failures.chain(
-            store
-                .problems(now)
-                .into_iter()
-                .filter(|problem| problem.kind != ProblemKind::DraftsWaiting)
-                .map(|problem| (problem.kind.name(), problem.message)),
-        );
+            .map(|failure| json!({ "kind": failure.kind, "message": failure.message }));
+        let shown = problems
+            .iter()
+            .filter(|problem| problem.kind != ProblemKind::DraftsWaiting);
         let changes = store
             .unsent_events(&confirmed)
             .filter(|event| event.following == 0)
@@ -48,15 +50,20 @@ pub(crate) fn status(handle: &Handle) -> Result<Instruction> {
         json!({
          "key": key.to_string(),
          "inSync": store.is_in_sync(),
-         "revoked": store.is_revoked(&key),
+         "cutOff": store.cut_off().map(CutOff::name).or(has_other_root.then_some("other_root")),
+         "writable": store.accepts_writes(),
          "unsent": { "changes": changes, "attachments": attachments },
-         "drafts": store.draft_events().filter(|event| event.following == 0 && event.dot.feed.author == key).count(),
-         "problems": Vec::from_iter(problems.map(|(kind, message)| json!({ "kind": kind, "message": message }))),
+         "drafts": store.own_draft_events().filter(|event| event.following == 0).count(),
+         "problems": Vec::from_iter(failures.chain(shown.map(problem_value))),
         })
     })
 }
 
-/// While attachments are unsent, this costs O(bag nodes).
+fn problem_value(problem: &Problem) -> serde_json::Value {
+    json!({ "kind": problem.kind.name(), "message": problem.message, "remedy": problem.remedy })
+}
+
+/// Reports the unsent data. While attachments are unsent, this costs O(bag nodes).
 pub(crate) fn unsent(handle: &Handle) -> Result<Instruction> {
     let (confirmed, uploads) =
         handle.with_kept(|kept| (kept.confirmed.clone(), kept.uploads.clone()));
@@ -100,28 +107,29 @@ fn answer(
     ))
 }
 
-/// Stores the acknowledgements of the base, and reports when the copy gets in sync or out of it.
+/// Stores the server's acknowledgements, and reports when the replica gets in or out of sync.
 pub(crate) async fn follow(handle: Handle) {
     let mut was_in_sync = false;
     loop {
         let confirmed = handle
             .shared
             .until(|process| {
+                let stored = process.kept(handle.name()).confirmed.clone();
                 let store = process
                     .engine
                     .store(handle.name())
                     .filter(|store| store.is_open())?;
-                let (is_in_sync, mut ends) =
-                    (store.is_in_sync(), Vec::from_iter(store.confirmed_ends()));
+                let mut ends = stored.clone();
+                store.update_confirmed(&mut ends);
+                let is_in_sync = store.is_in_sync();
                 if std::mem::replace(&mut was_in_sync, is_in_sync) != is_in_sync {
                     process.note_new_status();
                 }
-                let stored = &process.kept(handle.name()).confirmed;
-                ends.retain(|(feed, end)| end > stored.get(feed).unwrap_or(&0));
-                (!ends.is_empty()).then(|| stored.clone().into_iter().chain(ends).collect())
+                (ends != stored).then_some(ends)
             })
             .await;
-        // After a failure, the next start only counts too many changes as unsent, until it meets the base.
+        // A failure is harmless: after the next start, the count of unsent changes is too high until the replica
+        // reconnects.
         if let Ok(bytes) = encoded(&confirmed) {
             let _ = handle
                 .shared

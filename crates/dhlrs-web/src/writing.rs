@@ -2,11 +2,11 @@
 
 use dhlrs_bag::{GuardedEdit, Position, Precondition};
 use dhlrs_engine::Write;
-use dhlrs_json::amount_from_json;
 use dhlrs_json::document::{
     Action, Document, DocumentDriver, Pending, PlannedWrite, WriteOptions, WriteStep, WriteTarget,
     check_items, parse_steps, position_of,
 };
+use dhlrs_json::{amount_from_json, check_edit};
 use dhlrs_path::Path;
 use dhlrs_wire::{
     AnyReply, AnyRequest, Drafts, DraftsRequest, Extra, Once, RefusalKind, Revision, Written,
@@ -27,7 +27,7 @@ pub(crate) struct Writer<'a> {
 impl Writer<'_> {
     pub(crate) async fn set(self) -> Result<Instruction> {
         if self.call.parts {
-            self.refuse_condition("a write in parts is no transaction")?;
+            self.refuse_condition("a write in parts is not a transaction")?;
         }
         let document = Document::parse(&self.call.body)?;
         let action = match self.call.update && !self.call.parts {
@@ -83,7 +83,7 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn transaction(self) -> Result<Instruction> {
-        self.refuse_condition("each step has its own")?;
+        self.refuse_condition("each step has its own `if`")?;
         let steps: Vec<&RawValue> =
             serde_json::from_str(&self.call.body).map_err(Failure::bad_input)?;
         let steps = parse_steps(&steps).map_err(Failure::bad_input)?;
@@ -101,13 +101,15 @@ impl Writer<'_> {
         Ok(Instruction::answer("null".to_owned()))
     }
 
-    /// Writes under the condition of the call, which is about `path`.
+    /// Writes the edits. The call's precondition applies to `path`.
     pub(crate) async fn edit(
         self,
         path: &Path<'static>,
         edits: Vec<GuardedEdit>,
     ) -> Result<Written> {
-        check_items(self.store, path).await?;
+        if !self.is_drafted(path.parent().unwrap_or_default().as_str()) {
+            check_items(self.store, path).await?;
+        }
         let mut steps = vec![self.step(path.clone(), Action::Check)?];
         steps.extend(
             edits
@@ -119,17 +121,19 @@ impl Writer<'_> {
     }
 
     async fn write(self, path: Path<'static>, action: Action) -> Result<Instruction> {
+        if self.needs_present_content(&action) && self.is_drafted(path.as_str()) {
+            let message = format!(
+                "`{path}` has drafts, which this call cannot see: retry it when the server has given this replica a new feed"
+            );
+            return Err(Failure::refused(RefusalKind::Unavailable, message));
+        }
         let outcome = self.driver().write(self.step(path, action)?).await?;
         Ok(answer(&outcome.written, &outcome.json_members()))
     }
 
     fn driver(&self) -> DocumentDriver<'_, Failure> {
-        let Call {
-            files,
-            parts,
-            confirm,
-            ..
-        } = *self.call;
+        let Call { files, parts, .. } = *self.call;
+        let confirm = self.confirms();
         DocumentDriver {
             store: self.store,
             target: self,
@@ -140,6 +144,53 @@ impl Writer<'_> {
                 is_typed: false,
             },
         }
+    }
+
+    fn needs_present_content(self, action: &Action) -> bool {
+        let removes_fields =
+            || serde_json::from_str(&self.call.body).is_ok_and(|patch| has_null(&patch));
+        self.call.condition.is_some()
+            || matches!(
+                action,
+                Action::Remove | Action::Move(..) | Action::Update(..)
+            )
+            || matches!(action, Action::Patch(_)) && self.is_drafted("") && removes_fields()
+    }
+
+    /// Returns whether unchanged values are written too. Otherwise a draft would override a later write of the current
+    /// value.
+    fn confirms(self) -> bool {
+        self.call.confirm
+            || matches!(self.call.op.as_str(), "set" | "patch" | "transaction")
+                && self.is_drafted(&self.call.path)
+    }
+
+    /// Returns whether the replica waits for a feed, and has a draft at or below this path. The tree does not include
+    /// drafted writes.
+    fn is_drafted(self, path: &str) -> bool {
+        let is_within = |changed: String| {
+            changed
+                .strip_prefix(path)
+                .is_some_and(|rest| path.is_empty() || rest.is_empty() || rest.starts_with('.'))
+        };
+        self.store.shared.with(|process| {
+            let store = process.engine.store(self.store.name());
+            store.is_some_and(|store| {
+                store.awaits_feed()
+                    && store
+                        .draft_events()
+                        .filter_map(|event| store.changed_path(event))
+                        .any(is_within)
+            })
+        })
+    }
+
+    fn is_only_drafted(self, path: &Path<'_>) -> bool {
+        self.is_drafted(path.as_str())
+            && self.store.shared.with(|process| {
+                let store = process.engine.store(self.store.name());
+                store.is_some_and(|store| store.published().node(path).is_none())
+            })
     }
 
     fn position(self) -> Result<Option<Position>> {
@@ -154,12 +205,14 @@ impl Writer<'_> {
 
     fn refuse_condition(self, why: &str) -> Result<()> {
         match self.call.condition {
-            Some(_) => Err(Failure::usage(format!("this call takes no `if`: {why}"))),
+            Some(_) => Err(Failure::usage(format!(
+                "this call does not accept `if`: {why}"
+            ))),
             None => Ok(()),
         }
     }
 
-    /// The step with the condition of the call.
+    /// Builds a write step with the call's precondition.
     fn step(self, path: Path<'static>, action: Action) -> Result<WriteStep> {
         let mut step = WriteStep::new(path, action);
         match self.call.condition.as_deref() {
@@ -167,7 +220,7 @@ impl Writer<'_> {
             Some("missing") => step.precondition = Some(Precondition::Missing),
             Some("present") => step.precondition = Some(Precondition::Present),
             Some(revision) => {
-                let wrong = |_| Failure::usage("`if` is `missing`, `present` or a revision");
+                let wrong = |_| Failure::usage("`if` must be `missing`, `present` or a revision");
                 step.unchanged_since = Some(revision.parse().map_err(wrong)?);
             }
         }
@@ -176,14 +229,24 @@ impl Writer<'_> {
 }
 
 impl WriteTarget<Failure> for Writer<'_> {
-    fn send(&self, planned: PlannedWrite) -> Pending<'_, Written, Failure> {
+    fn send(&self, mut planned: PlannedWrite) -> Pending<'_, Written, Failure> {
         let mut key = [0; 16];
         blake3::Hasher::new()
             .update(self.call.key.as_bytes())
             .finalize_xof()
             .fill(&mut key);
+        // An item that a draft adds to a list exists for the writes that follow the draft.
+        for guarded in &mut planned.edits {
+            let path = guarded.edit.path();
+            if guarded.precondition == Some(Precondition::Present)
+                && *guarded == check_edit(path, Precondition::Present)
+                && self.is_only_drafted(path)
+            {
+                *guarded = check_edit(path, Precondition::Missing);
+            }
+        }
         let mut extras = planned.extras;
-        extras.extend((self.call.confirm && !planned.is_batch).then_some(Extra::Confirm));
+        extras.extend((self.confirms() && !planned.is_batch).then_some(Extra::Confirm));
         extras.extend(planned.receipt.map(|receipt| {
             Extra::Once(Once {
                 key,
@@ -201,13 +264,21 @@ impl WriteTarget<Failure> for Writer<'_> {
         Box::pin(self.store.write(write, extras))
     }
 
-    /// A tab repeats its call for the next holder of the replica.
+    /// Always true: a tab retries its call when another tab takes over the replica.
     fn has_key(&self) -> bool {
         true
     }
 }
 
-/// `more` are further members, each behind a comma.
+/// Returns whether the patch contains a null. The parser's depth limit bounds the recursion.
+fn has_null(patch: &serde_json::Value) -> bool {
+    patch.is_null()
+        || patch
+            .as_object()
+            .is_some_and(|fields| fields.values().any(has_null))
+}
+
+/// Builds the response to a write. `more` contains additional JSON members, each preceded by a comma.
 pub(crate) fn answer(written: &Written, more: &str) -> Instruction {
     let Revision {
         incarnation,

@@ -1,4 +1,5 @@
-//! The rights of keys and tokens, and the requests of admins that change them. `docs/reference/security.md` has the rules.
+//! The access rights of keys and tokens, and the admin requests that change these rights. See
+//! `docs/reference/security.md` for the rules.
 
 mod admin;
 mod invitation;

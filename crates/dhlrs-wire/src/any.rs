@@ -1,6 +1,7 @@
-//! All requests and replies of this build, and the facts about each request.
+//! All requests and replies of this build, and the routing and access properties of each request.
 //!
-//! The code inside of a process matches on these types alone. `compat` converts the released ones.
+//! Code within a process uses only these types. `compat` converts to and from the request and reply types of earlier
+//! releases.
 
 use dhlrs_bag::NodeId;
 use dhlrs_codec::bounded_vec;
@@ -20,28 +21,31 @@ use crate::facts::{RequestEffect, RequestFacts, RequestScope, RequestTarget};
 use crate::feeds::FeedsStatus;
 use crate::history::{HISTORY_ROWS_MAX, HistoryCursor, HistoryPage, HistoryRequest};
 use crate::intent::{Intent, Written};
+use crate::lock::LockRequest;
 use crate::mirror::{ChangesAnswer, ChangesPage, MIRRORS_MAX};
 use crate::read::{Page, PageCursor, Read, ReadTree};
 use crate::refusal::Refusal;
 use crate::report::NodeReport;
 use crate::revision::Revision;
+use crate::roster::{KnownReplica, ROSTER_ROWS_MAX};
 use crate::search::{IndexReport, LiveSearch, Search, Searched};
 use crate::status::{Status, TopicStatus};
 use crate::watch::Watch;
 use crate::{text, views};
 
-/// The one answer to a request.
+/// The answer to a request: a reply or a refusal.
 #[doc(hidden)]
 pub type AnyAnswer = Result<AnyReply, Refusal>;
 
-/// A request. [`Request`](crate::Request) and [`ExtendedRequest`](crate::ExtendedRequest) describe the variants that they
-/// have too.
+/// A request. Variants shared with [`Request`](crate::Request) or [`ExtendedRequest`](crate::ExtendedRequest) are
+/// documented on those types.
 ///
-/// The place of a variant is its number on the wire, from 64 on. The skipped variants travel as a `Request`.
+/// A variant's position determines its number on the wire, starting at 64. Variants that serde skips are encoded as a
+/// `Request`.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum AnyRequest {
-    /// Without extras, it travels as a `Request`, which every release can decode.
+    /// A write. If it has no extras, it is encoded as a `Request`, which every release can decode.
     Write {
         intent: Box<Intent>,
         #[serde(deserialize_with = "bounded_vec::<_, _, EXTRAS_MAX>")]
@@ -61,52 +65,58 @@ pub enum AnyRequest {
     },
     NextChanges(PageCursor),
     Writes(#[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")] Vec<Intent>),
-    /// Asks a process for the phases and problems of its parts.
+    /// Asks a process for the phases and problems of its components.
     Report {
-        /// Whether problems are listed. The search for them can take long in a large store.
+        /// Whether to list problems. Finding them can be slow in a large store.
         with_problems: bool,
     },
-    /// Asks the member of a strong store to give up its lead and its vote.
+    /// Asks a member of a strong store to give up leadership and its vote.
     Drain {
-        /// `false` ends a drain.
+        /// `true` starts a drain, and `false` ends it.
         is_wanted: bool,
     },
-    /// Asks whether a read of this path runs a resolver. Such a value changes only when it is read, so a watch misses that.
+    /// Asks whether a read of this path runs a resolver. A resolved value is updated only when it is read, so a watch
+    /// alone would miss changes.
     IsResolved {
         #[serde(with = "text")]
         path: Path<'static>,
     },
     Search(Box<Search>),
     Admin(Box<AdminRequest>),
-    /// The time until a bag node expires.
+    /// Asks for the remaining TTL of a bag node.
     TimeToLive {
         #[serde(with = "text")]
         path: Path<'static>,
     },
-    /// The bag nodes at, below and around a path that have a deadline.
+    /// Asks which bag nodes have a TTL, among the node at a path, its descendants and its ancestors.
     ExpiringPaths {
         #[serde(with = "text")]
         path: Path<'static>,
-        /// Whether only those count that running processes renew.
+        /// Whether to list only the deadlines that running processes renew.
         only_held: bool,
     },
     /// Shows the backlogs of a store's forwards and publications, or acts on their gaps.
     Backlogs {
         action: BacklogAction,
-        /// The target of a report. `None`: all are shown, and an action takes those with a gap, or the store's only one.
+        /// The target whose backlog is selected, as shown in a report. With `None`, `Show` lists all backlogs. With
+        /// `None`, other actions apply to the backlogs that have a gap, or to the store's only backlog.
         target: Option<String>,
     },
-    /// Begins a stream with at most one [`LiveSearch::NOTICE`] after each [`SearchAgain`](Self::SearchAgain).
+    /// Opens a stream that delivers at most one [`LiveSearch::NOTICE`] after each [`SearchAgain`](Self::SearchAgain).
     WatchSearch(Box<LiveSearch>),
-    /// The search of a [`WatchSearch`](Self::WatchSearch). Without that stream, it is refused as `Missing`.
+    /// Runs the search of a [`WatchSearch`](Self::WatchSearch). If that stream is not open, the request is refused as
+    /// `Missing`.
     SearchAgain(Box<LiveSearch>),
     /// Asks a process for the indexes of its stores.
     Indexes,
-    /// Asks a replica for the principals and reasons of these events.
+    /// Asks a replica who made these events (the principals), and which reasons the writers gave.
     Attributions(
         #[serde(deserialize_with = "bounded_vec::<_, _, HISTORY_ROWS_MAX>")] Vec<HistoryCursor>,
     ),
-    // A new request goes here, before the skipped ones.
+    Lock(Box<LockRequest>),
+    /// Asks a process for the roster of one of its stores.
+    Roster(#[serde(with = "text")] dhlrs_path::StoreName),
+    // Add new request types here, before the variants that serde skips.
     #[serde(skip)]
     OpenSession,
     #[serde(skip)]
@@ -152,9 +162,11 @@ pub enum AnyRequest {
     Topics,
 }
 
-/// A reply. [`Reply`](crate::Reply) and [`ExtendedReply`](crate::ExtendedReply) describe the variants that they have too.
+/// A reply. Variants shared with [`Reply`](crate::Reply) or [`ExtendedReply`](crate::ExtendedReply) are documented on
+/// those types.
 ///
-/// The place of a variant is its number on the wire, from 64 on. The skipped variants travel as a `Reply`.
+/// A variant's position determines its number on the wire, starting at 64. Variants that serde skips are encoded as a
+/// `Reply`.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum AnyReply {
@@ -168,7 +180,7 @@ pub enum AnyReply {
         #[serde(deserialize_with = "bounded_vec::<_, _, MIRRORS_MAX>")]
         mirrors: Vec<String>,
     },
-    /// The outcome of each write of an [`AnyRequest::Writes`], in their order.
+    /// The outcome of each write of an [`AnyRequest::Writes`], in request order.
     Outcomes(
         #[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")]
         Vec<Result<Written, Refusal>>,
@@ -177,18 +189,19 @@ pub enum AnyReply {
     IsResolved(bool),
     Searched(Box<Searched>),
     Admin(Box<AdminReply>),
-    /// In ms. `None`: the bag node has no deadline.
+    /// The remaining TTL in ms. `None`: the bag node does not expire.
     TimeToLive(Option<u64>),
-    /// One path a line.
+    /// The paths of the expiring bag nodes, one per line.
     ExpiringPaths(String),
     /// The forwards and publications that the request has acted on.
     Backlogs(#[serde(deserialize_with = "bounded_vec::<_, _, BACKLOGS_MAX>")] Vec<BacklogReport>),
     Indexes(Vec<IndexReport>),
-    /// One for each event of the request, in their order.
+    /// One attribution per requested event, in request order.
     Attributions(
         #[serde(deserialize_with = "bounded_vec::<_, _, HISTORY_ROWS_MAX>")] Vec<Attribution>,
     ),
-    // A new reply goes here, before the skipped ones.
+    Roster(#[serde(deserialize_with = "bounded_vec::<_, _, ROSTER_ROWS_MAX>")] Vec<KnownReplica>),
+    // Add new reply types here, before the variants that serde skips.
     #[serde(skip)]
     Session {
         session: [u8; 16],
@@ -230,7 +243,7 @@ impl AnyRequest {
         }
     }
 
-    /// The facts by which a process routes the request and checks the rights of its caller. `O(1)`.
+    /// Returns the properties by which a process routes the request and checks the rights of its caller. `O(1)`.
     #[must_use]
     pub fn facts(&self) -> RequestFacts<'_> {
         use RequestEffect::{
@@ -244,12 +257,14 @@ impl AnyRequest {
             Self::Topics => (Process, 3, Reads, NoPath),
             Self::Names { .. } => (Process, 4, Reads, NoPath),
             Self::Report { .. } => (Process, 5, Reads, NoPath),
-            Self::Indexes => (Process, 6, Reads, NoPath),
+            Self::Indexes | Self::Roster(_) => (Process, 6, Reads, NoPath),
             Self::Admin(request) => match **request {
                 AdminRequest::Principals { .. } => (Process, 6, Reads, NoPath),
                 AdminRequest::List | AdminRequest::Welcome => (Process, 5, Reads, NoPath),
                 AdminRequest::Rights { .. } => (Process, 6, Reads, NoPath),
+                AdminRequest::EnrolAgain { .. } => (Process, 6, Maintains, NoPath),
                 AdminRequest::Push | AdminRequest::Replace(_) => (Process, 6, Maintains, NoPath),
+                AdminRequest::AddReplica { .. } => (Process, 6, Maintains, NoPath),
                 _ => (Process, 5, Maintains, NoPath),
             },
 
@@ -276,11 +291,13 @@ impl AnyRequest {
                 )
             }
             Self::Writes(intents) => (Store, 4, Writes, Intents(intents, &[])),
+            Self::Lock(lock) => (Store, 6, Writes, Subtree(&lock.path)),
 
             Self::Read(read) if matches!(&read.tree, ReadTree::Reduced(name) if views::has_only_counts(name.as_str())) => {
                 (Store, 1, Reads, NoPath)
             }
-            // A view may ignore the path. The past of a bag node, and a node id, may lie anywhere.
+            // These requests need access to the whole store. A view may ignore the path, and a node's history or a node
+            // id may refer to any path.
             Self::History(_) => (Store, 1, Reads, WholeStore),
             Self::Attributions(_) => (Store, 6, Reads, WholeStore),
             Self::Read(read) if read.tree != ReadTree::Present => (Store, 1, Reads, WholeStore),
@@ -296,7 +313,7 @@ impl AnyRequest {
             | Self::TimeToLive { path }
             | Self::ExpiringPaths { path, .. } => (Store, 5, Reads, Subtree(path)),
             Self::Changes { path, .. } => (Store, 4, Reads, Subtree(path)),
-            // Only the caller of the first page gets further ones.
+            // No path check is needed, because only the caller that requested the first page can get later pages.
             Self::NextPage(_) | Self::EndRead { .. } => (Store, 1, Reads, NoPath),
             Self::NextChanges(_) => (Store, 4, Reads, NoPath),
 
@@ -312,12 +329,12 @@ impl AnyRequest {
                 BacklogAction::Repair | BacklogAction::Dismiss => (Store, 6, Repairs, WholeStore),
             },
             Self::Control(control) => match **control {
-                // Grants name paths.
+                // Grants can reveal paths anywhere in the store.
                 ControlRequest::Show { .. } => (Store, 1, Reads, WholeStore),
                 _ => (Store, 1, Decides, WholeStore),
             },
 
-            // Any bag node may name a blob.
+            // A blob may be referenced from anywhere in the store.
             Self::Blob(blob) => match **blob {
                 BlobRequest::Offer(_) | BlobRequest::Put { .. } => {
                     (Attachments, 1, Uploads, WholeStore)

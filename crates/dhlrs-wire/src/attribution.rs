@@ -1,24 +1,25 @@
-//! The principal and the reason of a write, which only the node that has accepted it knows.
+//! The principal and the reason of a write. Only the node that accepted the write knows them.
 
 use serde::{Deserialize, Serialize};
 
 use crate::access::Principal;
 
-/// The bytes of a principal's name that an attribution keeps. A longer name is cut, and ends with `…`.
+/// The maximum length in bytes of a principal's name in an attribution. A longer name is truncated, and ends with `…`.
 const NAME_BYTES_MAX: usize = 320;
 
-/// The origin of an event. Both texts can have any character.
+/// The writer of an event, and the reason for it. Both strings may contain arbitrary characters.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attribution {
-    /// `KIND:NAME`. `None`: it is unknown, or the node itself has made the write.
+    /// The principal, as `KIND:NAME`. `None`: the principal is unknown, or the node itself made the write.
     pub principal: Option<String>,
-    /// `None`: it is unknown, or the write had none.
+    /// The reason given for the write. `None`: the reason is unknown, or none was given.
     pub reason: Option<String>,
 }
 
 impl Attribution {
-    /// The kind stays with the name, so that the subject of a signed token cannot pass for a key.
+    /// Creates an attribution. The name is prefixed with the principal's kind, so that a JWT subject cannot impersonate
+    /// a key.
     #[must_use]
     pub fn new(principal: Option<&Principal>, reason: Option<&str>) -> Self {
         let text = |principal: &Principal| {

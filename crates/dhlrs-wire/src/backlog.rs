@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The most reports in a received answer. A store has up to 64 forwards and 64 publications.
+/// The maximum number of reports in a received answer. A store has up to 64 forwards and 64 publications.
 pub(crate) const BACKLOGS_MAX: usize = 1_024;
 
 /// The changes that wait in one forward or publication. A change is one revision of the store.
@@ -19,15 +19,15 @@ pub struct BacklogReport {
     pub changes: u64,
     /// Size in bytes of the waiting changes.
     pub bytes: u64,
-    /// The size in bytes beyond which the oldest changes are given up.
+    /// The size in bytes above which the oldest changes are dropped.
     pub bytes_max: u64,
     /// The age in ms of the oldest waiting change. `None`: no change waits, or its time is unknown.
     pub age_ms: Option<u64>,
-    /// The number of changes that were given up.
+    /// The number of changes that were dropped.
     pub given_up: u64,
-    /// Whether the target may lack changes. A repair or a dismissal ends a gap.
+    /// Whether the target may lack changes. Repairing or dismissing the gap clears this flag.
     pub has_gap: bool,
-    /// Whether a repair has begun, and the target has not acknowledged all of it.
+    /// Whether a repair has begun, and the target has not acknowledged all repair data yet.
     pub is_repairing: bool,
 }
 
@@ -35,10 +35,10 @@ pub struct BacklogReport {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BacklogAction {
-    /// Reports the backlogs of the asked process.
+    /// Reports the backlogs of the process that receives the request.
     Show,
-    /// Begins to send the present values.
+    /// Starts repairing the gap by sending the current values to the target.
     Repair,
-    /// Ends a gap, and sends nothing.
+    /// Marks the gap as resolved without sending anything.
     Dismiss,
 }

@@ -1,40 +1,40 @@
-//! Blobs: asking for them, and handing them over.
+//! Requests and replies for downloading and uploading blobs.
 
 use dhlrs_blob::{BlobId, Outline, PIECE_BYTES};
 use dhlrs_codec::{as_bytes, bounded_bytes};
 use serde::{Deserialize, Serialize};
 
-/// A request about a blob of a store. No such request changes the tree, and each may be repeated.
+/// A request about a blob of a store. Blob requests never change the tree, and are safe to retry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BlobRequest {
-    /// Whether the process has it whole. Answered by [`BlobReply::Found`].
+    /// Asks whether the process has the complete blob. Answered by [`BlobReply::Found`].
     Find(BlobId),
-    /// The hashes of its pieces. Answered by [`BlobReply::Outline`].
+    /// Asks for the hashes of a blob's pieces (chunks). Answered by [`BlobReply::Outline`].
     Outline {
         /// The blob.
         id: BlobId,
-        /// Whether the process gets it from others if it has not got it.
+        /// Whether the process fetches the blob from other processes if it is missing locally.
         fetch: bool,
     },
-    /// One piece. Answered by [`BlobReply::Piece`].
+    /// Downloads one piece of a blob. Answered by [`BlobReply::Piece`].
     Piece {
         /// The blob.
         id: BlobId,
-        /// Which piece, from 0.
+        /// The index of the piece, starting at 0.
         index: u32,
-        /// Whether the process gets it from others if it has not got it.
+        /// Whether the process fetches the blob from other processes if it is missing locally.
         fetch: bool,
     },
-    /// The process shall take a blob. Answered by [`BlobReply::Held`], which says where to begin.
+    /// Starts an upload. Answered by [`BlobReply::Held`], which specifies the piece to start from.
     Offer(Outline),
-    /// The next piece of a blob that was offered. Answered by [`BlobReply::Held`], with the last piece once the
-    /// blob is on disk.
+    /// Uploads the next piece of an offered blob. Answered by [`BlobReply::Held`]. The answer to the last piece waits
+    /// until the blob is on disk.
     Put {
         /// The blob.
         id: BlobId,
-        /// Which piece, from 0.
+        /// The index of the piece, starting at 0.
         index: u32,
-        /// Its bytes, at most [`PIECE_BYTES`].
+        /// The bytes of the piece, at most [`PIECE_BYTES`].
         #[serde(
             serialize_with = "as_bytes",
             deserialize_with = "bounded_bytes::<_, PIECE_BYTES>"
@@ -46,9 +46,9 @@ pub enum BlobRequest {
 /// The answer to a [`BlobRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BlobReply {
-    /// It is here, whole.
+    /// The process has the complete blob.
     Found,
-    /// The hashes of its pieces.
+    /// The hashes of the blob's pieces.
     Outline(Outline),
     /// The bytes of one piece, at most [`PIECE_BYTES`].
     Piece(
@@ -58,7 +58,8 @@ pub enum BlobReply {
         )]
         Vec<u8>,
     ),
-    /// A piece of a checkpoint, compressed with raw DEFLATE (RFC 1951), because checkpoints repeat their names.
+    /// A piece of a checkpoint, compressed with raw DEFLATE (RFC 1951), because checkpoints contain many repeated
+    /// names.
     Deflated(
         #[serde(
             serialize_with = "as_bytes",
@@ -66,9 +67,9 @@ pub enum BlobReply {
         )]
         Vec<u8>,
     ),
-    /// So many of its first pieces are here. All of them: it is whole and on disk.
+    /// The progress of an upload. If the count covers all pieces, the blob is complete and on disk.
     Held {
-        /// The pieces.
+        /// The number of leading pieces that the process has.
         pieces: u32,
     },
 }

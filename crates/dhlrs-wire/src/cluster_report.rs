@@ -7,75 +7,76 @@ use crate::problem::Problem;
 use crate::report::PartPhase;
 use crate::text;
 
-/// The state of a group. A released node tells only the first three fields.
+/// The state of a group. Earlier releases report only the first three fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterReport {
-    /// `None`: the member knows no leader.
+    /// The current leader. `None`: the member knows of no leader.
     #[serde(with = "text::option")]
     pub leader: Option<NodeName>,
-    /// The voters that run. Before the group exists, the processes that wait for it.
+    /// The number of running voters. Before the group is formed, the number of processes waiting to form it.
     pub running: u64,
-    /// The voters that the group should have.
+    /// The desired number of voters.
     pub size: u64,
     /// The members, and the processes that are about to become members.
     pub roster: Vec<RosterRow>,
-    /// The committed entries of the log that this member has not applied.
+    /// The number of committed log entries that this member has not applied yet.
     pub lag: u64,
-    /// The term of Raft, which each election raises.
+    /// The Raft term, which increases with each election.
     pub elections: u64,
-    /// The syncs of this member's log.
+    /// The count and duration of the disk syncs of this member's log.
     pub syncs: Timing,
-    /// The commits that this member has led.
+    /// The count and duration of the commits made while this member was the leader.
     pub commits: Timing,
-    /// `None`: this member was not asked to drain.
+    /// The progress of the drain. `None`: this member was not asked to drain.
     pub drain: Option<DrainState>,
 }
 
 /// One member of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RosterRow {
-    /// Its member id, as 16 hex digits.
+    /// The member id, as 16 hex digits.
     pub id: String,
-    /// `None`: the reporting process has never been linked with it.
+    /// The member's node name. `None`: the reporting process has never been connected to the member.
     #[serde(with = "text::option")]
     pub name: Option<NodeName>,
-    /// The URL at which it listens. `None`: it has not told one.
+    /// The URL at which the member listens, if it has reported one.
     pub address: Option<String>,
-    /// Its part in decisions.
+    /// The member's role in consensus.
     pub role: MemberRole,
-    /// Its condition.
+    /// The member's health state.
     pub state: MemberState,
-    /// Its version of dhlrs. `None`: it has not told one.
+    /// The member's dhlrs version, if it has reported one.
     pub version: Option<String>,
-    /// The committed entries that its log lacks, as the leader has counted in the last second. `None`: no leader tells.
+    /// The number of committed entries missing from the member's log, as measured by the leader within the last second.
+    /// `None`: no leader has reported the lag.
     pub lag: Option<u64>,
 }
 
-/// The part of a member in decisions.
+/// The role of a member in consensus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MemberRole {
-    /// It orders the writes.
+    /// The member orders the writes.
     Leader,
-    /// It counts for majorities.
+    /// The member counts towards the quorum.
     Voter,
-    /// It copies, and takes a vote when one is free.
+    /// The member replicates the log, and becomes a voter when there is a vacancy.
     Learner,
-    /// It only copies.
+    /// The member replicates the log, but never votes.
     NeverVotes,
 }
 
-/// The condition of a member.
+/// The health state of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MemberState {
-    /// It has the data.
+    /// The member has caught up with the store's data.
     Ready,
-    /// It is not known to have the data.
+    /// The member is not yet known to have caught up with the store's data.
     CatchingUp,
-    /// It was asked to drain, or is stopping.
+    /// The member was asked to drain, or is stopping.
     Draining,
-    /// It has no link to the reporting member, or does not answer the leader.
+    /// The member has no link to the reporting member, or does not answer the leader.
     Away,
 }
 
@@ -85,20 +86,20 @@ pub enum MemberState {
 pub enum DrainState {
     /// No leader has confirmed the drain.
     Unconfirmed,
-    /// Another member is to take its vote or its lead.
+    /// The member is transferring its vote or its leadership to another member.
     HandingOver,
-    /// The others have no majority without it, and none can take its vote.
+    /// The member is still needed for a quorum, and no other member can replace it as a voter.
     Needed,
-    /// It can be stopped.
+    /// The member can be stopped safely.
     Drained,
 }
 
-/// The operations of one kind since the start of a process.
+/// The count and total duration of one kind of operation since the process started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timing {
-    /// Their number.
+    /// The number of operations.
     pub count: u64,
-    /// Their times together.
+    /// The total duration of the operations, in ms.
     pub total_ms: u64,
 }
 
@@ -107,8 +108,8 @@ pub struct Timing {
 pub struct MemberReport {
     /// The phase of the member.
     pub phase: PartPhase,
-    /// Its view of the group.
+    /// The member's view of the group.
     pub cluster: ClusterReport,
-    /// Its problems and those of the group.
+    /// The problems of the member and of the group.
     pub problems: Vec<Problem>,
 }

@@ -1,12 +1,12 @@
-//! Conversions between the released requests and replies, and [`AnyRequest`] and [`AnyReply`].
+//! Converts the request and reply types of earlier releases to and from [`AnyRequest`] and [`AnyReply`].
 
 use crate::any::{AnyReply, AnyRequest};
 use crate::extended::{ExtendedReply, ExtendedRequest};
 use crate::reply::Reply;
 use crate::request::Request;
 
-/// A `match` that converts one enum to another. The variants in brackets have the same name and fields in both, and their
-/// result passes through the function before the brackets, if there is one. Ordinary arms follow.
+/// A `match` that converts one enum to another. The variants in brackets have the same name and fields in both enums.
+/// If a function precedes the brackets, it is applied to each converted variant. Ordinary arms follow.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! convert {
@@ -21,7 +21,8 @@ macro_rules! convert {
     };
 }
 
-/// Implements both directions. If the released type has no such variant, `TryFrom` returns the value as its error.
+/// Implements the conversion in both directions. If the released type has no such variant, `TryFrom` returns the value
+/// as its error.
 macro_rules! both_ways {
     ($released:ident, $any:ident, $same:tt, from { $($from:tt)* }, into { $($into:tt)* }) => {
         impl From<$released> for $any {

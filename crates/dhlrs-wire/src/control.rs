@@ -1,73 +1,74 @@
-//! The control log of a store with a root: what it says, and asking its keeper to decide.
+//! Requests to read and extend the control log of a store with a root key.
 
 use dhlrs_codec::bounded_vec;
 use dhlrs_feed::{Capability, CloseReason, EventId, FeedId};
 use dhlrs_identity::PublicKey;
 use serde::{Deserialize, Serialize};
 
-/// Feeds on one page.
+/// The maximum number of feeds on one page.
 pub const CONTROL_ROWS_MAX: usize = 1_024;
 
-/// A request about a store with a root. All variants but the first go to the process that has the root key, and are
-/// idempotent.
+/// A request about a store with a root key. All variants except `Show` must be sent to the process that has the root
+/// key, and are idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControlRequest {
-    /// Reads the control log, as far as the asked replica has it.
+    /// Reads the receiving replica's copy of the control log.
     Show {
-        /// The feed of the last row of the page before.
+        /// The pagination cursor: the last feed of the previous page.
         after: Option<FeedId>,
     },
-    /// Lets an author write this, and nothing else.
+    /// Grants an author exactly this capability.
     Grant {
         /// The author: the key of its process.
         author: PublicKey,
-        /// The writes that the author is allowed.
+        /// The writes that the author may make.
         capability: Capability,
     },
-    /// Lets an author write no more, for good.
+    /// Permanently revokes an author's right to write.
     Revoke {
         /// The author.
         author: PublicKey,
     },
-    /// Ends the feed of an author that compaction waits for. It gets another one when it is back.
+    /// Ends the feed of an author that is holding up compaction. The author gets a new feed when it reconnects.
     Evict {
         /// The author.
         author: PublicKey,
     },
-    /// Says that this is the last record that was written with the root key: here it goes on.
+    /// Declares that the given record is the last record written with the root key, so that the control log can
+    /// continue after that record.
     Adopt {
         /// The record's number.
         number: u64,
-        /// Its id.
+        /// The record's id.
         id: EventId,
     },
 }
 
-/// How a replica stands to the control log of its store.
+/// The status of a replica with respect to its store's control log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControlStanding {
     /// The root key.
     pub root: PublicKey,
-    /// The number of the newest record that it has.
+    /// The number of the newest record that the replica has.
     pub number: u64,
-    /// The newest record that it has reduced.
+    /// The number of the newest record that the replica has applied.
     pub reduced: u64,
-    /// The newest Mark, where history is compacted; 0 if there is none.
+    /// The number of the newest compaction point; 0 if there is none.
     pub mark: u64,
-    /// Whether it may write.
+    /// Whether the replica may write to the store.
     pub author: AuthorStanding,
 }
 
-/// Whether a process may write to a store with a root.
+/// Whether a process may write to a store with a root key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AuthorStanding {
-    /// It may.
+    /// The process may write.
     Granted,
-    /// Its feed has ended, and it has asked the root for another one.
+    /// The process's feed was closed, and the process has asked the root-key node for a new feed.
     Waits,
-    /// It was never granted anything.
+    /// The process has never been granted write access.
     NotGranted,
-    /// It may not, for good.
+    /// The process's right to write is permanently revoked.
     Revoked,
 }
 
@@ -87,40 +88,40 @@ impl AuthorStanding {
 /// The state of the control log, and a page of its feeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControlStatus {
-    /// How the asked replica stands to it.
+    /// The status of the queried replica with respect to the control log.
     pub standing: ControlStanding,
     /// The id of the newest record.
     pub head: EventId,
-    /// The root's clock when it wrote that one, in milliseconds since 1970.
+    /// The root-key node's wall clock when it wrote the newest record, in milliseconds since 1970.
     pub wall_ms: u64,
-    /// The asked process has the root key.
+    /// Whether the responding process has the root key.
     pub is_keeper: bool,
-    /// It may write the next record.
+    /// Whether the responding process may write the next control record.
     pub may_write: bool,
-    /// Where the log parts, if the root key was used in two places.
+    /// The record at which the control log forks, if the root key was used in two places.
     pub forked_at: Option<u64>,
-    /// Authors that have asked for another feed and wait for the root.
+    /// The number of authors that are waiting for the root-key node to open a new feed.
     pub asks: u64,
-    /// Feeds in the order of their names, at most [`CONTROL_ROWS_MAX`].
+    /// The feeds, sorted by id, at most [`CONTROL_ROWS_MAX`].
     #[serde(deserialize_with = "bounded_vec::<_, _, CONTROL_ROWS_MAX>")]
     pub rows: Vec<ControlRow>,
-    /// Where to go on: the feed of the last row, while there are more.
+    /// The cursor for the next page: the feed of the last row. `None`: there are no more rows.
     pub next: Option<FeedId>,
 }
 
-/// One feed as the control log has it.
+/// One feed, as recorded in the control log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControlRow {
-    /// Whose it is; its epoch is the number of the record that opened it.
+    /// The id of the feed. The id's epoch is the sequence number of the control record that opened the feed.
     pub feed: FeedId,
-    /// The writes that the feed is allowed.
+    /// The writes that are allowed in this feed.
     pub capability: Capability,
-    /// How many bytes it may still grow by; `None`: any number.
+    /// The feed's remaining quota in bytes. `None`: no limit.
     pub bytes_left: Option<u64>,
-    /// How far the newest Mark that lists it does.
+    /// The sequence number up to which compaction points cover the feed.
     pub marked: u64,
-    /// The next Mark waits for its author.
+    /// Whether the next compaction is waiting for an acknowledgement from the feed's author.
     pub is_awaited: bool,
-    /// Its last event and why it ended, if it did.
+    /// For a closed feed, its last sequence number and the reason for closing.
     pub close: Option<(u64, CloseReason)>,
 }

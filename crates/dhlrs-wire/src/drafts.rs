@@ -1,4 +1,4 @@
-//! Drafts: own writes that were acknowledged and then voided, and are kept until somebody decides.
+//! Drafts: local writes that were acknowledged and then invalidated. They are kept until they are applied or dropped.
 
 use std::fmt;
 
@@ -11,23 +11,24 @@ use crate::intent::FIRST_SKIPPED_MAX;
 use crate::refusal::Refusal;
 use crate::revision::Revision;
 
-/// Drafts on one page.
+/// The maximum number of drafts on one page.
 pub const DRAFT_ROWS_MAX: usize = 1_024;
 
 /// An operation on the drafts of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DraftsRequest {
-    /// Show them.
+    /// Lists the drafts.
     List {
-        /// The last one of the page before.
+        /// The pagination cursor: the last draft of the previous page.
         after: Option<EventDot>,
     },
-    /// Write them again, as new events, each transaction whole. A draft that cannot be written stays a draft.
+    /// Writes the drafts again as new events, keeping each transaction atomic. A draft that cannot be written stays a
+    /// draft.
     Apply {
         /// Whether to apply only the drafts that undo no later write. The others stay drafts.
         newer: bool,
     },
-    /// Forget them.
+    /// Deletes the drafts.
     Drop,
 }
 
@@ -36,22 +37,23 @@ pub enum DraftsRequest {
 pub enum Drafts {
     /// The drafts, in the order in which they were written.
     List {
-        /// As many as fit, about [`PAGE_BYTES_MAX`](crate::PAGE_BYTES_MAX) at most; a larger one comes alone.
+        /// As many drafts as fit in about [`PAGE_BYTES_MAX`](crate::PAGE_BYTES_MAX). A larger draft gets a page of its
+        /// own.
         #[serde(deserialize_with = "bounded_vec::<_, _, DRAFT_ROWS_MAX>")]
         rows: Vec<Draft>,
-        /// Where to go on.
+        /// The cursor for the next page.
         next: Option<EventDot>,
     },
-    /// They were written again.
+    /// The drafts were written again.
     Applied(DraftsApplied),
-    /// They are forgotten.
+    /// The drafts were deleted.
     Dropped {
-        /// How many.
+        /// The number of deleted drafts.
         drafts: u64,
     },
 }
 
-/// One voided event.
+/// One event that was acknowledged and later invalidated.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Draft {
     /// The withdrawn event.
@@ -60,27 +62,27 @@ pub struct Draft {
     pub cause: DraftCause,
 }
 
-/// Why an acknowledged write is void. Messages and logs name the causes by their place in this list.
+/// Why an acknowledged write was invalidated. Messages and logs encode a cause as its index in this list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DraftCause {
-    /// A backup was put back, or the log had lost something.
+    /// A backup was restored, or the log had lost data.
     Restored,
-    /// Others knew more of its feed than this replica, which had lost the end of it.
+    /// This replica had lost the latest events of its own feed, while other replicas still had those events.
     Overtaken,
-    /// Its feed was forked, or one that it builds on: a key was used twice.
+    /// The write's feed, or a feed that the write depends on, forked because two writers used the same key.
     Forked,
-    /// It was stamped by a clock that was ahead and was mended.
+    /// The write's timestamp came from a clock that was ahead and has since been corrected.
     ClockMended,
-    /// The root had ended its feed: the process was away for too long.
+    /// The root-key node closed the write's feed, because the process was unreachable for too long.
     Evicted,
-    /// The root lets the process write no more.
+    /// The root-key node has revoked the process's right to write.
     Revoked,
-    /// The root had ended its feed, to grant something else.
+    /// The root-key node closed the write's feed in order to change the author's grant.
     Regranted,
-    /// It was more than the root had granted.
+    /// The write exceeded the author's grant.
     NotGranted,
-    /// It depends on withdrawn events that a clone of another process had written.
+    /// The write depends on withdrawn events that a clone of another process had written.
     LostBranch,
 }
 
@@ -118,16 +120,16 @@ impl fmt::Display for DraftCause {
     }
 }
 
-/// How applying the drafts ended.
+/// The result of applying the drafts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DraftsApplied {
-    /// The revision that they made, or the present one.
+    /// The revision that the drafts created, or the current revision if nothing changed.
     pub revision: Revision,
-    /// Drafts that were written again and are drafts no more.
+    /// The number of drafts that were written again and removed from the draft list.
     pub applied: u64,
-    /// Drafts that stay.
+    /// The number of drafts that remain.
     pub left_out: u64,
-    /// Why the first of those stay, at most [`FIRST_SKIPPED_MAX`]; each names its path.
+    /// Why the first remaining drafts were refused, with each draft's path. At most [`FIRST_SKIPPED_MAX`] entries.
     #[serde(deserialize_with = "bounded_vec::<_, _, FIRST_SKIPPED_MAX>")]
     pub first_left_out: Vec<Refusal>,
 }

@@ -1,4 +1,4 @@
-//! The form in which a request or an answer travels: the earliest one that can hold it.
+//! The wire form of a request or an answer: the oldest format that can represent it.
 
 use crate::any::{AnyAnswer, AnyReply, AnyRequest};
 use crate::error::WireError;
@@ -17,7 +17,7 @@ pub enum Envelope {
 }
 
 impl Envelope {
-    /// The message that carries a request.
+    /// Builds the message that carries a request.
     ///
     /// # Errors
     ///
@@ -32,7 +32,7 @@ impl Envelope {
         })
     }
 
-    /// The message that carries an answer. A reply that cannot be encoded becomes a refusal.
+    /// Builds the message that carries an answer. A reply that cannot be encoded becomes a refusal.
     #[must_use]
     pub fn answer(id: u64, answer: AnyAnswer) -> Self {
         let result = match answer.map(Reply::try_from) {
@@ -46,11 +46,12 @@ impl Envelope {
         Message::Reply { id, result }.into()
     }
 
-    /// The bytes that travel. `O(size)`.
+    /// Encodes the message for the wire. `O(size)`.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`](crate::MESSAGE_BYTES_MAX).
+    /// [`TooLarge`](crate::WireErrorKind::TooLarge) if the encoding exceeds
+    /// [`MESSAGE_BYTES_MAX`](crate::MESSAGE_BYTES_MAX).
     pub fn encode(&self) -> Result<Vec<u8>, WireError> {
         match self {
             Self::Plain(message) => message.encode(),
@@ -58,7 +59,7 @@ impl Envelope {
         }
     }
 
-    /// For a request, its number and its remaining time in ms. `None` for other messages.
+    /// Returns the id of a request and its remaining timeout in ms, or `None` for other messages.
     pub fn request_timeout(&mut self) -> Option<(u64, &mut u32)> {
         match self {
             Self::Plain(Message::Request(request)) => Some((request.id, &mut request.timeout_ms)),
@@ -81,11 +82,11 @@ impl From<Opaque> for Envelope {
 }
 
 impl AnyRequest {
-    /// Reads the body of an [`Opaque::Request`]. `None`: it is invalid, or of a later build.
+    /// Decodes the body of an [`Opaque::Request`]. Returns `None` if the body is invalid or needs a newer version.
     #[must_use]
     pub fn decode(body: &[u8]) -> Option<Self> {
         match decode_variant(body.to_vec())? {
-            // It would travel on as a plain write, for which the next process would end its link with this one.
+            // This oversized write would be relayed as a plain write, and the next process would then close the link.
             Self::Write { intent, extras } if extras.is_empty() && intent.check_size().is_err() => {
                 None
             }
@@ -95,7 +96,7 @@ impl AnyRequest {
 }
 
 impl AnyReply {
-    /// Reads the body of an [`Opaque::Reply`]. `None`: it is invalid, or of a later build.
+    /// Decodes the body of an [`Opaque::Reply`]. Returns `None` if the body is invalid or needs a newer version.
     #[must_use]
     pub fn decode(body: &[u8]) -> Option<Self> {
         decode_reply(body)

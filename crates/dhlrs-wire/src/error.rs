@@ -1,4 +1,4 @@
-//! Why bytes are no message, or a message does not fit a frame.
+//! Errors in encoding and decoding messages.
 
 use std::error::Error;
 use std::fmt;
@@ -9,7 +9,7 @@ use dhlrs_codec::{DecodeError, EncodeError};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum WireErrorKind {
-    /// The bytes are no message of this version. Retrying cannot help.
+    /// The bytes are not a valid message of this version. Retrying cannot help.
     Malformed,
     /// The message is over [`MESSAGE_BYTES_MAX`](crate::MESSAGE_BYTES_MAX). Send less at once.
     TooLarge,
@@ -17,7 +17,7 @@ pub enum WireErrorKind {
     OverLimit,
 }
 
-/// Bytes that are no message, or a message that cannot be sent.
+/// A message cannot be decoded or sent.
 #[derive(Debug)]
 pub struct WireError {
     kind: WireErrorKind,
@@ -86,8 +86,8 @@ impl fmt::Display for WireError {
             what, found, limit, ..
         } = self;
         match self.kind {
-            WireErrorKind::Malformed => write!(f, "not a message: {found} bytes")?,
-            // The cause would only repeat the limit.
+            WireErrorKind::Malformed => write!(f, "invalid message: {found} bytes")?,
+            // Omit the underlying error, which would only repeat the limit.
             WireErrorKind::TooLarge => return write!(f, "message too large: limit {limit} bytes"),
             WireErrorKind::OverLimit => write!(f, "too many {what}: {found}, limit {limit}")?,
         }

@@ -1,4 +1,4 @@
-//! Events as people are shown them: in the history of a node, and among the drafts.
+//! Events in a form for display, used in a bag node's history and in the list of drafts.
 
 use dhlrs_bag::{Label, Name, Text, Value};
 use dhlrs_clock::Stamp;
@@ -6,31 +6,33 @@ use dhlrs_codec::bounded_string;
 use dhlrs_feed::EventDot;
 use serde::{Deserialize, Serialize};
 
-/// A path of a row is cut at this length.
+/// The maximum length in bytes of a path in an event row. Longer paths are truncated.
 pub const EVENT_PATH_BYTES_MAX: usize = 4_096;
 
-/// One event, made ready to be read.
+/// One event, prepared for display.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EventRow {
-    /// Its name: author, epoch, number.
+    /// The event's identity: author, epoch and sequence number.
     pub dot: EventDot,
-    /// When it was made, by its author's clock.
+    /// The time at which the event was created, according to its author's clock.
     pub stamp: Stamp,
-    /// How many events that follow in its feed belong to the same transaction.
+    /// The number of later events in the same transaction.
     pub following: u16,
     /// The operation of the event.
     pub action: EventAction,
-    /// The node that it is about, as it shows now, else as its author made it. Cut at [`EVENT_PATH_BYTES_MAX`].
+    /// The current path of the affected bag node. If there is none, the path at which the node was created. Truncated
+    /// to [`EVENT_PATH_BYTES_MAX`].
     #[serde(deserialize_with = "bounded_string::<_, EVENT_PATH_BYTES_MAX>")]
     pub path: String,
-    /// The written value, or the payload of an event of another kind: a text if the payload is one, else bytes.
+    /// The written value. For an event of a custom kind, its payload: a string if the payload is valid text, otherwise
+    /// bytes.
     pub value: Option<Value>,
-    /// The outcome of reducing the event.
+    /// The outcome of applying the event.
     pub verdict: EventVerdict,
 }
 
 impl EventRow {
-    /// About as many bytes as the row takes on the wire, a few more rather than less.
+    /// An estimate of the row's encoded size in bytes, erring on the high side.
     #[must_use]
     pub fn encoded_bytes(&self) -> usize {
         let value = self.value.as_ref().map_or(1, Value::encoded_bytes);
@@ -49,35 +51,35 @@ impl EventRow {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum EventAction {
-    /// Makes a node, or says that it is there.
+    /// Creates a node, or asserts that it exists.
     Create,
-    /// Writes its value.
+    /// Writes the bag node's value.
     Set,
-    /// Writes one attribute; Null takes it away.
+    /// Writes one attribute. Writing Null removes the attribute.
     SetAttribute {
-        /// Which.
+        /// The name of the attribute.
         name: Name,
     },
-    /// Puts it into another bag.
+    /// Moves the bag node into another bag.
     Move {
         /// The path of the new bag, in the form of [`EventRow::path`].
         #[serde(deserialize_with = "bounded_string::<_, EVENT_PATH_BYTES_MAX>")]
         to: String,
     },
-    /// Gives it another label.
+    /// Changes the bag node's label.
     Rename {
         /// The new label.
         label: Label,
     },
-    /// Gives it another place among its siblings.
+    /// Changes the bag node's position among its siblings.
     Reorder,
     /// Removes the bag node with its descendants.
     Remove,
     /// Removes the children of the bag node.
     Clear,
-    /// An event of another kind.
+    /// An event of a custom kind, which does not change the tree.
     Emit {
-        /// Which kind.
+        /// The name of the event kind.
         kind: Text,
     },
     /// Acknowledges the events that its author has seen.
@@ -103,14 +105,15 @@ impl EventAction {
     }
 }
 
-/// The outcome of reducing an event.
+/// The outcome of applying an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventVerdict {
-    /// It is in the tree, or was before something later.
+    /// The event was applied to the tree. A later event may have overwritten its effect.
     Reduced,
-    /// It has no effect: its feed was closed below it, it broke a rule, or it would have put a node into itself.
+    /// The event has no effect, because it comes after the end of a closed feed, is invalid, or would have moved a node
+    /// into itself.
     Void,
-    /// Its stamp is in the future, or events that its author had seen have not arrived yet.
+    /// The event's timestamp is in the future, or events that its author had seen have not arrived yet.
     Waiting,
 }
 

@@ -1,7 +1,7 @@
 //! Requests and replies that were added after [`Request`](crate::Request) and [`Reply`](crate::Reply) were released.
 //!
-//! They travel in the places of those two, with variant numbers from 64 on. A process that cannot decode one passes it on by
-//! its header ([`Opaque`](crate::Opaque)).
+//! These messages are sent in place of a `Request` or a `Reply`, with variant numbers from 64 on. A process that cannot
+//! decode such a message relays it using only its header ([`Opaque`](crate::Opaque)).
 
 use dhlrs_bag::Value;
 use dhlrs_blob::BlobId;
@@ -20,22 +20,24 @@ use crate::refusal::{Refusal, RefusalKind};
 use crate::revision::{Revision, RevisionFrom};
 use crate::text;
 
-/// The most extras of one write.
+/// The maximum number of extras in one write.
 pub const EXTRAS_MAX: usize = 256;
 
-/// The most writes of one [`ExtendedRequest::Writes`]. Their longest answers fit one message.
+/// The maximum number of writes in one [`ExtendedRequest::Writes`]. Chosen so that even the longest answers fit in one
+/// message.
 pub const WRITES_MAX: usize = 64;
-/// The most blobs that one [`PrunedBlobs`] lists.
+/// The maximum number of blobs that one [`PrunedBlobs`] lists.
 pub const PRUNED_LISTED_MAX: usize = 4_096;
-/// The most keys of one [`ExtendedRequest::Names`], and the most names that a process remembers.
+/// The maximum number of keys in one [`ExtendedRequest::Names`]. Also the maximum number of node names that a process
+/// remembers.
 pub const NAMES_MAX: usize = 4_096;
 
-/// A request of level 4, which [`Request`](crate::Request) has no variant for.
+/// A request added in protocol level 4, which [`Request`](crate::Request) has no variant for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ExtendedRequest {
-    /// A write like [`Request::Write`](crate::Request::Write): it takes a counter of its session, is applied once, and is
-    /// answered by [`Reply::Written`](crate::Reply::Written).
+    /// A write like [`Request::Write`](crate::Request::Write), with extras. It uses its session's next counter value,
+    /// is applied exactly once, and is answered by [`Reply::Written`](crate::Reply::Written).
     Write {
         /// The edits and their envelope.
         intent: Box<Intent>,
@@ -43,40 +45,41 @@ pub enum ExtendedRequest {
         #[serde(deserialize_with = "bounded_vec::<_, _, EXTRAS_MAX>")]
         extras: Vec<Extra>,
     },
-    /// Deletes the blobs of a store that nothing in it names, at the process that gets the request. Answered by
+    /// Deletes a store's unreferenced blobs at the process that receives the request. Answered by
     /// [`ExtendedReply::PrunedBlobs`].
     PruneBlobs {
-        /// Whether the blobs are only listed.
+        /// Whether to list the blobs without deleting them.
         dry_run: bool,
     },
-    /// Asks a process for the names under which these keys were its neighbours. Answered by [`ExtendedReply::Names`].
+    /// Asks a process for the node names of the peers that connected with these keys. Answered by
+    /// [`ExtendedReply::Names`].
     Names {
         /// At most [`NAMES_MAX`] keys.
         #[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")]
         keys: Vec<PublicKey>,
     },
-    /// A mirror's question. If no later revision touches the path, it waits up to 2 s for one. Answered by
-    /// [`ExtendedReply::Changes`] or [`ExtendedReply::NoChangesYet`].
+    /// A mirror's long poll for changes. If no later revision touches the path, the source waits up to 2 s for such a
+    /// revision. Answered by [`ExtendedReply::Changes`] or [`ExtendedReply::NoChangesYet`].
     Changes {
-        /// The part of the tree that the mirror has. It consists of labels.
+        /// The path of the mirrored subtree. It consists only of labels.
         #[serde(with = "text")]
         path: Path<'static>,
-        /// The revision that the mirror has. `None`: it wants a full copy.
+        /// The revision that the mirror has. `None`: the mirror requests a full copy.
         since: Option<Revision>,
     },
-    /// Asks for a further page of such an answer. Answered by [`ExtendedReply::ChangesPage`].
+    /// Asks for the next page of the answer to `Changes`. Answered by [`ExtendedReply::ChangesPage`].
     NextChanges(PageCursor),
-    /// Writes without extras, in the order of their counters. Each one is judged as if it had come alone. Answered by
-    /// [`ExtendedReply::Written`]. A refusal of the request holds for all of them.
+    /// A batch of writes without extras, in the order of their counters. Each write is validated separately. Answered
+    /// by [`ExtendedReply::Written`]. A refusal of the request applies to all writes.
     Writes(#[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")] Vec<Intent>),
 }
 
-/// A condition or an option of a write that [`Intent`] has no field for. New variants go to the end.
+/// A condition or an option of a write that [`Intent`] has no field for. Add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Extra {
-    /// A guard, judged before the edits. It holds if the bag node exists, and nothing at or below it has changed after the
-    /// revision. Otherwise the whole write is refused with [`RefusalKind::PreconditionFailed`].
+    /// A precondition, checked before the edits. It holds if the bag node exists, and nothing at or below it has changed
+    /// after the revision. Otherwise the whole write is refused with [`RefusalKind::PreconditionFailed`].
     Unchanged {
         /// The bag node.
         #[serde(with = "text")]
@@ -84,8 +87,8 @@ pub enum Extra {
         /// The revision that the writer has read.
         revision: RevisionFrom,
     },
-    /// In a replicated store, the sets of the write become events also if the replica shows their values already. So they
-    /// win over earlier concurrent writes. It has no effect in other stores.
+    /// In a replicated store, each set becomes an event even if the replica already has that value, so that the set
+    /// wins over earlier concurrent writes. This option has no effect in other stores.
     Confirm,
     /// Adds an amount to the number at a path, after the edits of the write. A missing bag node and null count as 0.
     Add {
@@ -95,31 +98,33 @@ pub enum Extra {
         /// An int or a decimal.
         amount: Value,
     },
-    /// A guard. It holds while a strong store is led under this lead, so the next leader refuses the write.
+    /// A precondition: the strong store is still in this leadership term. The next leader refuses the write.
     #[doc(hidden)]
     Lead(u64),
-    /// The store applies one write with this key, and gives each repetition the [receipt](Written::receipt) of the first.
+    /// An idempotency key. The store applies only the first write with this key, and answers each retry with that
+    /// write's [receipt](Written::receipt).
     #[doc(hidden)]
     Once(Once),
-    /// Sets the deadline of a bag node, after the edits of an atomic write.
+    /// Sets the TTL of a bag node, after the edits of an atomic write.
     #[doc(hidden)]
     Expire {
         #[serde(with = "text")]
         path: Path<'static>,
-        /// `None`: it never expires.
+        /// The new TTL. `None`: the bag node never expires.
         ttl: Option<Ttl>,
     },
-    /// A guard. It holds while this bag node exists, which is the child of a lock that names its holder.
+    /// A precondition that a lock is still held: the child node that identifies the lock's holder must exist at this
+    /// path.
     #[doc(hidden)]
     Locked(#[serde(with = "text")] Path<'static>),
 }
 
-/// The time for which a bag node lives.
+/// The time to live (TTL) of a bag node.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ttl {
     pub ms: u64,
-    /// Whether a running process renews it, as for a lock. A restore leaves such a bag node alone.
+    /// Whether a running process keeps renewing the TTL, as for a lock. A restore does not modify such a bag node.
     pub is_held: bool,
 }
 
@@ -139,28 +144,29 @@ impl Ttl {
     }
 }
 
-/// The identity of a write that its caller may repeat, also through another process.
+/// The idempotency key of a write that its caller may retry, even through another process.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Once {
     pub key: [u8; 16],
-    /// The hash of the caller's request. The edits of a repetition can differ, because they are planned again.
+    /// The hash of the caller's request. The edits are not suitable for hashing, because a retry recomputes them and
+    /// may get different edits.
     pub request: [u8; 16],
     pub receipt: Receipt,
 }
 
-/// The fact about a write that its repetitions need.
+/// A write's result, stored so that retries of the write get the same answer.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Receipt {
     Nothing,
     /// The last label in the path of the last edit.
     Label,
-    /// The value at the last add, as JSON.
+    /// The value at the path of the last add, as JSON.
     Sum,
 }
 
-/// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one.
+/// A reply that [`Reply`](crate::Reply) has no variant for. Sent only in answer to an [`ExtendedRequest`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ExtendedReply {
@@ -170,34 +176,35 @@ pub enum ExtendedReply {
     Names(#[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")] Vec<KnownName>),
     /// The changes for a mirror.
     Changes(Box<ChangesAnswer>),
-    /// A further page of them.
+    /// A further page of changes for a mirror.
     ChangesPage(ChangesPage),
-    /// The original is unavailable for mirrors. Unlike a refusal, this tells a mirror that it waits for itself.
+    /// The source cannot serve mirrors yet. Unlike a refusal, this reply lets a mirror detect a cycle of mirrors.
     NoChangesYet {
-        /// The reason, for people.
+        /// The human-readable reason.
         why: String,
-        /// Whether the original lacks the revision of the question.
+        /// Whether the source lacks the revision that the mirror sent in its request.
         is_behind: bool,
-        /// The addresses of the mirrors that the original is or depends on, at most [`MIRRORS_MAX`].
+        /// The addresses of the mirrors upstream, including the source itself if it is a mirror. At most
+        /// [`MIRRORS_MAX`] entries.
         #[serde(deserialize_with = "bounded_vec::<_, _, MIRRORS_MAX>")]
         mirrors: Vec<String>,
     },
-    /// The outcome of each write of an [`ExtendedRequest::Writes`], in their order.
+    /// The outcome of each write of an [`ExtendedRequest::Writes`], in request order.
     Written(
         #[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")]
         Vec<Result<Written, Refusal>>,
     ),
 }
 
-/// The blobs that nothing in a store names. They were deleted, unless it was a dry run.
+/// The unreferenced blobs of a store. They were deleted, unless this was a dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PrunedBlobs {
-    /// Their number.
+    /// The number of unreferenced blobs.
     pub blobs: u64,
-    /// Their size in bytes.
+    /// The total size of the blobs, in bytes.
     pub bytes: u64,
-    /// The first [`PRUNED_LISTED_MAX`] of them, in the order of their hashes.
+    /// The first [`PRUNED_LISTED_MAX`] blobs, sorted by hash.
     #[serde(deserialize_with = "bounded_vec::<_, _, PRUNED_LISTED_MAX>")]
     pub listed: Vec<BlobId>,
 }
@@ -214,7 +221,7 @@ pub struct KnownName {
 }
 
 impl ExtendedRequest {
-    /// The first level that can decode this request.
+    /// Returns the lowest protocol level that can decode this request.
     #[must_use]
     pub const fn level(&self) -> u16 {
         match self {
@@ -227,7 +234,7 @@ impl ExtendedRequest {
         }
     }
 
-    /// Whether the request changes something, so that its loss leaves an unknown outcome.
+    /// Whether the request modifies state, so that its outcome is unknown if no answer arrives.
     #[must_use]
     pub const fn is_write(&self) -> bool {
         match self {
@@ -237,16 +244,18 @@ impl ExtendedRequest {
         }
     }
 
-    /// The body of an [`Opaque::Request`](crate::Opaque::Request). `O(size)`.
+    /// Encodes the request as the body of an [`Opaque::Request`](crate::Opaque::Request). `O(size)`.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`](crate::MESSAGE_BYTES_MAX).
+    /// [`TooLarge`](crate::WireErrorKind::TooLarge) if the encoding exceeds
+    /// [`MESSAGE_BYTES_MAX`](crate::MESSAGE_BYTES_MAX).
     pub fn encode(&self) -> Result<Vec<u8>, WireError> {
         encode_variant(self)
     }
 
-    /// Reads the body of an [`Opaque::Request`](crate::Opaque::Request). `None`: it is invalid, or of a later build.
+    /// Decodes the body of an [`Opaque::Request`](crate::Opaque::Request). Returns `None` if the body is invalid or
+    /// needs a newer version.
     #[must_use]
     pub fn decode(body: Vec<u8>) -> Option<Self> {
         decode_variant(body)
@@ -254,16 +263,18 @@ impl ExtendedRequest {
 }
 
 impl ExtendedReply {
-    /// The body of an [`Opaque::Reply`](crate::Opaque::Reply). `O(size)`.
+    /// Encodes the reply as the body of an [`Opaque::Reply`](crate::Opaque::Reply). `O(size)`.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`](crate::MESSAGE_BYTES_MAX).
+    /// [`TooLarge`](crate::WireErrorKind::TooLarge) if the encoding exceeds
+    /// [`MESSAGE_BYTES_MAX`](crate::MESSAGE_BYTES_MAX).
     pub fn encode(&self) -> Result<Vec<u8>, WireError> {
         encode_reply(self)
     }
 
-    /// Reads the body of an [`Opaque::Reply`](crate::Opaque::Reply). `None`: it is invalid, or of a later build.
+    /// Decodes the body of an [`Opaque::Reply`](crate::Opaque::Reply). Returns `None` if the body is invalid or needs a
+    /// newer version.
     #[must_use]
     pub fn decode(body: &[u8]) -> Option<Self> {
         decode_reply(body)
@@ -280,7 +291,7 @@ impl Extra {
         })
     }
 
-    /// The path and the time of each deadline among these extras.
+    /// Returns the path and the TTL of each `Expire` among these extras.
     #[doc(hidden)]
     pub fn ttls(extras: &[Self]) -> impl Iterator<Item = (&Path<'static>, Option<Ttl>)> {
         extras.iter().filter_map(|extra| match extra {
@@ -289,7 +300,7 @@ impl Extra {
         })
     }
 
-    /// Whether it changes the store also without an edit.
+    /// Whether this extra changes the store even if the write has no edits.
     #[doc(hidden)]
     #[must_use]
     pub const fn has_effect(&self) -> bool {
@@ -300,13 +311,14 @@ impl Extra {
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](RefusalKind::TooLarge), with the limit.
+    /// [`TooLarge`](RefusalKind::TooLarge) if there are too many extras. The message states the limit.
     pub fn check_count(extras: &[Self]) -> Result<(), Refusal> {
         let found = extras.len();
         if found <= EXTRAS_MAX {
             return Ok(());
         }
-        let message = format!("{found} guards, adds and options in one write, limit {EXTRAS_MAX}");
+        let message =
+            format!("{found} preconditions, adds and options in one write, limit {EXTRAS_MAX}");
         Err(Refusal::new(RefusalKind::TooLarge, message))
     }
 }

@@ -1,4 +1,4 @@
-//! The facts about a request that a process needs before it executes the request.
+//! The properties of a request that a process needs for routing and access checks.
 
 use dhlrs_bag::{Content, Edit, GuardedEdit};
 use dhlrs_path::{Path, Pattern};
@@ -12,19 +12,19 @@ use crate::read::Selection;
 #[derive(Clone, Copy, Debug)]
 pub struct RequestFacts<'a> {
     pub target: RequestTarget,
-    /// The first level that can decode the request.
+    /// The lowest protocol level that can decode the request.
     pub level: u16,
     pub effect: RequestEffect,
     pub(crate) scope: RequestScope<'a>,
 }
 
-/// The part of a process that answers a request.
+/// The component of a process that answers a request.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestTarget {
     Process,
     Store,
-    /// The attachments of a store, which its process keeps.
+    /// The attachments of a store. They are kept by the process that hosts the store.
     Attachments,
 }
 
@@ -32,19 +32,20 @@ pub enum RequestTarget {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestEffect {
-    /// It changes no stored content.
+    /// The request changes no stored content.
     Reads,
     OpensSession,
     ClosesSession,
-    /// It changes the tree, and takes counters of a session.
+    /// The request changes the tree. Except for lock requests, it uses session counters.
     Writes,
-    /// It applies or deletes drafts, deletes attachments, drains a member, or changes the set-up of a process.
+    /// The request applies or deletes drafts, deletes attachments, drains a member, or changes the configuration of a
+    /// process.
     Maintains,
-    /// It repairs or dismisses the gap of a forward or a publication.
+    /// The request repairs or dismisses the gap of a forward or a publication.
     Repairs,
-    /// It adds a record to the control log.
+    /// The request adds a record to the control log.
     Decides,
-    /// It adds to an attachment. A repetition is harmless.
+    /// The request uploads part of an attachment. A retry is harmless.
     Uploads,
 }
 
@@ -60,7 +61,7 @@ pub(crate) enum RequestScope<'a> {
 }
 
 impl<'a> RequestFacts<'a> {
-    /// The assumptions about a request of a later build, which this one cannot decode.
+    /// The properties assumed for a request from a newer version that this build cannot decode.
     pub const UNKNOWN: Self = Self {
         target: RequestTarget::Store,
         level: u16::MAX,
@@ -68,7 +69,7 @@ impl<'a> RequestFacts<'a> {
         scope: RequestScope::WholeStore,
     };
 
-    /// Whether the loss of the request leaves an unknown outcome.
+    /// Whether the request modifies state, so that its outcome is unknown if no answer arrives.
     #[must_use]
     pub const fn is_write(&self) -> bool {
         use RequestEffect::{Decides, Maintains, Repairs, Writes};
@@ -105,8 +106,8 @@ impl<'a> RequestFacts<'a> {
             })
     }
 
-    /// The tops of the subtrees that the request may read or change. The paths are as the caller wrote them, so only the
-    /// store can resolve a `#` step. `O(edits)`.
+    /// Returns the roots of the subtrees that the request may read or change. The paths are as the caller wrote them,
+    /// so only the store can resolve a `#` step. `O(edits)`.
     #[must_use]
     pub fn paths(&self) -> Vec<Path<'a>> {
         match self.scope {
@@ -119,7 +120,7 @@ impl<'a> RequestFacts<'a> {
             | RequestScope::Selected(Selection::Pattern(pattern)) => vec![pattern.literal_prefix()],
             RequestScope::Intents(intents, extras) => {
                 let edits = intents.iter().flat_map(|intent| &intent.edits);
-                // The tree of a reducer has no path in the store.
+                // Emitted events affect a custom reducer's tree, which has no path in the store.
                 let emits = intents.iter().any(|intent| !intent.emitted.is_empty());
                 edits
                     .flat_map(edit_paths)
@@ -132,7 +133,7 @@ impl<'a> RequestFacts<'a> {
 }
 
 fn edit_paths(GuardedEdit { edit, precondition }: &GuardedEdit) -> impl Iterator<Item = Path<'_>> {
-    // A forward makes a bag by merging its row into the bag above, which touches no sibling.
+    // A forward creates a bag by merging a single row into the parent bag. This touches no sibling.
     let only_child = match edit {
         Edit::Merge { path, branch }
             if precondition.is_none()
@@ -143,7 +144,7 @@ fn edit_paths(GuardedEdit { edit, precondition }: &GuardedEdit) -> impl Iterator
         _ => None,
     };
     let further = match edit {
-        // It may replace a value anywhere above its path.
+        // This edit may replace a value at any ancestor of its path.
         Edit::Set {
             path,
             overwrite: true,
@@ -153,7 +154,7 @@ fn edit_paths(GuardedEdit { edit, precondition }: &GuardedEdit) -> impl Iterator
         Edit::Rename { path, label } => Some(parent(path).child(label).unwrap_or(parent(path))),
         _ => None,
     };
-    // A position names siblings, and changes their indexes.
+    // A position refers to siblings and shifts their indexes, so the edit touches the whole parent bag.
     let bag = match edit {
         Edit::Set {
             path,

@@ -1,4 +1,4 @@
-//! What a replica says of its feeds.
+//! A replica's report on its feeds.
 
 use dhlrs_clock::Stamp;
 use dhlrs_codec::bounded_vec;
@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use crate::control::ControlStanding;
 use crate::text;
 
-/// Feeds on one page.
+/// The maximum number of feeds on one page.
 pub const FEEDS_ROWS_MAX: usize = 1_024;
-/// The most peers on one page.
+/// The maximum number of peers on one page.
 pub const FEED_PEERS_MAX: usize = 1_024;
 
 /// The state of one replica of a store, and a page of its feeds.
@@ -20,69 +20,69 @@ pub const FEED_PEERS_MAX: usize = 1_024;
 pub struct FeedsStatus {
     /// The store's id, which is equal in all replicas.
     pub store: StoreId,
-    /// The feed that this replica writes, once it has written.
+    /// The feed that this replica writes to. `None` before the first write.
     pub own: Option<FeedId>,
-    /// Equal on all replicas that have reduced the same events.
+    /// A hash of the state, identical on all replicas that have applied the same events.
     pub state_hash: [u8; 32],
-    /// All feeds that are held.
+    /// The total number of stored feeds.
     pub feeds: u64,
-    /// All events that are held.
+    /// The total number of stored events.
     pub events: u64,
-    /// Own writes that were voided and wait for a decision.
+    /// The number of drafts: local writes that were invalidated and have not yet been applied or dropped.
     pub drafts: u64,
-    /// Bytes of signed events that wait for those before them.
+    /// The size in bytes of the signed events that are buffered until earlier events arrive.
     pub pending_bytes: u64,
-    /// The replica takes no new feeds: it has as many as it may.
+    /// Whether the replica has reached its feed limit, and accepts no new feeds.
     pub is_full: bool,
-    /// How far the clock in the middle is ahead of the own one, in milliseconds, where that is too far.
+    /// How far the median clock is ahead of the local clock, in ms. `None`: the skew is acceptable.
     pub clock_ahead_ms: Option<i64>,
-    /// How the replica stands to the control log, if the store has a root.
+    /// The status of the replica with respect to the control log. `None`: the store has no root key.
     pub control: Option<ControlStanding>,
-    /// Messages of peers that were refused, of every kind, since the start.
+    /// The number of peer messages refused for any reason since startup.
     pub refused: u64,
-    /// Feeds in the order of their names, at most [`FEEDS_ROWS_MAX`].
+    /// The feeds, sorted by id, at most [`FEEDS_ROWS_MAX`].
     #[serde(deserialize_with = "bounded_vec::<_, _, FEEDS_ROWS_MAX>")]
     pub rows: Vec<FeedRow>,
-    /// Where to go on: the feed of the last row, while there are more.
+    /// The cursor for the next page: the feed of the last row. `None`: there are no more rows.
     pub next: Option<FeedId>,
     /// The neighbours that hold the store too, at most [`FEED_PEERS_MAX`].
     #[serde(deserialize_with = "bounded_vec::<_, _, FEED_PEERS_MAX>")]
     pub peers: Vec<FeedPeer>,
 }
 
-/// One feed as a replica holds it.
+/// The state of one feed on a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedRow {
-    /// Whose it is, and which.
+    /// The author and epoch of the feed.
     pub feed: FeedId,
-    /// Events that are on disk, own ones that are not signed yet included.
+    /// The number of events on disk, including local events that are not signed yet.
     pub held: u64,
-    /// How many of them are reduced.
+    /// The number of events that have been processed: applied to the tree, or ignored as invalid.
     pub reduced: u64,
-    /// The id of the last one that is held.
+    /// The id of the last stored event.
     pub head: EventId,
-    /// The greatest stamp of those that are reduced.
+    /// The greatest timestamp of the applied events.
     pub stamp: Stamp,
-    /// Events that a peer says it has above those.
+    /// The number of further events that a peer reports having.
     pub lag: u64,
-    /// Whether it takes more.
+    /// Whether the feed accepts more events.
     pub standing: FeedStanding,
-    /// Events that wait until their stamps are no longer in the future.
+    /// The number of events that are held back because their timestamps are in the future.
     pub future: u64,
-    /// Events that have no effect.
+    /// The number of invalid events, which have no effect.
     pub void: u64,
-    /// The clock of its author when it signed last, in milliseconds since 1970; 0 before.
+    /// The author's clock at its latest signature, in milliseconds since 1970, or 0 if nothing is signed yet.
     pub wall_ms: u64,
 }
 
-/// Whether a feed takes more events.
+/// Whether a feed accepts more events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FeedStanding {
-    /// It does.
+    /// The feed accepts more events.
     Open,
-    /// Its author has gone on in another one.
+    /// The author has moved to a new feed.
     Closed,
-    /// Its author's key was used twice; there is a proof.
+    /// The feed has provably forked, because two writers used the author's key.
     Forked,
 }
 
@@ -101,15 +101,15 @@ impl FeedStanding {
 /// A neighbour that holds the store too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedPeer {
-    /// Its name.
+    /// The peer's node name.
     #[serde(with = "text")]
     pub node: NodeName,
-    /// Its key.
+    /// The peer's public key.
     pub key: PublicKey,
     /// Whether the peer has announced its events. Until then, the other fields have no meaning.
     pub is_known: bool,
-    /// Events that it says it has and this replica has not.
+    /// The number of events that the peer has reported and this replica lacks.
     pub ahead: u64,
-    /// Events that this replica has and it has not said it has.
+    /// The number of events that this replica has and the peer has not reported.
     pub behind: u64,
 }

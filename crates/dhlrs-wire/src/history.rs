@@ -9,39 +9,39 @@ use serde::{Deserialize, Serialize};
 use crate::event_row::EventRow;
 use crate::text;
 
-/// Rows of one page of a history.
+/// The maximum number of rows in one page of history.
 pub const HISTORY_ROWS_MAX: usize = 1_024;
 
 /// Asks for the history of a bag node and of its descendants, the newest event first.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HistoryRequest {
-    /// The node. It may be gone by now; the root asks for all events.
+    /// The path of the bag node, which need not exist any more. The root path selects all events.
     #[serde(with = "text")]
     pub path: Path<'static>,
-    /// Whether to list only the writes that no causally later write has replaced, of the bag node's value or of the
-    /// attribute that the path names. If there are several, they are concurrent, and the first one shows.
+    /// Whether to list only the current writes of the value or attribute at `path`. A write is current until a causally
+    /// later write replaces it. Multiple current writes are concurrent, and the first listed wins.
     pub siblings: bool,
-    /// Begins below this one.
+    /// Lists only the events before this position.
     pub before: Option<HistoryCursor>,
-    /// How many rows, 1 to [`HISTORY_ROWS_MAX`]; a page may have fewer.
+    /// The maximum number of rows to return, from 1 to [`HISTORY_ROWS_MAX`].
     pub limit: u16,
 }
 
-/// A place in the total order of events.
+/// A position in the total order of events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HistoryCursor {
-    /// The stamp.
+    /// The timestamp.
     pub stamp: Stamp,
-    /// The event among those that have this stamp.
+    /// Distinguishes the event from others with the same timestamp.
     pub dot: EventDot,
 }
 
-/// Some of a history, about [`PAGE_BYTES_MAX`](crate::PAGE_BYTES_MAX) at most; a larger row comes alone.
+/// One page of a history, at most about [`PAGE_BYTES_MAX`](crate::PAGE_BYTES_MAX). A larger row gets a page of its own.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HistoryPage {
-    /// The newest first.
+    /// The events, newest first.
     #[serde(deserialize_with = "bounded_vec::<_, _, HISTORY_ROWS_MAX>")]
     pub rows: Vec<EventRow>,
-    /// Where to go on; `None` where there is nothing older.
+    /// The cursor for the next page. `None`: there are no older events.
     pub next: Option<HistoryCursor>,
 }

@@ -1,4 +1,4 @@
-//! What a caller wants changed, before anybody has judged it.
+//! Intents: the changes that a caller requests, before validation.
 
 use dhlrs_bag::{GuardedEdit, MsgId, SubscriberId};
 use dhlrs_clock::Stamp;
@@ -9,61 +9,61 @@ use crate::other_event::OtherEvent;
 use crate::refusal::{Refusal, RefusalKind};
 use crate::revision::{Incarnation, Revision};
 
-/// A reason is a note for people and filters.
+/// The maximum length in bytes of a write's reason, a note that people can read and filters can match.
 pub const REASON_BYTES_MAX: usize = 256;
-/// Subscribers that an intent may have passed on its way, on all nodes. One more is a loop.
+/// Maximum number of subscribers in an intent's causal chain, across all nodes. A longer chain is treated as a loop.
 pub const CAUSE_MAX: usize = 16;
-/// Edits of one intent.
+/// The maximum number of edits in one intent.
 pub const EDITS_MAX: usize = 4_096;
-/// Events of other kinds in one intent.
+/// The maximum number of custom events in one intent.
 pub const EMITTED_MAX: usize = 4_096;
-/// Refusals that the answer to a batch lists.
+/// The maximum number of refusals listed in the answer to a batch.
 pub const FIRST_SKIPPED_MAX: usize = 8;
 
-/// An envelope around edits of one store.
+/// A write request: edits of one store, with their metadata.
 ///
-/// With [`atomic`](Self::atomic) the edits are a transaction: each is judged on the state that the
-/// previous ones left, and one refusal refuses all. Without, refused edits are skipped and counted
-/// (how an import travels). Either way they make one revision.
+/// With [`atomic`](Self::atomic), the edits are a transaction: each is validated against the result of the previous
+/// edits, and one refusal aborts them all. Otherwise refused edits are skipped and counted; imports use this mode. In
+/// both modes, the edits produce one revision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Intent {
-    /// Names the intent for ever: session and counter. Applied once, however often it arrives.
+    /// The unique id of the intent: a session and a counter. The intent is applied once, however often it arrives.
     pub msg_id: MsgId,
-    /// The edits of the tree, at most [`EDITS_MAX`]. An intent without edits has events.
+    /// The edits of the tree, at most [`EDITS_MAX`]. May be empty only if `emitted` is not empty.
     #[serde(deserialize_with = "bounded_vec::<_, _, EDITS_MAX>")]
     pub edits: Vec<GuardedEdit>,
-    /// All or nothing, or as many as can be.
+    /// `true`: all edits are applied, or none. `false`: refused edits are skipped.
     pub atomic: bool,
-    /// The incarnation that `if_revision` counts in; with another one it does not hold.
+    /// The incarnation that `if_revision` refers to. In any other incarnation, the precondition fails.
     pub incarnation: Option<Incarnation>,
     /// A note that travels with the change, at most [`REASON_BYTES_MAX`].
     pub reason: Option<String>,
-    /// When the source made the intent, by its own clock.
+    /// The time at which the sender created the intent, according to the sender's clock.
     pub stamp: Stamp,
-    /// The subscribers whose reaction this is, oldest first, at most [`CAUSE_MAX`].
+    /// The subscribers whose reactions led to this intent, oldest first, at most [`CAUSE_MAX`].
     #[serde(deserialize_with = "bounded_vec::<_, _, CAUSE_MAX>")]
     pub cause: Vec<SubscriberId>,
-    /// Events of kinds that the tree does not know, after the edits, at most [`EMITTED_MAX`]. Only replicated stores
-    /// take them.
+    /// Events of custom kinds, written after the edits. At most [`EMITTED_MAX`]. Only replicated stores accept these
+    /// events.
     #[serde(deserialize_with = "bounded_vec::<_, _, EMITTED_MAX>")]
     pub emitted: Vec<OtherEvent>,
 }
 
 impl Intent {
-    /// Refuses an intent that is over a limit, which no process could decode.
+    /// Refuses an intent that exceeds a limit, because no process could decode it.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](RefusalKind::TooLarge), with the limit.
+    /// [`TooLarge`](RefusalKind::TooLarge) if a limit is exceeded. The message states the limit.
     pub fn check_size(&self) -> Result<(), Refusal> {
         let (edits, events) = (self.edits.len(), self.emitted.len());
         let reason_bytes = self.reason.as_ref().map_or(0, String::len);
         let message = if edits > EDITS_MAX {
-            format!("{edits} edits at once, limit {EDITS_MAX}")
+            format!("{edits} edits in one write, limit {EDITS_MAX}")
         } else if events > EMITTED_MAX {
-            format!("{events} events at once, limit {EMITTED_MAX}")
+            format!("{events} events in one write, limit {EMITTED_MAX}")
         } else if reason_bytes > REASON_BYTES_MAX {
-            format!("a reason of {reason_bytes} bytes, limit {REASON_BYTES_MAX}")
+            format!("reason too long: {reason_bytes} bytes, limit {REASON_BYTES_MAX}")
         } else {
             return Ok(());
         };
@@ -71,34 +71,34 @@ impl Intent {
     }
 }
 
-/// How an intent ended that was not refused.
+/// The result of an accepted intent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Written {
-    /// The revision that the intent made, or the present one if it had no effect.
+    /// The revision that the intent created, or the current revision if the intent had no effect.
     pub revision: Revision,
-    /// Nodes of a batch that were refused and skipped; 0 where the intent was atomic.
+    /// The number of bag nodes in a batch that were refused and skipped. Always 0 for an atomic intent.
     pub skipped: u64,
-    /// The first of those refusals, each with its path, then the items of [`replaced`](Self::replaced); at most
-    /// [`FIRST_SKIPPED_MAX`] in all.
+    /// The errors for the first skipped bag nodes, each with the node's path. The items of [`replaced`](Self::replaced)
+    /// follow in the same list. The list has at most [`FIRST_SKIPPED_MAX`] items.
     #[serde(deserialize_with = "bounded_vec::<_, _, FIRST_SKIPPED_MAX>")]
     pub first_skipped: Vec<Refusal>,
 }
 
 impl Written {
-    /// The bags that the intent has replaced by a value as a side effect. Each item is a text for people, with the path and
-    /// the number of bag nodes that were in the bag. Older nodes report none.
+    /// Returns the bags that the intent has replaced by a value as a side effect. Each item is a human-readable string,
+    /// with the path and the number of bag nodes that were in the bag. Older versions do not report replaced bags.
     pub fn replaced(&self) -> impl Iterator<Item = &str> {
         let told = self.first_skipped.iter().filter(|told| is_replaced(told));
         told.map(Refusal::message)
     }
 
-    /// Drops the items of [`replaced`](Self::replaced), which a build of level 1 would take for refusals.
+    /// Drops the items of [`replaced`](Self::replaced), which a build at protocol level 1 would mistake for refusals.
     pub fn drop_replaced(&mut self) {
         self.first_skipped.retain(|told| !is_replaced(told));
     }
 
-    /// The answer to a write with [`Extra::Once`](crate::Extra::Once). Such a write is atomic, so the receipt has the place of
-    /// the refusals.
+    /// Builds the answer to a write with [`Extra::Once`](crate::Extra::Once). Such a write is atomic and skips nothing,
+    /// so the receipt is stored in `first_skipped`.
     #[doc(hidden)]
     #[must_use]
     pub fn with_receipt(revision: Revision, receipt: &str) -> Self {
@@ -120,14 +120,14 @@ impl Written {
         matches!(first.kind(), RefusalKind::AlreadyApplied { .. }).then(|| first.message())
     }
 
-    /// Why nodes of a batch were skipped: the first of the refusals.
+    /// Returns the first few refusals, which explain why nodes of a batch were skipped.
     pub fn refusals(&self) -> impl Iterator<Item = &Refusal> {
         self.first_skipped.iter().filter(|told| !is_replaced(told))
     }
 }
 
-// Answers have no field of their own for what was replaced, and older nodes read them. A refusal of a batch always knows
-// its outcome.
+// A new field for replaced bags would stop older nodes from decoding the answer. Replaced bags are therefore encoded as
+// refusals with an unknown outcome. A real refusal in a batch always has a known outcome.
 fn is_replaced(told: &Refusal) -> bool {
     told.outcome_unknown()
 }

@@ -1,22 +1,23 @@
-//! Levels: what a build can decode, and what it does with the rest.
+//! Protocol levels, which define the messages that a build can decode and how it handles unknown messages.
 
 use crate::request::Request;
 
-/// The level of this build, which its links show to their peers. `docs/reference/wire.md` lists the additions of each level.
+/// The protocol level of this build, advertised to each peer. `docs/reference/wire.md` lists the additions of each
+/// level.
 pub const LEVEL: u16 = 6;
 
-/// The first level whose processes pass on messages that they cannot decode, as [`Opaque`](crate::Opaque).
+/// The lowest protocol level at which a process relays unknown messages, as [`Opaque`](crate::Opaque).
 pub const RELAY_LEVEL: u16 = 2;
 
 /// The first level that distinguishes [`Written::replaced`](crate::Written::replaced) from refusals.
 pub const REPLACED_LEVEL: u16 = 2;
 
-/// The first level that suits thin lines. Its processes answer every request while the link is up, and take pieces in
-/// slices and gossip in packs.
+/// The first protocol level that supports slow links. From this level on, a process answers every request while the
+/// link is up. It also accepts blob pieces split into slices, and batched gossip.
 pub const THIN_LEVEL: u16 = 5;
 
 impl Request {
-    /// The first level that can decode this request.
+    /// Returns the lowest protocol level that can decode this request.
     #[must_use]
     pub const fn level(&self) -> u16 {
         match self {

@@ -1,7 +1,7 @@
-//! Messages between processes: requests, replies, refusals, watch streams.
+//! The wire protocol between dhlrs processes: requests, replies, refusals and watch streams.
 //!
 //! A link carries a [`Message`] to the next process. A write is an [`Intent`], with its `msg_id`, source, target, path,
-//! operation, payload, reason and stamp.
+//! operation, payload, reason and hybrid logical timestamp.
 //!
 //! ```
 //! use dhlrs_wire::{Message, Request, RequestMessage};
@@ -20,7 +20,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! No IO and no state: `dhlrs-store` and `dhlrs-engine` execute the messages.
+//! This crate does no IO and keeps no state. `dhlrs-store` and `dhlrs-engine` process the messages.
 
 #[doc(hidden)]
 pub mod access;
@@ -41,6 +41,7 @@ mod feeds;
 mod history;
 mod intent;
 mod level;
+mod lock;
 mod message;
 mod mirror;
 mod opaque;
@@ -54,6 +55,7 @@ mod reply;
 mod report;
 mod request;
 mod revision;
+mod roster;
 mod search;
 mod slice;
 mod status;
@@ -119,6 +121,8 @@ pub use facts::{RequestEffect, RequestFacts, RequestTarget};
 #[doc(hidden)]
 pub use level::{RELAY_LEVEL, REPLACED_LEVEL, THIN_LEVEL};
 #[doc(hidden)]
+pub use lock::LockRequest;
+#[doc(hidden)]
 pub use opaque::Opaque;
 #[doc(hidden)]
 pub use problem::{Problem, ProblemKind, Problems};
@@ -126,6 +130,8 @@ pub use problem::{Problem, ProblemKind, Problems};
 pub use released_words::refusals::{RefusalCause, refused_edit};
 #[doc(hidden)]
 pub use report::{AirtimeReport, LineReport, NodeReport, PartPhase, StoreReport};
+#[doc(hidden)]
+pub use roster::{ContactState, KnownReplica, LastContact, ROSTER_ROWS_MAX};
 #[doc(hidden)]
 pub use search::{
     IndexReport, LiveSearch, SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX, Search, Searched,

@@ -1,4 +1,4 @@
-//! What one link carries to the next process.
+//! The messages that a link carries to the next process.
 
 use dhlrs_codec::{self as codec, bounded_bytes, bounded_vec};
 use dhlrs_path::{NodeName, StoreName};
@@ -13,50 +13,50 @@ use crate::request::Request;
 use crate::text;
 use crate::watch::Delivery;
 
-/// A number that no process sends or compares.
+/// An unused version number: no process sends or checks it.
 #[deprecated(note = "read `LEVEL` for this build, `Links::level` of `dhlrs-link` for a peer")]
 pub const WIRE_VERSION: u8 = 1;
-/// An encoded message. A frame of 1 MiB holds it with the link's header.
+/// The maximum size of an encoded message, in bytes. A message and the link header together fit in a 1 MiB frame.
 pub const MESSAGE_BYTES_MAX: usize = (1 << 20) - 1_024;
-/// Processes that a message may pass.
+/// Maximum number of processes that a message may pass through.
 pub const HOPS_MAX: u8 = 16;
-/// Names in one announcement.
+/// The maximum number of routes in one announcement.
 pub const ROUTES_MAX: usize = 4_096;
-/// The most bytes that replicas of one store exchange at once: a message without its header.
+/// The maximum size in bytes of a gossip payload between replicas: the message limit minus room for the header.
 pub const GOSSIP_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 64;
 
 /// A message between neighbours.
 ///
-/// `id` is chosen by the sender of the request and counts per link direction; each process on the
-/// way gives a forwarded request an id of its own and sends the answers back the same way.
+/// The sender of a request chooses its `id`, and each direction of a link has its own ids. A process that relays a
+/// request gives it a new id, and sends the answers back along the same route.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// The names that the sender reaches. They replace its earlier announcement.
+    /// The nodes that the sender can reach. Replaces the sender's previous announcement.
     Announce(#[serde(deserialize_with = "bounded_vec::<_, _, ROUTES_MAX>")] Vec<Route>),
-    /// Asks something of a process or of a store.
+    /// A request to a process or to one of its stores.
     Request(Box<RequestMessage>),
-    /// The one answer to a request.
+    /// The answer to a request. A request is answered only once.
     Reply {
         /// The request's id.
         id: u64,
         /// The reply, or the refusal.
         result: Result<Box<Reply>, Box<Refusal>>,
     },
-    /// One more piece of the stream that a watch opened.
+    /// The next item of a watch stream.
     Deliver {
         /// The watch request's id.
         id: u64,
-        /// The piece.
+        /// The stream item.
         delivery: Box<Delivery>,
     },
-    /// The watcher has room for this many changes more.
+    /// Flow-control credit: the watcher can accept more changes.
     Credit {
         /// The watch request's id.
         id: u64,
-        /// How many.
+        /// The number of additional changes.
         changes: u32,
     },
-    /// The caller no longer waits for this request. This ends a watch.
+    /// The caller no longer waits for this request. If the request is a watch, its stream ends.
     Cancel {
         /// The request's id.
         id: u64,
@@ -65,7 +65,7 @@ pub enum Message {
     Gossip {
         /// The store's id, which is equal in all replicas.
         store: [u8; 32],
-        /// A message of the anti-entropy of `dhlrs-feed`, at most [`GOSSIP_BYTES_MAX`].
+        /// An anti-entropy message of `dhlrs-feed`, at most [`GOSSIP_BYTES_MAX`].
         #[serde(
             serialize_with = "dhlrs_codec::as_bytes",
             deserialize_with = "bounded_bytes::<_, GOSSIP_BYTES_MAX>"
@@ -74,33 +74,33 @@ pub enum Message {
     },
 }
 
-/// One name that a neighbour reaches.
+/// A route to a node that a neighbour can reach.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Route {
-    /// The process.
+    /// The name of the reachable process.
     #[serde(with = "text")]
     pub node: NodeName,
-    /// Processes between the announcing one and it; 0 is the announcing one itself.
+    /// The number of hops from the announcing process to `node`. 0 means the announcing process itself.
     pub hops: u8,
 }
 
-/// A request in flight. With `()` as `R`, it is the request's header.
+/// A request in flight. `RequestMessage<()>` is just the request's header.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RequestMessage<R = Request> {
-    /// Names the request on this link.
+    /// Identifies the request on this link.
     pub id: u64,
-    /// The requesting process. The neighbour vouches for it.
+    /// The requesting process. The neighbour that sends the message vouches for this name.
     #[serde(with = "text")]
     pub source: NodeName,
     /// The process that has to answer.
     #[serde(with = "text")]
     pub target: NodeName,
-    /// The store there; `None` asks the process itself.
+    /// The store in the target process. `None`: the request is for the process itself.
     #[serde(with = "text::option")]
     pub store: Option<StoreName>,
-    /// Processes that it may still pass, at most [`HOPS_MAX`].
+    /// The number of hops that the request may still take, at most [`HOPS_MAX`].
     pub hops: u8,
-    /// The rest of the caller's timeout, in ms. Each process subtracts the time for which it has held the request.
+    /// The caller's remaining timeout, in ms. Each process subtracts the time that the request spent in that process.
     pub timeout_ms: u32,
     /// The body of the request.
     pub request: R,
@@ -132,11 +132,11 @@ impl<R> RequestMessage<R> {
 }
 
 impl Message {
-    /// The bytes that travel. `O(size)`.
+    /// Encodes the message for the wire. `O(size)`.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`].
+    /// [`TooLarge`](crate::WireErrorKind::TooLarge) if the encoding exceeds [`MESSAGE_BYTES_MAX`].
     pub fn encode(&self) -> Result<Vec<u8>, WireError> {
         codec::encode(self, MESSAGE_BYTES_MAX)
             .map_err(|error| WireError::encode(error, MESSAGE_BYTES_MAX))
@@ -146,7 +146,7 @@ impl Message {
     ///
     /// # Errors
     ///
-    /// Anything that is no message, is too large, or holds more of something than its limit.
+    /// The bytes are not a valid message, are too large, or contain a count that exceeds its limit.
     pub fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         let message: Self = codec::decode(bytes, MESSAGE_BYTES_MAX)
             .map_err(|error| WireError::decode(error, bytes.len(), MESSAGE_BYTES_MAX))?;
@@ -154,7 +154,7 @@ impl Message {
         Ok(message)
     }
 
-    // What has no type of its own; lists and texts are held to their limits while they are read.
+    // Checks the limits that no type enforces. Lists and strings are checked during decoding.
     fn check_limits(&self) -> Result<(), WireError> {
         let Self::Request(request) = self else {
             return Ok(());

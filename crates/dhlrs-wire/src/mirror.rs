@@ -1,4 +1,4 @@
-//! The answers to a mirror's question.
+//! The answers to a mirror's poll for changes.
 
 use dhlrs_bag::{Attributes, Label, Value};
 use dhlrs_codec::bounded_vec;
@@ -9,7 +9,7 @@ use crate::read::PageCursor;
 use crate::revision::Revision;
 use crate::text;
 
-/// The most mirrors that one answer names.
+/// The maximum number of mirrors listed in one answer.
 pub const MIRRORS_MAX: usize = 256;
 
 /// The first part of the answer to [`ExtendedRequest::Changes`](crate::ExtendedRequest::Changes).
@@ -18,54 +18,55 @@ pub const MIRRORS_MAX: usize = 256;
 pub struct ChangesAnswer {
     /// The revision of the tree from which all rows come.
     pub revision: Revision,
-    /// Whether the rows are all of the path, and not the changes since the question's revision.
+    /// Whether the rows are a full copy of the path, rather than the changes since the requested revision.
     pub is_full: bool,
-    /// The time in ms for which the original has held the question.
+    /// The time in ms for which the source held the long poll before answering.
     pub held_ms: u64,
-    /// The age in ms of the original at that time; 0 if it has none.
+    /// How stale the source's own data was when it answered, in ms, or 0 if the source reports no age.
     pub age_ms: u64,
-    /// The addresses of the mirrors that the original is or depends on, at most [`MIRRORS_MAX`].
+    /// The addresses of the mirrors upstream, including the source itself if it is a mirror. At most [`MIRRORS_MAX`]
+    /// entries.
     #[serde(deserialize_with = "bounded_vec::<_, _, MIRRORS_MAX>")]
     pub mirrors: Vec<String>,
     /// The first rows.
     pub page: ChangesPage,
 }
 
-/// Some rows of an answer.
+/// One page of the changes for a mirror.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ChangesPage {
-    /// A bag comes before the bag nodes in it.
+    /// The rows. Each bag precedes its descendants.
     pub rows: Vec<ChangedRow>,
-    /// Names the next page. `None`: this one is the last.
+    /// The cursor for the next page. `None`: this is the last page.
     pub next: Option<PageCursor>,
 }
 
-/// A bag node of the original.
+/// A bag node of the source.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ChangedRow {
     /// There is no bag node at this path.
     Missing(#[serde(with = "text")] Path<'static>),
-    /// The top of a region.
+    /// The root of a changed subtree.
     Top {
-        /// Its place.
+        /// The path of the bag node.
         #[serde(with = "text")]
         path: Path<'static>,
-        /// Whether all bag nodes below it follow. If not, they have not changed.
+        /// Whether rows for all descendants follow. If not, the descendants are unchanged.
         is_whole: bool,
-        /// The stored value. `None`: it is a bag.
+        /// The stored value. `None`: the node is a bag.
         value: Option<Value>,
         /// All attributes.
         attributes: Attributes,
     },
-    /// A bag node below the last top, in the order of a walk.
+    /// A descendant of the most recent `Top` row, in traversal order.
     Below {
-        /// 0 for a child of the top.
+        /// The depth below the `Top` row, where 0 is a direct child.
         depth: u16,
         /// The label.
         label: Label,
-        /// The stored value. `None`: it is a bag.
+        /// The stored value. `None`: the node is a bag.
         value: Option<Value>,
         /// All attributes.
         attributes: Attributes,
@@ -73,7 +74,7 @@ pub enum ChangedRow {
 }
 
 impl ChangedRow {
-    /// An upper bound of its encoded size.
+    /// Returns an upper bound on the row's encoded size, in bytes.
     #[must_use]
     pub fn encoded_bytes(&self) -> usize {
         const OTHER_BYTES: usize = 16;

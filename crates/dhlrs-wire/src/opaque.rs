@@ -1,4 +1,4 @@
-//! Messages of later builds, as far as a process on the way has to understand them.
+//! Messages from newer builds, decoded only as far as is needed to relay them.
 
 use dhlrs_codec as codec;
 use serde::{Deserialize, Serialize};
@@ -6,42 +6,42 @@ use serde::{Deserialize, Serialize};
 use crate::error::WireError;
 use crate::message::{HOPS_MAX, MESSAGE_BYTES_MAX, RequestMessage};
 
-// The places of these variants in `Message`.
+// The positions of these variants in `Message`.
 const REQUEST: u32 = 1;
 const REPLY: u32 = 2;
 const DELIVER: u32 = 3;
 
 /// The variant number of the first extended request, and of the first extended reply.
 pub(crate) const FIRST_VARIANT: u8 = 64;
-/// The byte before a reply that is no refusal.
+/// The tag byte of a successful reply.
 const OK: u8 = 0;
 
-/// A message whose header this build can decode, but not its body.
+/// A message that this build can decode only as far as the header.
 ///
-/// A process passes it on with a header of its own. That suffices for streams too, because each one begins with
-/// [`Reply::Watching`](crate::Reply::Watching) and ends with [`Delivery::Ended`](crate::Delivery::Ended), whatever
-/// is delivered in between.
+/// A process relays such a message with a new header. This works for streams too, because every stream begins with
+/// [`Reply::Watching`](crate::Reply::Watching) and ends with [`Delivery::Ended`](crate::Delivery::Ended), whatever is
+/// delivered in between.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Opaque {
-    /// Asks something that only a later build knows.
+    /// A request of a type that only a newer build knows.
     Request {
-        /// Its header.
+        /// The request's header.
         head: Box<RequestMessage<()>>,
         /// The encoded request.
         body: Vec<u8>,
     },
-    /// The one answer to a request.
+    /// The answer to a request. A request is answered only once.
     Reply {
         /// The request's id.
         id: u64,
         /// The encoded result.
         body: Vec<u8>,
     },
-    /// One more piece of a stream.
+    /// The next item of a stream.
     Deliver {
         /// The id of the request that opened the stream.
         id: u64,
-        /// The piece, encoded.
+        /// The encoded stream item.
         body: Vec<u8>,
     },
 }
@@ -69,11 +69,11 @@ impl Opaque {
         }
     }
 
-    /// The bytes that travel. `O(size)`.
+    /// Encodes the message for the wire. `O(size)`.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`].
+    /// [`TooLarge`](crate::WireErrorKind::TooLarge) if the encoding exceeds [`MESSAGE_BYTES_MAX`].
     pub fn encode(&self) -> Result<Vec<u8>, WireError> {
         match self {
             Self::Request { head, body } => join(REQUEST, head, body),
@@ -93,7 +93,8 @@ fn join(kind: u32, head: &impl Serialize, body: &[u8]) -> Result<Vec<u8>, WireEr
     }
 }
 
-// Serde numbers variants from 0. A varint below 128 is one byte, so the first byte is shifted; that leaves room for 64 variants.
+// Encodes an enum with variant numbers that start at 64. Serde numbers variants from 0, and a varint below 128 is one
+// byte, so adding the offset to the first byte works for up to 64 variants.
 pub(crate) fn encode_variant(value: &impl Serialize) -> Result<Vec<u8>, WireError> {
     let mut bytes = codec::encode(value, MESSAGE_BYTES_MAX)
         .map_err(|error| WireError::encode(error, MESSAGE_BYTES_MAX))?;

@@ -1,4 +1,4 @@
-//! Events of kinds that the tree does not know.
+//! Events of custom kinds, which do not change the tree.
 
 use std::error::Error;
 use std::fmt;
@@ -9,20 +9,20 @@ use dhlrs_feed::OTHER_PAYLOAD_BYTES_MAX;
 use dhlrs_path::LABEL_BYTES_MAX;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Kinds that begin so are the tree's own.
+/// The prefix of the event kinds that are reserved for the tree.
 pub const RESERVED_KIND: &str = "bag.";
 
-/// An event for a reducer of its own: kept and relayed by replicas that have none.
+/// An event for a custom reducer. Replicas without that reducer still store and relay it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OtherEvent {
-    // Invariant: 1 to `LABEL_BYTES_MAX` bytes, and not the tree's own.
+    // Invariant: 1 to `LABEL_BYTES_MAX` bytes, and not a kind reserved for the tree.
     kind: Text,
     // Invariant: at most `OTHER_PAYLOAD_BYTES_MAX`.
     payload: Vec<u8>,
 }
 
 impl OtherEvent {
-    /// An event of this kind.
+    /// Creates an event from its kind and payload.
     ///
     /// # Errors
     ///
@@ -47,7 +47,7 @@ impl OtherEvent {
         })
     }
 
-    /// Which reducer.
+    /// The kind of the event, which selects its reducer.
     #[must_use]
     pub fn kind(&self) -> &str {
         &self.kind
@@ -59,7 +59,7 @@ impl OtherEvent {
         &self.payload
     }
 
-    /// Both parts.
+    /// Returns the kind and the payload.
     #[must_use]
     pub fn into_parts(self) -> (Text, Vec<u8>) {
         (self.kind, self.payload)
@@ -93,7 +93,7 @@ impl<'de> Deserialize<'de> for OtherEvent {
     }
 }
 
-/// The reason why a kind and a payload are no valid event.
+/// The reason why a kind and a payload do not form a valid event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OtherEventError {
@@ -101,7 +101,7 @@ pub enum OtherEventError {
     Kind,
     /// The payload is over [`OTHER_PAYLOAD_BYTES_MAX`]. Send less.
     TooLarge {
-        /// Its bytes.
+        /// The size of the payload, in bytes.
         found: usize,
     },
 }
@@ -111,13 +111,13 @@ impl fmt::Display for OtherEventError {
         match self {
             Self::Kind => write!(
                 f,
-                "not a kind of event: it needs 1 to {LABEL_BYTES_MAX} bytes, no control characters, and another \
-                 beginning than `{RESERVED_KIND}`"
+                "invalid event kind: it must have 1 to {LABEL_BYTES_MAX} bytes, no control characters, and \
+                 must not begin with `{RESERVED_KIND}`"
             ),
             Self::TooLarge { found } => {
                 write!(
                     f,
-                    "a payload of {found} bytes, limit {OTHER_PAYLOAD_BYTES_MAX}"
+                    "payload too large: {found} bytes, limit {OTHER_PAYLOAD_BYTES_MAX}"
                 )
             }
         }

@@ -3,28 +3,29 @@
 use dhlrs_codec::bounded_vec;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The most problems of one kind that a report lists. It counts all.
+/// The maximum number of problems of one kind that a report lists. Further problems are only counted.
 const PROBLEMS_PER_KIND_MAX: u64 = 32;
-/// The most problems in a received report. It leaves room for the kinds of later versions.
+/// The maximum number of problems in a received report. Leaves room for problem kinds added in later versions.
 const PROBLEMS_MAX: usize = 4_096;
-/// The length at which the message of a problem is cut.
+/// The maximum length of a problem's message, in bytes. Longer messages are truncated.
 const PROBLEM_BYTES_MAX: usize = 512;
 
-/// A condition that holds now. Parts derive their problems from their state, so a problem ends with its cause.
+/// A current condition that may need an operator. Problems are derived from the state of each component, so a problem
+/// disappears when its cause does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// The kind, for programs.
+    /// The machine-readable kind.
     pub kind: ProblemKind,
-    /// The name of the affected store. `None`: the problem is one of the process.
+    /// The name of the affected store. `None`: the problem concerns the whole process.
     pub store: Option<String>,
-    /// The affected part and the cause, for people. It may contain any text of users.
+    /// A human-readable description of the affected component and the cause. May contain arbitrary user-supplied text.
     pub message: String,
     /// The next step for an operator.
     pub remedy: String,
 }
 
 impl Problem {
-    /// A problem with the remedy of its kind.
+    /// Creates a problem with the default remedy for its kind.
     #[must_use]
     pub fn new(kind: ProblemKind, message: impl Into<String>) -> Self {
         let mut message = message.into();
@@ -40,7 +41,7 @@ impl Problem {
         }
     }
 
-    /// Names the affected store.
+    /// Sets the affected store.
     #[must_use]
     pub fn in_store(mut self, store: &str) -> Self {
         self.store = Some(store.to_owned());
@@ -48,12 +49,13 @@ impl Problem {
     }
 }
 
-/// The problems of a process. The limit is per kind, so that a flood of one kind hides no other.
+/// The problems of a process. The limit is per kind, so that a flood of one kind cannot hide other kinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problems {
     #[serde(deserialize_with = "bounded_vec::<_, _, PROBLEMS_MAX>")]
     listed: Vec<Problem>,
-    /// A list, because all kinds of a later version are decoded as [`ProblemKind::Other`].
+    /// The count per kind. This is a list rather than a map, because all unknown kinds from a later version decode as
+    /// [`ProblemKind::Other`].
     #[serde(deserialize_with = "bounded_vec::<_, _, PROBLEMS_MAX>")]
     counts: Vec<(ProblemKind, u64)>,
 }
@@ -72,7 +74,7 @@ impl Problems {
             .map(|kind| (*kind, self.count(*kind)))
     }
 
-    /// The number of problems that are only counted.
+    /// Returns the number of problems that are counted but not listed.
     #[must_use]
     pub fn unlisted(&self) -> u64 {
         let total = self
@@ -108,7 +110,7 @@ impl Extend<Problem> for Problems {
 
 macro_rules! kinds {
     ($($(#[$doc:meta])* $variant:ident, $name:literal, $remedy:literal;)*) => {
-        /// The kind of a [`Problem`]. It travels as its name, so a new kind needs no new level.
+        /// The kind of a [`Problem`]. Kinds are encoded by name, so adding a kind needs no new protocol level.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum ProblemKind {
             $($(#[$doc])* $variant,)*
@@ -135,61 +137,77 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A store cannot write its log, and takes no writes.
+    /// A store cannot write its log, and rejects all writes.
     StoreFenced, "store_fenced",
-        "free space on the disk, or repair it; the node retries by itself";
+        "free up space on the disk, or repair the disk; the node retries automatically";
     /// The last checkpoint of a store failed, so its log grows.
     CheckpointFailing, "checkpoint_failing",
-        "free space on the disk, or repair it, then run `dhlrs checkpoint`; a member of a cluster retries by itself";
-    /// Writes to a replica are void, and wait for a decision.
+        "free up space on the disk, or repair the disk, then run `dhlrs checkpoint`; a member of a cluster retries automatically";
+    /// Some writes to a replica were voided, and are kept as drafts until they are applied or dropped.
     DraftsWaiting, "drafts_waiting",
-        "list them with `dhlrs drafts list '//STORE'`, then apply or drop them";
+        "list the drafts with `dhlrs drafts list '//STORE'`, then apply or drop them";
     /// The root of a replicated store has revoked this node's key.
     KeyRevoked, "key_revoked",
-        "export the stores of this node, start it with an empty data directory, and let the root key grant its new key";
-    /// A neighbour has a store of the same name with another root, so the two exchange nothing.
+        "join again with a new invitation, from `dhlrs invite NAME` at the root-key node";
+    /// The control log has forked. This separates the replica from a neighbour, or stops the root key from writing control
+    /// records.
+    ControlForked, "control_forked",
+        "each replica that does not sync with the root-key node must join again with a new invitation, from `dhlrs invite NAME` there";
+    /// Reported by the root-key node: a replica is on a different branch of the control log.
+    CopyCutOff, "copy_cut_off",
+        "give that replica a new invitation under its existing name, with `dhlrs invite NAME`; the replica keeps its records";
+    /// The root key's node writes nothing until its control log is adopted.
+    AdoptionAwaited, "adoption_awaited",
+        "let the replicas that `dhlrs feeds '//STORE'` lists connect, then run `dhlrs control adopt '//STORE'`";
+    /// A replica's feed was closed, and the replica is still waiting for a new feed.
+    FeedAwaited, "feed_awaited",
+        "connect this replica to the root-key node; if the problem persists, read the status of that node";
+    /// Two processes use the same key, and take over each other's link or feed.
+    KeyInUse, "key_in_use",
+        "let each of the two nodes sync while the other is stopped; then replace one node with an empty replica, with a new invitation under another name";
+    /// A neighbour has a store of the same name with a different root key, so the two stores do not sync.
     RootMismatch, "root_mismatch",
-        "at the node with the wrong root key, export the store, and import it into a new one with the right root=KEY";
-    /// A replica takes no new feeds.
+        "give the replica with the wrong root key a new invitation; or export its store, and import it into a new store with the right root=KEY";
+    /// A replica has reached its feed limit, and accepts no new feeds.
     ReplicaFull, "replica_full",
-        "export the store, and import it into a new one";
-    /// The clock and the changes of a replica are years apart.
+        "export the store, and import it into a new store";
+    /// The local clock is years away from the timestamps of a replica's changes.
     ClockWrong, "clock_wrong",
         "check the clocks of this machine and of the other authors; to drop wrong dates, export the tree into a new store";
-    /// A merge policy is bound, and this process lacks its function.
+    /// A merge policy is bound to a path, but this process lacks the policy's function.
     PolicyWithoutFunction, "policy_without_function",
         "register the function in the program, or bind another policy with `dhlrs policy`";
-    /// A merge policy names a bag, on which it has no effect.
+    /// A merge policy is bound to the path of a bag. Policies have no effect on bags.
     PolicyOnBag, "policy_on_bag",
-        "bind the values in the bag, or write the bag as one value";
-    /// The target of a forward does not take its changes.
+        "bind the policy to the values in the bag, or write the bag as one value";
+    /// The target of a forward is not accepting the forwarded changes.
     ForwardWaiting, "forward_waiting",
-        "check that the target runs, is connected and accepts writes of this node";
-    /// A forward has lost changes, and sends no more.
+        "check that the target is running, is connected and accepts writes from this node";
+    /// A forward has lost changes, and has stopped sending.
     ForwardStopped, "forward_stopped",
         "run `dhlrs forward repair`; in a cluster, first try `dhlrs cluster drain` at the leader, since another member may have the changes";
     /// The target of a forward may lack changes.
     ForwardGap, "forward_gap",
-        "send the present values with `dhlrs forward repair`, or accept the gap with `dhlrs forward dismiss`";
-    /// A topic lacks changes of its publication.
+        "send the current values with `dhlrs forward repair`, or accept the gap with `dhlrs forward dismiss`";
+    /// A topic is missing changes that should have been published to it.
     TopicGap, "topic_gap",
         "check whether the readers of the topic need the lost changes, then run `dhlrs forward dismiss` or `dhlrs forward repair`";
-    /// The backlog of a forward or a publication has reached half of its bound.
+    /// The backlog of a forward or a publication has reached half of its size limit.
     BacklogLarge, "backlog_large",
-        "bring the target back, or raise --backlog-max and free space on the disk; beyond the bound, the oldest changes are given up";
+        "reconnect the target, or raise --backlog-max and free up space on the disk; beyond the limit, the oldest changes are dropped";
     /// A store cannot write or read the files of its backlogs.
     SpoolFailing, "spool_failing",
-        "free space on the disk, or repair it; the node retries by itself";
+        "free up space on the disk, or repair the disk; the node retries automatically";
     /// A topic waits for its broker or its store.
     TopicWaiting, "topic_waiting",
-        "check the broker and the store; the node retries by itself";
-    /// A topic is no longer used.
+        "check the broker and the store; the node retries automatically";
+    /// Publishing to a topic or consuming from it has stopped.
     TopicStopped, "topic_stopped",
         "remove the cause, then restart the node";
-    /// A mirror is incomplete, late, or cannot follow its original.
+    /// A mirror is incomplete, stale, or cannot follow its source.
     MirrorFailing, "mirror_failing",
-        "check that the original runs and is connected; `dhlrs mirror` has the details";
-    /// A rule is halted or stopped, or no rule of a store runs.
+        "check that the source is running and is connected; `dhlrs mirror` has the details";
+    /// A rule has exceeded its limit on reactions or on matches, or all rules of a store are out of service.
     RuleStopped, "rule_stopped",
         "correct the rules or their sources; `dhlrs rules status` has the details";
     /// Reactions of rules wait or fail.
@@ -200,59 +218,67 @@ kinds! {
         "start or reconnect a majority of the members, all with the same secret; if their disks are lost, see `dhlrs cluster recover`";
     /// A cluster has fewer running voters than it should.
     MemberMissing, "member_missing",
-        "start the missing member, or a new one in its place; if it runs, compare the secrets and read its log";
+        "start the missing member, or a replacement; if it runs, compare the secrets and read its log";
     /// A connected process cannot join the cluster.
     MemberMismatch, "member_mismatch",
         "stop that process, or give it the cluster's version and options and an empty directory";
-    /// A member has other options than this one, or is too old for them.
+    /// Another cluster member has different options from this member, or runs a version too old to support the options.
     MemberOptions, "member_options",
         "restart the members one by one, with the same version and options";
     /// The disk of a member, or the link to it, is too slow for the election timeout.
     MemberSlow, "member_slow",
-        "give all members a longer --election-timeout, or start that one with --never-vote";
+        "give all members a longer --election-timeout, or start the affected member with --never-vote";
+    /// Another member's clock differs from this member's clock.
+    ClockSkew, "clock_skew",
+        "set the clocks, preferably with NTP, before you restart a member: start-up, the keys of maps and delayed jobs depend on the wall clock";
     /// A member has lost entries that it had acknowledged.
     DiskRolledBack, "disk_rolled_back",
-        "the member catches up by itself; never start one from a snapshot or a backup, but with an empty directory";
-    /// The disk of a member has only the room for removals and a checkpoint.
+        "the member catches up automatically; never start a member from a snapshot or a backup: use an empty directory";
+    /// A member's disk is nearly full, with room only for removals and a checkpoint.
     DiskLow, "disk_low",
-        "remove data from the store, or free space on the disk; writes resume by themselves";
-    /// A queue of a cluster has jobs that are no longer tried.
+        "remove data from the store, or free up space on the disk; writes resume automatically";
+    /// A queue of a cluster has dead letters: jobs that are no longer retried.
     JobsDead, "jobs_dead",
-        "read their attribute `error`, then revive or remove them";
+        "read the attribute `error` of each dead letter, then revive or remove the job";
     /// A method of an actor still runs after its caller has timed out.
     ActorStuck, "actor_stuck",
-        "restart this process, and give the host a deadline";
-    /// The node has no link to a URL of `--connect`.
+        "restart this process, and set a deadline for the actor host";
+    /// The node is not connected to one of its `--connect` URLs.
     LinkDown, "link_down",
-        "check the URL, the network and the node there; this node retries by itself";
+        "check the URL, the network and the remote node; this node retries automatically";
     /// A listener accepts no connections.
     ListenerDown, "listener_down",
-        "check the broker or daemon at this URL; if the listener has ended, restart the node";
-    /// The budget of airtime leaves no room for changes.
+        "check the broker or daemon at this URL; if the listener has stopped, restart the node";
+    /// The radio airtime budget is too low to send any changes.
     BudgetTooLow, "budget_too_low",
-        "raise ?budget=, or link this node to fewer others";
-    /// A node of the radio mesh is in range, and cannot be linked.
+        "raise ?budget=, or link this node to fewer nodes";
+    /// A node of the radio mesh is in range, but no link to it can be established.
     MeshRefusal, "mesh_refusal",
         "give each of the two nodes its own --name, and --allow with the key of the other; or use another ?mesh=";
-    /// A changed file with keys, tokens or a certificate was not taken over.
-    FileRefused, "file_refused", "correct the file; until then, the node uses its earlier content";
-    /// Another member of the cluster gives a key other rights.
-    RightsDiffer, "rights_differ", "compare `dhlrs access list` at both members, and run `dhlrs access push` at the one that is right";
-    /// Another key answers at a URL of `--connect` than before.
+    /// A changed file with keys, tokens or a certificate could not be reloaded.
+    FileRefused, "file_refused", "correct the file; until then, the node uses its previous content";
+    /// Another cluster member grants a key different rights than this member does.
+    RightsDiffer, "rights_differ", "compare `dhlrs access list` at both members, and run `dhlrs access push` at the member whose list is correct";
+    /// The key of the peer at a `--connect` URL has changed.
     KeyChanged, "key_changed", "add ?key=KEY with the right key to the URL, and restart this node";
     /// A link between machines is not encrypted.
     LinkInClear, "link_in_clear", "upgrade the peer, or use wss://; --require-encryption refuses such links";
-    /// A neighbour that may only read a replicated store has changes of it.
-    EventsRefused, "events_refused", "let its key write with `dhlrs access add`, or export its copy and give it an empty one";
-    /// A neighbour has a copy of a replicated store, and no right to the whole store.
-    CopyRefused, "copy_refused", "give its key the store with `dhlrs access add`, or delete that copy while its node is stopped";
-    /// A node cannot take over the stores that its inviter gives it.
-    JoinIncomplete, "join_incomplete", "compare the stores of both nodes, and read the inviter's log; this node retries by itself";
+    /// A neighbour with read-only access to a replicated store has changes that this node refuses.
+    EventsRefused, "events_refused", "let the peer's key write with `dhlrs access add`, or export the peer's replica and replace it with an empty one";
+    /// A neighbour has a replica of a replicated store, but lacks access to the whole store.
+    CopyRefused, "copy_refused", "give the peer's key access to the store with `dhlrs access add`, or delete that replica while its node is stopped";
+    /// A joining node cannot set up the stores that its inviter offers.
+    JoinIncomplete, "join_incomplete", "compare the stores of both nodes, and read the inviting node's log; this node retries automatically";
     /// Old files in the history of the stores are not deleted.
-    HistoryStuck, "history_stuck", "start with --keep-history, or delete the folders `history` in the data directory";
+    HistoryStuck, "history_stuck", "start with --keep-history, or delete the `history` directories in the data directory";
     /// The keys of an issuer of JWTs cannot be fetched.
-    JwksFailing, "jwks_failing", "check the provider and its line `jwks`; this node uses the keys that it has, and retries by itself";
-    /// A later version reports a kind that this one does not know.
+    JwksFailing, "jwks_failing", "check the provider and the `jwks` line; this node uses the keys that it already has, and retries automatically";
+    /// A replica has little or no room for the open conflicts of compacted history.
+    ConflictsFull, "conflicts_full", "resolve the conflicts that `dhlrs conflicts '//STORE'` lists; the next compaction frees their space";
+    /// A replica that is configured to fetch all attachments cannot fetch some of them.
+    AttachmentsMissing, "attachments_missing",
+        "`dhlrs attachments missing '//STORE'` lists the files; connect a replica that has them, attach them again, or remove their bag nodes";
+    /// A later version reports a kind that this version does not know.
     Other, "other",
         "upgrade this program";
 }

@@ -1,4 +1,4 @@
-//! Reads: what to read, and the pages that come back.
+//! Read requests, and the pages that answer them.
 
 use dhlrs_bag::{Attributes, Label, Name, ResolverRef, Row, Value};
 use dhlrs_clock::Stamp;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::revision::Revision;
 use crate::text;
 
-/// The rows of one page, encoded, by an estimate. The first row is taken however large it is.
+/// Maximum estimated size in bytes of a page's encoded rows. The first row is included regardless of its size.
 pub const PAGE_BYTES_MAX: usize = 256 << 10;
 
 /// The bag nodes that a read or a watch covers.
@@ -20,73 +20,74 @@ pub enum Selection {
     Pattern(#[serde(with = "text")] Pattern),
 }
 
-/// Which values a read shows.
+/// Which values a read returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum View {
-    /// Resolves the addressed bag node and those on the path to it. Below it, shows cached values.
+    /// Runs the resolvers of the addressed bag node and its ancestors. Returns cached values for descendants.
     Resolve,
-    /// The cached value, else Null.
+    /// Returns the cached value of a resolver, or Null if nothing is cached.
     Cached,
-    /// The stored value: no resolved and no derived one.
+    /// Returns only stored values, never resolved or derived values.
     Stored,
 }
 
-/// A read of one store, all of it at one revision.
+/// A read of one store. All results come from the same revision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Read {
     /// The bag nodes to read.
     pub selection: Selection,
-    /// Levels below a selected path: 0 is the node alone, 1 its children too. Not for patterns.
+    /// The number of levels to read below a selected path: 0 reads only the node, and 1 adds its children. Does not
+    /// apply to patterns.
     pub depth: u16,
-    /// Which values are shown.
+    /// Which values to return.
     pub view: View,
     /// Arguments for the resolver of the addressed node; they override its attributes.
     pub arguments: Attributes,
-    /// Which of the store's trees.
+    /// Which of the store's trees to read.
     pub tree: ReadTree,
 }
 
-/// Which tree of a store a read is about. Those of a replicated store alone have nothing to resolve.
+/// The tree that a read addresses. `Past` and `Reduced` trees contain no resolved values.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum ReadTree {
-    /// The one that is written.
+    /// The current tree, to which writes apply.
     #[default]
     Present,
-    /// A replicated store as all events up to this stamp left it, of those that are here now. Where nothing stood at the
-    /// path then, it means the node that has it now.
+    /// The tree of a replicated store as of this timestamp, built from the locally known events. If the requested path
+    /// did not exist at that time, the read returns the old state of the bag node that is now at the path.
     Past(Stamp),
-    /// The tree that the named reducer builds from a replicated store's events of other kinds.
+    /// The tree that the named reducer builds from a replicated store's events of custom kinds.
     Reduced(Name),
 }
 
-/// The next page of a read.
+/// A cursor for the next page of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PageCursor {
-    /// Names the read in its store.
+    /// Identifies the read in its store.
     pub read: u64,
-    /// The page, counted from 0. The last one sent may be asked for again.
+    /// The page number, counted from 0. The most recently sent page may be requested again.
     pub page: u32,
 }
 
-/// Rows of a read, about [`PAGE_BYTES_MAX`] at most; a larger row comes alone.
+/// One page of a read, at most about [`PAGE_BYTES_MAX`]. A larger row gets a page of its own.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Page {
     /// The revision that every page of this read shows.
     pub revision: Revision,
-    /// Rows in document order. The first page of a missing path has none.
+    /// Rows in document order. If the path does not exist, the first page is empty.
     pub rows: Vec<ReadRow>,
-    /// How to get the next page; `None` on the last one, which ends the read.
+    /// The cursor for the next page. `None` on the last page, which ends the read.
     pub next: Option<PageCursor>,
 }
 
 /// One node of a page.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReadRow {
-    /// Levels below the selected path, which itself is row 0 at depth 0. Always 0 for patterns.
+    /// The depth below the selected path. The selected node itself is row 0, at depth 0. Always 0 for patterns.
     pub depth: u16,
-    /// The label; for patterns, and for row 0 of a path, the whole path as printed.
+    /// The node's label. In pattern reads, and in row 0 of a path read, this is the full printed path instead.
     pub name: String,
-    /// The value; `None` is a bag.
+    /// The value, or `None` if the node is a bag.
     pub value: Option<Value>,
     /// The attributes in their order.
     pub attributes: Attributes,
@@ -94,12 +95,12 @@ pub struct ReadRow {
     pub resolver: Option<ResolverRef>,
     /// The revision of the node's last change.
     pub revision: u64,
-    /// Children that the node has, shown here or not.
+    /// The node's total number of children, whether or not they are included in the read.
     pub children: u64,
 }
 
 impl ReadRow {
-    /// About as many bytes as the row takes on the wire, a few more rather than less.
+    /// An estimate of the row's encoded size in bytes, erring on the high side.
     #[must_use]
     pub fn encoded_bytes(&self) -> usize {
         let value = self.value.as_ref().map_or(1, Value::encoded_bytes);
@@ -107,11 +108,11 @@ impl ReadRow {
         24 + self.name.len() + value + self.attributes.encoded_bytes() + resolver
     }
 
-    /// Converts a row below the selected path to a row of the branch at that path.
+    /// Converts a row of a read result into a row of the subtree rooted at the selected path.
     ///
     /// # Errors
     ///
-    /// When its name can be no label.
+    /// The row's name is not a valid label.
     pub fn into_branch_row(self) -> Result<Row, ParsePathError> {
         Ok(Row {
             depth: self.depth.saturating_sub(1),

@@ -1,4 +1,4 @@
-//! The only error that crosses processes.
+//! Refusals: the only error type that is sent between processes.
 
 use std::error::Error;
 use std::fmt;
@@ -8,55 +8,56 @@ use serde::{Deserialize, Serialize};
 
 use crate::revision::Revision;
 
-/// A refusal's message is cut at this length.
+/// The maximum length of a refusal's message, in bytes. Longer messages are truncated.
 pub const REFUSAL_BYTES_MAX: usize = 1_024;
 
-/// The kind of a [`Refusal`], by the remedy that the caller has.
+/// The kind of a [`Refusal`]. Each kind calls for a different remedy from the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RefusalKind {
-    /// No neighbour reaches the process. Connect, or wait for it; nothing was done.
+    /// There is no route to the target process. Connect to it, or wait until it is reachable. The request had no
+    /// effect.
     NoRoute,
-    /// The process has no such store. The message lists those it has.
+    /// The process has no such store. The message lists the stores that exist.
     NoStore,
-    /// No answer in time. A read did nothing; a write was sent and may have been applied.
+    /// The request timed out. A read had no effect, but a write was sent and may have been applied.
     Timeout,
-    /// The caller lacks the right. Retrying cannot help until the right is given.
+    /// The caller lacks permission. Retrying cannot help until permission is granted.
     Denied,
-    /// Over a size limit. Send less.
+    /// A size limit was exceeded. Send less data.
     TooLarge,
     /// `if_missing`, `if_present` or `if_revision` did not hold. Nothing changed.
     PreconditionFailed,
-    /// The node, or a node that the edit names, is not there.
+    /// The target node, or another node that the edit refers to, does not exist.
     Missing,
-    /// The place is taken.
+    /// A bag node already exists at the path.
     Exists,
     /// The move would put a node inside itself.
     Cycle,
-    /// The path goes through a scalar. Ask for `overwrite` to replace it.
+    /// An ancestor on the path is a scalar. Set `overwrite` to replace that scalar.
     ThroughScalar,
-    /// The position names a sibling or an index that is not there.
+    /// The position refers to a sibling or an index that does not exist.
     BadPosition,
-    /// A path, a pattern or an argument that can never be right.
+    /// A path, a pattern or an argument is invalid, regardless of the store's state.
     Invalid,
-    /// The node's value comes from a resolver; replace or remove that in the same call.
+    /// The node's value comes from a resolver. Replace or remove the resolver in the same call.
     ResolverGuard,
-    /// The node is below a resolved value; `materialise` it first.
+    /// The node is below a resolved value. Call `materialise` on that value first.
     UnderOverlay,
-    /// The resolver failed, or is not there.
+    /// The resolver failed or does not exist.
     Resolver,
-    /// Not now: the store is opening, fenced, or the process is stopping. Nothing was done.
+    /// Temporarily unavailable: the store is opening or fenced, or the process is stopping. The request had no effect.
     Unavailable,
     /// The store does not know the session (any more). Nothing was done.
     UnknownSession,
-    /// The counter is not the session's next one. Nothing was done.
+    /// The write's counter is not the next one that the session expects. The request had no effect.
     OutOfOrder {
         /// The counter that the session expects.
         expected: u64,
     },
     /// The intent was applied before and its answer is no longer kept.
     AlreadyApplied {
-        /// A revision at which it was applied already.
+        /// A revision that already includes the intent.
         revision: Revision,
     },
     /// The read's snapshot is gone. Read again.
@@ -66,33 +67,33 @@ pub enum RefusalKind {
         /// The oldest revision that can be asked for.
         oldest: Revision,
     },
-    /// The message passed too many processes.
+    /// The message exceeded the hop limit.
     HopLimit,
-    /// The reaction came back to a subscriber that caused it.
+    /// The write forms a loop: it returned to a subscriber in its own causal chain.
     Loop,
-    /// Too much at once. Wait, then try again; nothing was done.
+    /// The process is overloaded. Wait, then retry. The request had no effect.
     Overloaded,
-    /// The peer is of a version that does not know this request.
+    /// The peer's version does not support this request.
     Unsupported,
-    /// A replicated store has no room for one more feed, and this process has none there yet. Raise
-    /// the limit. Or the disks of a cluster have room only for removals.
+    /// A replicated store has reached its feed limit, and this process has no feed there yet: raise the limit. Also
+    /// used when the disks of a cluster have room only for removals.
     StoreFull,
-    /// The stamps that the store has seen are too far ahead of the clock. Mend the clock, or wait.
+    /// The timestamps that the store has seen are too far ahead of the clock. Correct the clock, or wait.
     ClockAhead {
-        /// The wall reading, in milliseconds since 1970, from which on a write is possible.
+        /// The wall-clock time at which writes become possible, in milliseconds since 1970.
         until_ms: u64,
     },
-    /// No process that is reached has the blob whole. Connect one that has, then ask again.
+    /// No reachable process has the complete blob. Connect a process that has it, then retry.
     NoBlob,
-    /// The blobs of the store take all the room that they may. Take some away, or raise the limit.
+    /// The store's blobs have reached their size limit. Delete some, or raise the limit.
     BlobsFull,
-    /// The root of the store does not allow this process the write or the decision. The holder of the root key can allow
-    /// it.
+    /// The root key of the store does not permit this process to make the write or control request. The holder of the root
+    /// key can grant permission.
     NotGranted,
 }
 
 impl RefusalKind {
-    /// The kind's name, as programs see it in JSON: `no_route`.
+    /// The kind's name, as programs see it in JSON, such as `no_route`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -130,7 +131,7 @@ impl RefusalKind {
     }
 }
 
-/// Why a request was not done. Where it came from another process, the chain of causes ends here.
+/// Why a request was refused. A refusal from another process carries no underlying source error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
     kind: RefusalKind,
@@ -140,7 +141,7 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// A refusal; nothing was done. A long message is cut at [`REFUSAL_BYTES_MAX`].
+    /// Creates a refusal for a request that had no effect. A long message is truncated to [`REFUSAL_BYTES_MAX`].
     #[must_use]
     pub fn new(kind: RefusalKind, message: impl fmt::Display) -> Self {
         let mut message = message.to_string();
@@ -155,7 +156,7 @@ impl Refusal {
         }
     }
 
-    /// Marks the refusal as that of a write that was sent and may have been applied.
+    /// Marks the outcome as unknown: the write was sent and may have been applied.
     #[must_use]
     pub fn with_unknown_outcome(mut self) -> Self {
         self.outcome_unknown = true;
@@ -168,7 +169,7 @@ impl Refusal {
         self.kind
     }
 
-    /// The reason, for a person.
+    /// Returns the human-readable reason.
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message

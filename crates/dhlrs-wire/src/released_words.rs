@@ -1,7 +1,7 @@
-//! The only code that reads the sentences of other nodes.
+//! The only code that parses human-readable text from other nodes.
 //!
-//! A released refusal or status has no field for some facts, so released programs take them from its words. These words are
-//! part of the protocol, and must not change.
+//! In earlier releases, refusals and statuses have no fields for some details, so those releases parse the details from
+//! the message text. That text is part of the protocol, and must not change.
 
 pub(crate) mod refusals;
 pub mod status;

@@ -1,4 +1,4 @@
-//! What comes back.
+//! Replies to requests.
 
 use dhlrs_bag::NodeId;
 use serde::{Deserialize, Serialize};
@@ -18,14 +18,14 @@ use crate::status::{Status, TopicStatus};
 pub enum Reply {
     /// The session is open and on disk.
     Session {
-        /// Names the session; chosen by the store.
+        /// The session id, chosen by the store.
         session: [u8; 16],
     },
     /// The change is on disk, or there was nothing to change.
     Written(Written),
     /// A page of a read.
     Page(Box<Page>),
-    /// The watch is active: every revision from here on is delivered.
+    /// The watch is active: every revision starting at `from` is delivered.
     Watching {
         /// The first revision of the stream.
         from: Revision,
@@ -42,7 +42,7 @@ pub enum Reply {
     Drafts(Box<Drafts>),
     /// A page of the history of a bag node.
     History(Box<HistoryPage>),
-    /// About a blob, or the checkpoint of a Mark.
+    /// The reply to a request for a blob or for the checkpoint of a compaction point.
     Blob(Box<BlobReply>),
     /// The state of the control log.
     Control(Box<ControlStatus>),

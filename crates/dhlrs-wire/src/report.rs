@@ -1,6 +1,6 @@
-//! The status of a process as data: the phase of each part, and the problems of all.
+//! The structured status of a process: the phase of each component, and all current problems.
 //!
-//! The `state` of a part in [`Status`] is a sentence for people. Code reads the types here.
+//! The `state` fields in [`Status`] are human-readable text. Code should use the types in this module instead.
 
 use std::collections::BTreeMap;
 
@@ -15,37 +15,38 @@ use crate::status::{PeerStatus, Status, StoreStatus, TopicStatus};
 /// The whole status of a process at one moment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeReport {
-    /// The names, figures and sentences.
+    /// The basic status: names, counters and human-readable states.
     pub status: Status,
-    /// One item for each of `status.stores`.
+    /// The report of each store in `status.stores`, in the same order.
     pub stores: Vec<StoreReport>,
-    /// One item for each of `status.peers`.
+    /// The link phase of each peer in `status.peers`, in the same order.
     pub peers: Vec<PartPhase>,
     /// The topics that the stores use.
     pub topics: Vec<(TopicStatus, PartPhase)>,
-    /// The problems of all parts.
+    /// The problems of all components.
     pub problems: Problems,
-    /// One item for each of `status.peers`. A release reports none.
+    /// The traffic of each peer in `status.peers`, in the same order. Empty if the node is too old to report traffic.
     pub lines: Vec<LineReport>,
-    /// `None`: the process has no radio.
+    /// The radio airtime usage. `None`: the process has no radio.
     pub airtime: Option<AirtimeReport>,
-    /// The bytes of the files that are kept only as history. `None`: the node keeps none.
+    /// The size in bytes of the files that are kept only as history. `None`: the node keeps no history.
     pub history_bytes: Option<u64>,
-    /// The most links. `None`: a release does not report it.
+    /// The maximum number of links. `None`: the node is too old to report this limit.
     pub links_max: Option<u64>,
-    /// The most event streams. `None`: the node serves no HTTP.
+    /// The maximum number of event streams. `None`: the node serves no HTTP.
     pub streams_max: Option<u64>,
-    /// The protocol level of the node. `None`: it is below 5.
+    /// The protocol level of the node. `None`: the level is below 5.
     pub level: Option<u16>,
-    /// The commit of its program. `None`: it is not known.
+    /// The commit from which the node's binary was built, if known.
     pub commit: Option<String>,
-    /// The backlogs of each store, by its name. They travel in answers of their own, which the asking process adds.
+    /// The backlogs, keyed by store name. The requesting process fills in this field from separate requests.
     #[serde(skip)]
     pub backlogs: BTreeMap<String, Vec<BacklogReport>>,
-    /// The indexes of all stores. They too travel in an answer of their own.
+    /// The indexes of all stores. The requesting process fills in this field from a separate request.
     #[serde(skip)]
     pub indexes: Vec<IndexReport>,
-    /// The principals that have rights without a line. The asking process adds them. Empty: they are not reported.
+    /// The principals that have rights without a line in the access file. The requesting process fills in this field.
+    /// Empty if the node does not report such principals.
     #[serde(skip)]
     pub trusted: Vec<crate::access::Principal>,
 }
@@ -59,20 +60,22 @@ pub struct LineReport {
     pub sent_bytes: u64,
     /// Size in bytes of the messages that have arrived.
     pub received_bytes: u64,
-    /// Size in bytes of the messages that wait for the line. A replica hands over its backlog only a window at a time.
+    /// Size in bytes of the messages that are queued for the link. A replica queues its backlog only a window at a
+    /// time.
     pub waiting_bytes: u64,
-    /// The bytes that have arrived of a piece that is not whole yet.
+    /// The number of bytes received so far of an incomplete blob piece.
     pub piece_bytes: u64,
-    /// Grows while a long message or a piece advances. Beacons and pings leave it as it is.
+    /// A counter that increases whenever the transfer of a long message or a blob piece makes progress. Beacons and
+    /// pings do not increase it.
     pub advances: u64,
 }
 
 /// The bytes that a process sends by radio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AirtimeReport {
-    /// The bytes of the last hour.
+    /// The number of bytes sent in the last hour.
     pub used_bytes: u64,
-    /// The most bytes in any hour. `None`: there is no budget.
+    /// The maximum number of bytes that may be sent in any hour. `None`: there is no budget.
     pub budget_bytes: Option<u64>,
 }
 
@@ -104,13 +107,13 @@ impl NodeReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PartPhase {
-    /// It prepares its work, as a store that reads its log.
+    /// The component is starting. For example, a store is reading its log.
     Starting,
-    /// It works. It may still have problems.
+    /// The component is running, although it may still have problems.
     Running,
-    /// It needs another process, such as a target, a broker or a leader.
+    /// The component is waiting for another process, such as a target, a broker or a leader.
     Waiting,
-    /// A fault has ended its work, as in a fenced store.
+    /// A fault has stopped the component. For example, a store is fenced.
     Stopped,
 }
 
@@ -119,9 +122,9 @@ pub enum PartPhase {
 pub struct StoreReport {
     /// The phase of the store itself.
     pub phase: PartPhase,
-    /// One item for each of [`StoreStatus::forwards`].
+    /// The phase of each forward in [`StoreStatus::forwards`], in the same order.
     pub forwards: Vec<PartPhase>,
-    /// `None`: the store is not strong, or its member has not reported yet.
+    /// The state of the Raft group. `None`: the store is not strong, or its member has not reported yet.
     pub cluster: Option<ClusterReport>,
 }
 
@@ -134,7 +137,7 @@ impl StoreReport {
 }
 
 impl TopicStatus {
-    /// The problem of this topic in a phase. `None`: it has none.
+    /// Returns the problem that this topic has in the given phase, if any.
     #[doc(hidden)]
     #[must_use]
     pub fn problem(&self, phase: PartPhase) -> Option<Problem> {

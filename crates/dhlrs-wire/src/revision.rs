@@ -1,4 +1,4 @@
-//! Revisions: how often a store has changed, and in which life of its log.
+//! Revisions. A revision counts a store's changes within one continuous history (incarnation) of the store's log.
 
 use std::error::Error;
 use std::fmt;
@@ -6,20 +6,21 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// One life of a store's log. A memory store opens a new one at each start, and so does a store
-/// whose history cannot be replayed. Revisions of two incarnations do not compare.
+/// One continuous history of a store's log. An in-memory store begins a new incarnation at each start, as does a store
+/// whose history cannot be replayed. Revisions of different incarnations are not comparable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Incarnation(pub u64);
 
 impl Incarnation {
-    /// Whether this incarnation has all that `earlier` had synced: it is the same one, or only power cuts lie between them.
+    /// Whether this incarnation contains everything that `earlier` had synced to disk. This is true if the incarnations
+    /// are equal, or are separated only by power cuts.
     #[doc(hidden)]
     #[must_use]
     pub const fn continues(self, earlier: Self) -> bool {
         self.0 >> u32::BITS == earlier.0 >> u32::BITS
     }
 
-    /// Another incarnation that [`continues`](Self::continues) this one.
+    /// Returns a new incarnation that [`continues`](Self::continues) this one.
     #[doc(hidden)]
     #[must_use]
     pub fn successor(self, random: u64) -> Self {
@@ -36,9 +37,9 @@ impl fmt::Display for Incarnation {
 /// The n-th batch of changes of one incarnation; 0 is the empty store. Prints `INCARNATION/n`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Revision {
-    /// The life of the log that counts.
+    /// The incarnation that the revision belongs to.
     pub incarnation: Incarnation,
-    /// How many batches of changes that life has seen.
+    /// The number of batches of changes in that incarnation.
     pub number: u64,
 }
 
@@ -48,10 +49,10 @@ impl fmt::Display for Revision {
     }
 }
 
-/// A revision as a caller names it: `n`, in the present incarnation, or `INCARNATION/n`.
+/// A revision as a caller specifies it: either `INCARNATION/n`, or just `n` for the current incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RevisionFrom {
-    /// The incarnation that is meant; `None` takes the store's present one.
+    /// The incarnation. `None` means the store's current incarnation.
     pub incarnation: Option<Incarnation>,
     /// The revision's number.
     pub number: u64,
@@ -83,7 +84,7 @@ impl FromStr for RevisionFrom {
             Some((incarnation, number)) => (Some(parse_incarnation(incarnation)?), number),
             None => (None, text),
         };
-        // `u64::from_str` takes "+3"; a revision has one spelling.
+        // `u64::from_str` accepts "+3", but a revision must have only one spelling.
         if number.is_empty() || !number.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err(ParseRevisionError);
         }
@@ -105,13 +106,13 @@ fn parse_incarnation(text: &str) -> Result<Incarnation, ParseRevisionError> {
         .map_err(|_| ParseRevisionError)
 }
 
-/// The text is no revision.
+/// The string is not a valid revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ParseRevisionError;
 
 impl fmt::Display for ParseRevisionError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("not a revision: expected a number, or 16 hex digits, a slash and a number")
+        f.write_str("invalid revision: expected a number, or 16 hex digits, a slash and a number")
     }
 }
 

@@ -1,4 +1,4 @@
-//! Searches: the records at a pattern, filtered and sorted by the store.
+//! Searches: the records that match a pattern, filtered and sorted by the store.
 
 use dhlrs_bag::Attributes;
 use dhlrs_codec::bounded_vec;
@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Delivery, Page, text};
 
-/// The most records in the result of a search.
+/// The maximum number of records in the result of a search.
 pub const SEARCH_RECORDS_MAX: usize = 10_000;
-/// The most chosen fields of a search, and the most notes in its result.
+/// The maximum number of fields that a search can select. Also the maximum number of notes in a search result.
 pub const SEARCH_FIELDS_MAX: usize = 256;
 
 #[doc(hidden)]
@@ -18,45 +18,46 @@ pub struct Search {
     #[serde(with = "text")]
     pub pattern: Pattern,
     pub filter: Option<String>,
-    /// `None`: the order of the tree.
+    /// The sort expression. `None`: records are returned in tree order.
     pub sort: Option<String>,
     pub arguments: Attributes,
     pub is_descending: bool,
-    /// The paths within a record that are returned. Empty: all of it.
+    /// The paths within a record that are returned. Empty: the whole record.
     #[serde(deserialize_with = "bounded_vec::<_, _, SEARCH_FIELDS_MAX>")]
     pub fields: Vec<String>,
     /// Whether the bag nodes within the records are left out.
     pub is_shallow: bool,
-    /// Whether all matches are counted, also those outside of this result.
+    /// Whether to count all matches, including matches that are not returned.
     pub counts: bool,
     pub limit: u32,
-    /// The cursor of an earlier result.
+    /// The pagination cursor returned by a previous search.
     pub after: Option<String>,
 }
 
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Searched {
-    /// Each record is a row of depth 0 with its path, and the rows within it. Further pages come as those of a read.
+    /// The first page of results. Each record is a row at depth 0 with the record's path, followed by rows for its
+    /// descendants. Fetch further pages as for a read.
     pub page: Page,
     pub count: Option<u64>,
-    /// `None`: no further record matches.
+    /// The cursor for continuing the search. `None`: no further record matches.
     pub after: Option<String>,
     #[serde(deserialize_with = "bounded_vec::<_, _, SEARCH_FIELDS_MAX>")]
     pub notes: Vec<String>,
 }
 
-/// A search whose result is followed.
+/// A live search, whose caller is notified when the result may have changed.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LiveSearch {
-    /// A random number, which ties the searches of a follower to its stream of notices.
+    /// A random number that links a caller's repeated searches to its notification stream.
     pub token: u64,
     pub search: Search,
 }
 
 impl LiveSearch {
-    /// Says that the last result may be outdated.
+    /// The notification that the last result may be outdated.
     pub const NOTICE: Delivery = Delivery::Lagged {
         revisions: 0,
         next: 0,
@@ -71,8 +72,8 @@ pub struct IndexReport {
     pub pattern: String,
     pub field: String,
     pub records: u64,
-    /// The records in which the field is neither missing nor null.
+    /// The number of records in which the field is neither missing nor null.
     pub values: u64,
-    /// The memory of its entries.
+    /// The memory used by the index entries, in bytes.
     pub bytes: u64,
 }

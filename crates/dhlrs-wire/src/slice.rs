@@ -1,4 +1,4 @@
-//! Slices: the pieces of attachments and checkpoints cross each link in parts that suit its speed.
+//! Slices. Each piece (chunk) of an attachment or checkpoint is split into slices whose size suits the link's speed.
 
 use dhlrs_blob::PIECE_BYTES;
 use dhlrs_codec::{as_bytes, bounded_bytes};
@@ -11,24 +11,24 @@ use crate::opaque::{FIRST_VARIANT, decode_variant, encode_variant};
 use crate::reply::Reply;
 use crate::request::Request;
 
-/// Maximum size in bytes of a message without its piece.
+/// The maximum size in bytes of a message, excluding the blob chunk in its payload.
 const HEAD_BYTES_MAX: usize = 4 << 10;
 
-/// Names a piece by its content, so that another request, link or neighbour can continue it.
+/// Identifies a blob chunk by its content, so that its transfer can resume through another request, link or neighbour.
 #[doc(hidden)]
 pub type PieceKey = [u8; 16];
 
-/// A message between two neighbours of [`THIN_LEVEL`](crate::THIN_LEVEL). It is never passed on. Its variants have the
-/// numbers from 64 on, behind those of [`Message`].
+/// A message between two neighbours that support [`THIN_LEVEL`](crate::THIN_LEVEL). It is never relayed. Its variants
+/// are numbered from 64, after the variants of [`Message`].
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SliceMessage {
-    /// A part of a piece. One [`Held`](Self::Held) answers it.
+    /// A part of a blob chunk. The receiver acknowledges each slice with a [`Held`](Self::Held).
     Slice {
-        /// `None`: the slice is the whole piece.
+        /// The key of the piece. `None`: the slice contains the whole piece.
         key: Option<PieceKey>,
         offset: usize,
-        /// In the last slice, the bytes of the message before its piece. Otherwise it is empty.
+        /// In the last slice, the bytes that precede the piece in the original message. Empty in all other slices.
         #[serde(
             serialize_with = "as_bytes",
             deserialize_with = "bounded_bytes::<_, HEAD_BYTES_MAX>"
@@ -40,7 +40,7 @@ pub enum SliceMessage {
         )]
         bytes: Vec<u8>,
     },
-    /// The offset at which the piece goes on. `None`: its message is complete.
+    /// Acknowledges a slice with the offset from which the sender should continue. `None`: the message is complete.
     Held(Option<usize>),
 }
 
@@ -51,7 +51,7 @@ impl SliceMessage {
         encode_variant(self).unwrap_or_default()
     }
 
-    /// `None`: the bytes are another message, or invalid.
+    /// Decodes a slice message. Returns `None` if the bytes are invalid or encode another type of message.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         bytes.first().filter(|kind| **kind >= FIRST_VARIANT)?;
@@ -60,7 +60,7 @@ impl SliceMessage {
 }
 
 impl Envelope {
-    /// The size of the piece with which the encoded message ends. `None`: it carries none.
+    /// Returns the size of the blob piece at the end of the encoded message, or `None` if the message carries no piece.
     #[must_use]
     pub fn piece_bytes(&self) -> Option<usize> {
         match self {

@@ -1,4 +1,4 @@
-//! What a process says of itself.
+//! The status that a process reports.
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress};
@@ -10,49 +10,49 @@ use crate::text;
 /// The state of one process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Status {
-    /// Its name.
+    /// The node name of the process.
     #[serde(with = "text")]
     pub node: NodeName,
-    /// Its key.
+    /// The public key of the process.
     pub key: PublicKey,
     /// The program's version.
     pub version: String,
-    /// The URLs at which it listens.
+    /// The URLs at which the process listens.
     pub listen: Vec<String>,
-    /// The schemes of its transports.
+    /// The URL schemes of the process's transports.
     pub transports: Vec<String>,
-    /// Its stores, by name.
+    /// The status of each store of the process.
     pub stores: Vec<StoreStatus>,
-    /// The processes it is linked with.
+    /// The directly connected processes.
     pub peers: Vec<PeerStatus>,
-    /// The names that it reaches through them.
+    /// The nodes that are reachable through the peers.
     pub routes: Vec<RouteStatus>,
-    /// Frames from outside that were refused, of every kind, since the start.
+    /// The number of incoming frames refused for any reason since startup.
     pub refused_frames: u64,
 }
 
 /// The state of one store.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoreStatus {
-    /// Its name in this process.
+    /// The store's name in this process.
     pub name: String,
     /// The kind of the store, such as `owned`.
     pub authority: String,
-    /// `open`, `opening`, or `fenced: ` and why it takes no writes.
+    /// `open`, `opening`, or `fenced: ` followed by the reason why the store rejects writes.
     pub state: String,
-    /// Its present revision.
+    /// The store's current revision.
     pub revision: Revision,
     /// The oldest revision that a watch can begin at.
     pub oldest: u64,
-    /// Its nodes, the root not counted.
+    /// The number of bag nodes, excluding the root.
     pub nodes: u64,
-    /// Whether it survives the process. Not while its log cannot be written.
+    /// Whether the store's data survives a restart of the process. `false` while the log cannot be written.
     pub durable: bool,
-    /// Open request sessions.
+    /// The number of open request sessions.
     pub sessions: u64,
-    /// Open watches.
+    /// The number of open watches.
     pub watches: u64,
-    /// Forwards that begin here.
+    /// The forwards whose source is this store.
     pub forwards: Vec<ForwardStatus>,
 }
 
@@ -61,14 +61,14 @@ pub struct StoreStatus {
 pub struct ForwardStatus {
     /// The pattern of the forwarded bag nodes.
     pub pattern: String,
-    /// Where to.
+    /// The address of the target store.
     #[serde(with = "text")]
     pub store: StoreAddress,
-    /// Every change up to this revision has been answered.
+    /// The revision up to which the target has answered every change.
     pub revision: u64,
-    /// Messages that were refused and passed over.
+    /// The number of messages that were refused and skipped.
     pub refused: u64,
-    /// `running`, or why it is not.
+    /// `running`, or the reason why the forward is not running.
     pub state: String,
 }
 
@@ -77,19 +77,19 @@ pub struct ForwardStatus {
 pub struct TopicStatus {
     /// The store's name in this process.
     pub store: String,
-    /// The nodes that it is about.
+    /// The pattern of the bag nodes that the topic covers.
     pub pattern: String,
     /// The URL of the topic.
     pub url: String,
-    /// `publish`: changes go there. `consume`: commands come from there.
+    /// `publish` if changes are sent to the topic, or `consume` if commands are read from it.
     pub used_for: String,
-    /// `running`, or why it is not.
+    /// `running`, or the reason why publishing or consuming is not running.
     pub state: String,
-    /// The newest record that was acknowledged or executed, as the topic names it. Empty if there is none.
+    /// The topic position of the newest record that was acknowledged or executed. Empty if there is no such record.
     pub position: String,
-    /// Revisions that the topic still lacks; 0 for commands.
+    /// The number of revisions not yet published. Always 0 for a consumed topic.
     pub waiting: u64,
-    /// Commands that were refused since the start.
+    /// The number of commands refused since startup.
     pub refused: u64,
 }
 
@@ -99,23 +99,23 @@ pub struct PeerStatus {
     /// The peer's name.
     #[serde(with = "text")]
     pub node: NodeName,
-    /// Its key.
+    /// The peer's public key.
     pub key: PublicKey,
     /// `connected` or `lost`.
     pub state: String,
-    /// Messages sent and not yet acknowledged.
+    /// The number of messages sent and not yet acknowledged.
     pub in_flight: u64,
 }
 
-/// One name and the way to it.
+/// The route to one node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RouteStatus {
-    /// The process.
+    /// The name of the destination process.
     #[serde(with = "text")]
     pub node: NodeName,
-    /// The neighbour that reaches it.
+    /// The neighbour that is the next hop.
     #[serde(with = "text")]
     pub via: NodeName,
-    /// Processes on the way, the neighbour included.
+    /// The number of processes on the route, including the neighbour.
     pub hops: u8,
 }

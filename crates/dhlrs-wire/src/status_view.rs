@@ -1,4 +1,5 @@
-//! The view `status` of rule stores and mirrors. It travels as a tree, whose labels are the names of these fields.
+//! The view `status` of rule stores and mirrors. The view is sent as a tree whose labels are the field names of the
+//! structs in this module.
 
 use std::fmt;
 
@@ -7,15 +8,15 @@ use serde::{Deserialize, Serialize};
 /// The name of the view, for [`ReadTree::Reduced`](crate::ReadTree::Reduced).
 pub const STATUS: &str = "status";
 
-/// The summary of a view.
+/// The overall health of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HealthGrade {
     /// The store has no problem.
     Healthy,
-    /// The store does a part of its work.
+    /// The store is only partly working.
     Degraded,
-    /// The store does none of its work.
+    /// The store is not working at all.
     Failed,
 }
 
@@ -28,160 +29,161 @@ impl fmt::Display for HealthGrade {
 /// The status of a mirror. Counts begin at the start of the process.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct MirrorView {
-    /// The summary.
+    /// The overall health of the mirror.
     pub health: HealthGrade,
-    /// Which address answers.
+    /// Which of the source's addresses is responding.
     pub link: MirrorLink,
-    /// The store that the mirror asks now.
+    /// The address of the source store that the mirror is currently polling.
     pub address: String,
-    /// The copied part of the original.
+    /// The path of the mirrored subtree in the source.
     pub path: String,
-    /// The last failure, even if it is over. `None`: there was none.
+    /// The most recent error, if any. Kept even after the mirror has recovered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
-    /// The revision of the original that the mirror equals. `None`: it needs a full copy.
+    /// The revision of the source that the mirror reflects. `None`: the mirror needs a full copy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<u64>,
-    /// Time since the mirror was known to be up to date. `None`: it is incomplete.
+    /// The time in ms since the mirror was last known to be up to date. `None`: the mirror is incomplete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub age_ms: Option<u64>,
-    /// The age of the last differences when they were published. `None`: there were none.
+    /// The age in ms of the latest changes when they became visible in the mirror. `None`: there have been no changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lag_ms: Option<u64>,
-    /// Answers of the original.
+    /// The number of answers received from the source.
     pub answers: u64,
-    /// Answers that were full copies.
+    /// The number of answers that were full copies.
     pub full_copies: u64,
-    /// Rows in all answers.
+    /// The total number of rows received.
     pub rows: u64,
-    /// Times that the original stopped answering.
+    /// The number of times that the source stopped answering.
     pub outages: u64,
-    /// The duration of the last outage. `None`: none has ended.
+    /// The duration of the last outage, in ms. `None`: no outage has ended yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outage_ms: Option<u64>,
-    /// The part of the last outage after its last failure. `None`: none has ended.
+    /// The time in ms from the final failure of the last outage until recovery. `None`: no outage has ended yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery_ms: Option<u64>,
 }
 
-/// Which address of a mirror answers.
+/// Which of a mirror's source addresses is responding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MirrorLink {
-    /// The first address.
+    /// The first address is responding.
     Connected,
-    /// A fallback address.
+    /// A fallback address is responding.
     Degraded,
-    /// No address.
+    /// No address is responding.
     Disconnected,
 }
 
 /// The status of a rule store.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RulesView {
-    /// The summary.
+    /// The overall health of the rule store.
     pub health: HealthGrade,
     /// Whether this process executes the reactions.
     pub reacts: bool,
-    /// The option `reacts`. `None`: it is not set, or this process reacts.
+    /// The value of the option `reacts`. `None`: the option is not set, or this process executes the reactions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reacts_at: Option<String>,
-    /// The name of this process. `None` without `reacts_at`.
+    /// The name of this process. Present only if `reacts_at` is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// The reasons for a degraded health, beside halted rules.
+    /// The reasons why the health is degraded, other than rules suspended by the rate limit.
     #[serde(default)]
     pub problems: Vec<String>,
-    /// Layouts that are valid, but probably wrong. They do not affect the health.
+    /// Warnings about set-ups that are valid, but probably wrong. They do not affect the health.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
-    /// Whether calls wait for a replica that catches up.
+    /// Whether calls are delayed until a replica has caught up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub catching_up: bool,
-    /// Evaluations that have failed.
+    /// The number of evaluations that have failed.
     #[serde(default)]
     pub faults: u64,
-    /// Values whose type does not match.
+    /// The type mismatches that the rules have encountered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub misfits: Vec<MismatchView>,
     /// The revision of each store that the rules read.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "by_name")]
     pub sources: Vec<(String, u64)>,
-    /// The age in ms of each source that has one.
+    /// The age in ms of the data of each source store that reports an age.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "by_name")]
     pub ages: Vec<(String, u64)>,
-    /// The functions that were called.
+    /// The call statistics of each function that was called.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "by_name")]
     pub functions: Vec<(String, FunctionView)>,
-    /// All rules.
+    /// The status of each rule.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "by_name")]
     pub rules: Vec<(String, RuleView)>,
 }
 
-/// The type mismatches at one place of the rules.
+/// The type mismatches of one field or expression in the rules.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct MismatchView {
     /// The field or expression.
     pub place: String,
     /// The number of mismatches.
     pub count: u64,
-    /// One mismatch, for people.
+    /// A human-readable example of a mismatch.
     pub example: String,
 }
 
 /// The calls of one function.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct FunctionView {
-    /// All calls.
+    /// The total number of calls.
     pub calls: u64,
-    /// Calls that have failed.
+    /// The number of failed calls.
     pub failures: u64,
     /// The duration of the last call.
     pub last_ms: u64,
     /// The duration of the longest call.
     pub max_ms: u64,
-    /// The durations of all calls together.
+    /// The total duration of all calls, in ms.
     #[serde(default)]
     pub total_ms: u64,
 }
 
-/// The status of one rule. The counts are `None` if it has no reaction.
+/// The status of one rule. The counts are `None` if the rule has no reaction.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RuleView {
-    /// Present matches.
+    /// The number of current matches.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub matches: Option<u64>,
-    /// Matches that wait for their reaction.
+    /// The number of matches that are waiting to react.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub due: Option<u64>,
-    /// Calls that wait to be delivered.
+    /// The number of calls that are waiting to be delivered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pending: Option<u64>,
-    /// Calls that were given up.
+    /// The number of calls that were abandoned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed: Option<u64>,
-    /// Matches that a write of this rule made.
+    /// The number of matches that triggered no reaction because they were caused by this rule's own write.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loops_cut: Option<u64>,
     /// The last failure of a reaction. `None`: there was none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
-    /// Whether the rule works.
+    /// Whether the rule is running, has its reactions suspended by the rate limit (halted), or is not evaluated
+    /// (stopped).
     pub state: RuleState,
-    /// Why the rule is halted or stopped. `None`: it runs.
+    /// Why the rule's reactions are suspended, or why the rule is not evaluated. `None`: the rule is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
 
-/// Whether a rule works.
+/// Whether a rule is running, has its reactions suspended by the rate limit, or is not evaluated at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RuleState {
-    /// It concludes and reacts.
+    /// The rule derives conclusions and reacts.
     Runs,
-    /// It concludes, and its rate limit holds its reactions back.
+    /// The rule still derives conclusions, but its reactions are suspended because it exceeded the rate limit.
     Halted,
-    /// It is not evaluated.
+    /// The rule is not evaluated.
     Stopped,
 }
 
@@ -191,7 +193,7 @@ impl fmt::Display for RuleState {
     }
 }
 
-/// A list of pairs as a map that keeps their order.
+/// Serializes a list of pairs as a map, preserving their order.
 mod by_name {
     use std::fmt;
 

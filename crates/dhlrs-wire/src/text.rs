@@ -1,5 +1,4 @@
-//! Paths, patterns and names travel as their printed text and are parsed on the way in, so a value
-//! that came off the wire is as valid as one that was typed.
+//! Paths, patterns and names are sent as text and parsed on receipt, so they get the same validation as user input.
 
 use std::fmt::Display;
 use std::str::FromStr;
@@ -16,12 +15,12 @@ where
     T: FromStr<Err: Display>,
     D: Deserializer<'de>,
 {
-    // Borrowed first: the parsers check lengths before they copy.
+    // Borrow the string, so that the parsers can check its length before copying it.
     let text = <&str>::deserialize(from)?;
     text.parse().map_err(Error::custom)
 }
 
-/// The same for a value that may be absent.
+/// Serializes an optional value as text.
 pub(crate) mod option {
     use super::{Deserialize, Deserializer, Display, Error, FromStr, Serializer};
 

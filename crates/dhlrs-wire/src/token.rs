@@ -1,4 +1,4 @@
-//! Tokens, with which a client that moves between replicas reads no older state than before.
+//! Consistency tokens, which give monotonic reads to a client that moves between replicas.
 
 use core::fmt;
 use core::str::FromStr;
@@ -8,11 +8,11 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use dhlrs_bag::VALUE_BYTES_MAX;
 use dhlrs_feed::{FeedEnd, FeedId, StoreId};
 
-/// The first byte of a token. With it, the text never begins with `-`.
+/// The first byte of a token. This value ensures that the printed token never begins with `-`.
 const FORMAT: u8 = 1;
 
-/// The events that one replica had reduced at one moment. It prints as URL-safe base64, about 110 characters for each feed
-/// that it names.
+/// A consistency token: identifies the events that a replica had applied at one moment. The token prints as URL-safe
+/// base64, about 110 characters per feed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
     // Invariant: the encoding of `FORMAT` and the other fields, at most `VALUE_BYTES_MAX` long.
@@ -21,13 +21,14 @@ pub struct Token {
     ends: Vec<(FeedId, FeedEnd)>,
 }
 
-/// The text is no [`Token`].
+/// The string is not a valid [`Token`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ParseTokenError;
 
 impl Token {
-    /// The token of these ends of feeds. `None`: it would exceed the limit of a value, at about 3,000 feeds.
+    /// Creates a token from feed positions. Returns `None` if the token would exceed the size limit of a value, which
+    /// happens at about 3,000 feeds.
     #[doc(hidden)]
     #[must_use]
     pub fn new(store: StoreId, ends: Vec<(FeedId, FeedEnd)>) -> Option<Self> {
@@ -39,7 +40,7 @@ impl Token {
     ///
     /// # Errors
     ///
-    /// When the bytes are no token.
+    /// The bytes are not a valid token.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, ParseTokenError> {
         match dhlrs_codec::decode(bytes, VALUE_BYTES_MAX) {
             Ok((FORMAT, store, ends)) => Self::new(store, ends).ok_or(ParseTokenError),
@@ -59,7 +60,8 @@ impl Token {
         self.store
     }
 
-    /// The last events of the feeds. A replica that has reduced these has reduced all events of the token.
+    /// Returns the token's position in each feed. A replica has reached the token once it has applied the events at
+    /// these positions.
     #[must_use]
     pub fn ends(&self) -> &[(FeedId, FeedEnd)] {
         &self.ends
@@ -83,7 +85,7 @@ impl FromStr for Token {
 
 impl fmt::Display for ParseTokenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("not a token of a replicated store, or only a part of one")
+        f.write_str("invalid or incomplete token of a replicated store")
     }
 }
 

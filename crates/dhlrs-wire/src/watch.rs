@@ -1,4 +1,4 @@
-//! Watches: a stream of changes with credit, across any number of processes.
+//! Watches: streams of changes with credit-based flow control, which can be relayed through other processes.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::read::Selection;
 use crate::revision::{Revision, RevisionFrom};
 use crate::text;
 
-/// The kinds of change that a subscriber asked for; all of them where none is named.
+/// The kinds of change that a subscriber wants. An empty set means all kinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kinds(pub BTreeSet<ChangeKind>);
 
@@ -25,31 +25,31 @@ impl Kinds {
 /// Asks for a stream of changes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Watch {
-    /// The bag nodes to watch. A path takes everything below it too and need not exist yet; a `#` step in it binds to a node
-    /// once, when the watch begins.
+    /// The bag nodes to watch. A path includes all descendants, and need not exist yet. A `#` step in the path is
+    /// resolved to a node once, when the watch begins.
     pub selection: Selection,
-    /// The first revision to deliver; `None` begins after the present one.
+    /// The first revision to deliver; `None` begins after the current revision.
     pub from: Option<RevisionFrom>,
-    /// Which changes.
+    /// The kinds of change to deliver.
     pub kinds: Kinds,
-    /// How many changes the watcher has room for at once.
+    /// The initial flow-control credit: the number of changes that the watcher can buffer.
     pub credit: u32,
-    /// The bag node to which an earlier stream was bound, so that a stream that resumes after a lost link binds to it again.
-    /// If the bag node was removed meanwhile, the stream reports the removal.
+    /// When a stream resumes after a lost link, the id of the bag node that it was watching. The new stream watches the
+    /// same node. If the node was removed meanwhile, the stream reports the removal.
     pub node: Option<NodeId>,
 }
 
-/// One piece of a watch's stream.
+/// One item of a watch stream.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Delivery {
     /// Changes of one revision, or a part of them.
     Changes(WatchedChanges),
-    /// The window of kept changes has passed the watcher by this many revisions. The stream goes on
-    /// at the oldest one kept.
+    /// The watcher has fallen this many revisions behind the replay window. The stream resumes at the oldest retained
+    /// revision.
     Lagged {
         /// How many revisions are lost to this stream.
         revisions: u64,
-        /// Where the stream goes on.
+        /// The revision at which the stream resumes.
         next: u64,
     },
     /// The stream is over: the store was closed, or its incarnation ended.
@@ -59,15 +59,15 @@ pub enum Delivery {
 /// The changes of one revision that a watcher asked for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WatchedChanges {
-    /// The revision. A resolved value carries the present one and makes none.
+    /// The revision of the changes. A change of a resolved value creates no revision, and carries the current one.
     pub revision: Revision,
     /// Reason, origin, message and cause of the change.
     pub meta: Meta,
-    /// The changes came from one transaction.
+    /// Whether the changes came from one transaction.
     pub transaction: bool,
-    /// In the order in which they were made.
+    /// The changes, in the order in which they were made.
     pub changes: Vec<WatchedChange>,
-    /// More changes of the same revision follow in the next piece.
+    /// Whether more changes of this revision follow in the next delivery.
     pub more: bool,
 }
 
@@ -76,27 +76,27 @@ pub struct WatchedChanges {
 pub struct WatchedChange {
     /// The kind of the change.
     pub kind: ChangeKind,
-    /// Where; for a move or a rename the new place.
+    /// The path of the changed bag node. For a move or a rename, the new path.
     #[serde(with = "text")]
     pub path: Path<'static>,
-    /// The place before a move or a rename.
+    /// The path before a move or a rename.
     #[serde(with = "text::option")]
     pub old_path: Option<Path<'static>>,
-    /// The value before.
+    /// The value before the change.
     pub old: Shown,
-    /// The value after.
+    /// The value after the change.
     pub new: Shown,
     /// Attributes that changed.
     pub attributes: Vec<AttributeChange>,
-    /// The place among the siblings.
+    /// The bag node's index among its siblings.
     pub index: Option<u64>,
-    /// A bag that came to be because something below it was set; its reason is `autocreate`.
+    /// Whether the bag was created implicitly by a set below it. Its reason is `autocreate`.
     pub autocreated: bool,
 }
 
 impl WatchedChanges {
-    /// The reason of one of these changes: `autocreate` for a bag that was created as the parent of another bag node, else
-    /// the writer's reason.
+    /// Returns the reason for `change`. This is `autocreate` for an automatically created parent bag, and otherwise the
+    /// reason that the writer gave.
     #[must_use]
     pub fn reason<'a>(&'a self, change: &'a WatchedChange) -> Option<&'a str> {
         if change.autocreated {

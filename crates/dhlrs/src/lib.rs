@@ -8,7 +8,7 @@
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! // Two processes in one: the first has a store, the second reaches it over a socket.
+//! // Two nodes in one program: the first owns a store, and the second accesses it over a socket.
 //! let shop = Node::builder("shop/main".parse()?)
 //!     .store(StoreOptions::owned("orders"))
 //!     .listen("ws://127.0.0.1:0")
@@ -31,11 +31,17 @@
 //! # }
 //! ```
 //!
-//! Transports come as features: `websocket` and `tcp` are on by default, and `nats`, `redis` and `kafka` add links and topics
-//! over brokers. `reticulum` adds links over a radio mesh, and `meshlog` the bridge to meshlogd. `resolver-io` adds the
-//! resolvers that read files and ask servers. `cluster` adds strong stores, with maps, locks, queues, topics and actors.
-//! `files` adds import, export, backup and restore, and `yaml` and `toml` these formats. The parts are crates of their own,
-//! here as modules.
+//! Cargo features select the transports and optional parts:
+//!
+//! - `websocket` and `tcp` are enabled by default.
+//! - `nats`, `redis` and `kafka` add links and topics over those brokers.
+//! - `reticulum` adds links over a radio mesh, and `meshlog` adds the bridge to meshlogd.
+//! - `resolver-io` adds the resolvers that read files and query servers.
+//! - `cluster` adds strong (linearizable) stores on Raft, with maps, locks, queues, topics and
+//!   actors.
+//! - `files` adds import, export, backup and restore. `yaml` and `toml` add those file formats.
+//!
+//! Each part is a separate crate, re-exported here as a module.
 
 #[cfg(feature = "cluster")]
 pub use dhlrs_cluster as cluster;
@@ -78,7 +84,7 @@ pub use dhlrs_node::{
     Appended, Attached, BlobHash, BlobId, BoundPolicy, DefinitionError, DefinitionErrorKind,
     DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow, FollowedSearch,
     ForwardMode, FoundConflict, FromValue, FunctionCall, FunctionError, FunctionOptions, Hit,
-    HitStream, Hits, Identity, Inputs, IntoPath, IntoSelection, IntoSubscription, Node,
+    HitStream, Hits, Identity, Inputs, IntoPath, IntoSelection, IntoSubscription, Listing, Node,
     NodeBuilder, NodeError, NodeErrorKind, NodeHandle, PublicKey, Reading, Removed, RowStream,
     StoreHandle, StoreLimits, StoreLock, StoreOptions, SyncError, SyncErrorKind, SyncObstacle,
     SyncProgress, Synced, Watch, WatchEvent, join,

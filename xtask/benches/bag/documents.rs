@@ -39,7 +39,7 @@ impl Documents {
         }
     }
 
-    /// One turn of each. What the first round measures does not count: it warms up.
+    /// Runs each measurement once. The first round is a warm-up and is discarded.
     pub(crate) fn round(&mut self, round: i64) {
         let (bag, limits, leaves) = (&self.bag, ReadLimits::default(), self.leaves);
         let mut sound = true;
@@ -73,7 +73,7 @@ impl Documents {
         }
     }
 
-    // What comes out is looked at outside of the time.
+    // The result is checked outside the timed section.
     fn timed(
         leaves: usize,
         reads: &mut impl FnMut(Option<Bag>),

@@ -1,4 +1,4 @@
-//! What the measures are held against: the least that does the same work, and nothing else.
+//! The baseline: a minimal implementation of the same work.
 
 use std::hash::BuildHasherDefault;
 
@@ -118,7 +118,7 @@ impl Linked {
         self.nodes.len() - 1
     }
 
-    /// Writes a value, then climbs to the root and calls whoever listens on the way.
+    /// Writes a value, then climbs to the root and calls the listeners on the way.
     pub(crate) fn update(&mut self, path: &str, value: i64) -> Option<()> {
         let mut at = 0;
         for step in path.split('.') {

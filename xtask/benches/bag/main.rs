@@ -1,4 +1,4 @@
-//! What the operations of a bag take, beside the least that does the same work.
+//! The cost of bag operations, compared with a minimal baseline.
 //!
 //! `cargo xtask bench bag [--rounds N] [--json]`. All contestants take turns within each round, and
 //! the best round of each counts: what else the machine does can only add to that. The run fails by a time that misses its aim
@@ -57,7 +57,7 @@ fn main() -> Result<ExitCode, String> {
     measures.push(memory());
     measures.push(readers::calls()?);
     measures.extend(documents.into_measures());
-    // Whatever else a tree is measured by: add its measures here.
+    // Add further measurements of a tree here.
     let peer = peer::measure(&mut measures);
     let subscribed = measures.iter().find(|own| own.name() == tree::SUBSCRIBED);
     let beside_peer = subscribed.and_then(|own| {

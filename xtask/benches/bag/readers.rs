@@ -1,4 +1,4 @@
-//! Many readers of one value that nobody has yet.
+//! Many readers of one value that is not resolved yet.
 
 use dhlrs_bag::{Attributes, Content, Name, NodeId, ResolverRef};
 use dhlrs_clock::Time;
@@ -38,7 +38,7 @@ pub(crate) fn calls() -> Result<Measure, String> {
     }
     let mut calls = 0;
     let mut answers = 0;
-    // Whatever was started is released, until nothing starts any more.
+    // Complete each started call, until no new one starts.
     while !outputs.is_empty() {
         for output in std::mem::take(&mut outputs) {
             match output {

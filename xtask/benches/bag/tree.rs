@@ -16,7 +16,7 @@ pub(crate) const SUBSCRIBED: &str = "update, one subscriber at the root";
 const FLOOR: &str = "nested IndexMap";
 const PATTERNS: usize = 10_000;
 
-/// What all the measures work on.
+/// The trees that all measurements use.
 pub(crate) struct Trees {
     ordered: Vec<String>,
     random: Vec<String>,
@@ -85,14 +85,14 @@ impl Trees {
         self.measures
     }
 
-    /// One turn of each. What the first round measures does not count: it warms up.
+    /// Runs each measurement once. The first round is a warm-up and is discarded.
     pub(crate) fn round(&mut self, round: i64) {
         self.rounds += 1;
         let count = self.ordered.len();
         let (ordered, random) = (&self.ordered, &self.random);
         let parsed: Vec<Path<'_>> = random.iter().filter_map(|p| Path::parse(p).ok()).collect();
         let (bag, nested) = (&mut self.bag, &mut self.nested);
-        // Never what was there before: that would be no change, and nobody would be told.
+        // Always write a new value: an unchanged value would notify no subscriber.
         let written = |at: usize| (round + 1) * 1_000_000 + at as i64;
         let figures = [
             (

@@ -34,7 +34,7 @@ use dhlrs_transport_redis::RedisTransport;
 use options::options;
 use replicas::Neighbour;
 
-/// What may go wrong here, none of which anybody can do something about but read it.
+/// Any error of this benchmark. Errors are only printed.
 type Wrong = Box<dyn Error + Send + Sync>;
 
 /// Each takes some seconds, and the broker's share of the machine differs from one to the next.
@@ -172,7 +172,7 @@ async fn topic(url: &str) -> Result<Box<dyn Topic>, Wrong> {
     }
 }
 
-/// What reaches the topics of a URL.
+/// The transport for the topics of a URL.
 fn transport(url: &str) -> Box<dyn Transport> {
     match url.split(':').next() {
         Some("nats") => Box::new(NatsTransport::new()),

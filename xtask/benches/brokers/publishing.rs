@@ -39,7 +39,7 @@ pub(crate) async fn records_a_s(server: &Server, url: &str, topic: &str) -> Resu
     main.set("orders.last", 1_i64).await?;
     let begun = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?;
     server.resume()?;
-    // The broker's own time of the last record counts, not when somebody looks.
+    // Use the broker's timestamp of the last record, not the time at which it is read.
     let mut last_ms = 0;
     loop {
         let newest = opened.newest().await?;

@@ -74,7 +74,7 @@ pub(crate) async fn fill(topic: &str) -> Result<(), Wrong> {
     Ok(())
 }
 
-/// The seconds that a new replica takes from a topic, while nobody else is there.
+/// The seconds that a new replica needs to catch up from a topic, with no other replica online.
 pub(crate) async fn from_topic(topic: &str) -> Result<f64, Wrong> {
     let folder = tempfile::tempdir()?;
     let begun = Instant::now();

@@ -1,4 +1,4 @@
-//! What a set in a replicated store takes, its event and its reduction, beside the least that does the same.
+//! The cost of a set in a replicated store, including its event and reduction, compared with a minimal baseline.
 //!
 //! `cargo xtask bench feed [--rounds N] [--json] [--stores | --adds]`. Sets of 10,000 paths in random order, each there before; then a
 //! million of them, and how a process opens them again; then whole stores of up to a million bag nodes. Ours, the floor

@@ -5,7 +5,7 @@ use crate::peers::{Figures, PEERS};
 /// By this factor a time may miss its aim before the run fails.
 const TOLERANCE: f64 = 1.2;
 
-/// What is measured, the least of all rounds.
+/// One measurement: the minimum over all rounds.
 pub(crate) struct Measure {
     name: &'static str,
     unit: Unit,

@@ -31,7 +31,7 @@ pub(crate) struct Opened {
     pub(crate) opened_ns: f64,
 }
 
-/// What it came to.
+/// The results.
 pub(crate) struct Million {
     /// Microseconds to verify and reduce an event, up to so many of them.
     pub(crate) event_us: [(usize, f64); 3],

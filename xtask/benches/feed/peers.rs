@@ -1,4 +1,4 @@
-//! What others take for the same: loro, yrs and automerge, in the program `bench/` of this repository.
+//! The same work in loro, yrs and automerge, measured by the program `bench/` of this repository.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -7,10 +7,10 @@ use std::process::{ChildStdin, ChildStdout, Command, Stdio};
 
 use dhlrs_process_testkit::ChildProcess;
 
-/// What builds them, or says why it cannot.
+/// The command that builds the comparison program.
 const BUILD: &str = "cargo build --release --manifest-path bench/Cargo.toml";
 
-/// Who they are, as the program calls them.
+/// The libraries, as the comparison program names them.
 pub(crate) const PEERS: [&str; 3] = ["loro", "yrs", "automerge"];
 
 /// The least that each peer took, by measure: nanoseconds or bytes.
@@ -58,7 +58,7 @@ impl Peers {
         })
     }
 
-    /// What they took, now that nothing more is asked.
+    /// Finishes the comparison and returns its figures.
     pub(crate) fn into_figures(self) -> Figures {
         self.figures
     }

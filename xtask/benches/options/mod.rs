@@ -1,4 +1,4 @@
-//! What the benches can be told.
+//! Command-line options of the benchmarks.
 
 use std::fmt::Display;
 use std::str::FromStr;

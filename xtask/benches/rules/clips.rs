@@ -17,7 +17,7 @@ const REACTIONS_MAX: u64 = 10_000_000;
 /// A fact: its type, and its fields by name.
 pub(crate) type Fact = (&'static str, Vec<(&'static str, Value)>);
 
-/// What a program did in CLIPS.
+/// The result of running a program in CLIPS.
 pub(crate) struct Peer {
     /// How often its rules reacted, apart from conclusions.
     reactions: u64,
@@ -129,7 +129,7 @@ pub(crate) fn python() -> Result<PathBuf, Wrong> {
     Ok(python)
 }
 
-/// Everybody likes the first hobby, so that each seating can go on.
+/// Every guest likes the first hobby, so that each seating can be continued.
 fn guests_of(count: i64) -> Vec<Fact> {
     let mut facts = Vec::new();
     for guest in 0..count {

@@ -2,8 +2,8 @@
 //!
 //! The memory that three rules over a shop take, here and there.
 //!
-//! What an update of a store costs until the rules that follow it are at rest: for ten times the data, and beside a program that
-//! was written for it.
+//! The cost of a store update until its rules have settled: with ten times the data, and compared with a purpose-built
+//! program.
 //!
 //! `cargo xtask bench rules [--rounds N] [--json]`. N orders of N/10 customers, and three rules: large open orders of gold
 //! customers who are not blocked, customers without an open order, and customers whose open orders exceed a limit in sum. Of
@@ -42,7 +42,7 @@ use options::options;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// What may go wrong here, none of which anybody can do something about but read it.
+/// Any error of this benchmark. Errors are only printed.
 type Wrong = Box<dyn Error>;
 
 const ROUNDS: usize = 6;

@@ -32,7 +32,7 @@ pub(crate) fn bytes(python: &Path, orders: usize) -> Result<(f64, f64), Wrong> {
     Ok((each(bytes), each(peer.bytes)))
 }
 
-/// What the process that measures prints: the bytes, and the number of conclusions. `None`: this is another process.
+/// The output of the measuring process: the bytes, and the number of conclusions. `None`: this is not the measuring process.
 pub(crate) fn measured() -> Result<Option<String>, Wrong> {
     let mut arguments = env::args().skip_while(|argument| argument != ARGUMENT);
     let Some(orders) = arguments.nth(1) else {

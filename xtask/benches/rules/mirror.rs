@@ -1,4 +1,4 @@
-//! What one change costs a mirror and its original, without a link or a disk.
+//! The cost of one change to a mirror and its source, without a link or a disk.
 
 use dhlrs_bag::{Edit, GuardedEdit, MsgId};
 use dhlrs_clock::{Stamp, Time};

@@ -116,7 +116,7 @@ impl Stores {
 }
 
 impl Update {
-    /// What the update writes to the shop: this field, or all without one.
+    /// The edits that the update makes to the shop: this field, or all fields if none is given.
     pub(crate) fn edits(&self, field: &str) -> Result<Vec<GuardedEdit>, Wrong> {
         let fields = self.fields().into_iter();
         let fields = fields.filter(|(path, _)| path.ends_with(field));

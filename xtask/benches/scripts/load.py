@@ -12,7 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
-Call = Literal["put", "get"]
+Call = Literal["put", "get", "lock"]
 
 KEYS = 100
 SILENCE_S_MAX = 30
@@ -88,14 +88,7 @@ class EtcdConnection(Connection):
     def __init__(self, port: int, call: Call, clients: int) -> None:
         super().__init__(port, call, clients)
         method = b"Put" if call == "put" else b"Range"
-        headers = {
-            b":method": b"POST",
-            b":scheme": b"http",
-            b":authority": b"localhost",
-            b":path": b"/etcdserverpb.KV/" + method,
-            b"content-type": b"application/grpc",
-            b"te": b"trailers",
-        }
+        headers = grpc_headers(b"/etcdserverpb.KV/" + method)
         # The first request enters its headers in the table of HPACK, from index 62 on.
         literal = b"".join(b"\x40" + sized(n) + sized(v) for n, v in headers.items())
         indexed = bytes(0x80 + 62 + at for at in reversed(range(len(headers))))
@@ -109,18 +102,22 @@ class EtcdConnection(Connection):
         ]
 
     def send(self, calls: int) -> None:
-        for stream in itertools.islice(self.streams, calls):
+        for _ in range(calls):
             key, value = next_entry()
             # The fields 1 and 2, in Protocol Buffers.
             message = b"\x0a" + sized(key)
             if self.call == "put":
                 message += b"\x12" + sized(value)
-            body = struct.pack(">BI", 0, len(message)) + message
-            self.unsent.append(frame(HEADERS, END_HEADERS, stream, next(self.headers)))
-            self.unsent.append(frame(DATA, END_STREAM, stream, body))
+            self.begin(next(self.headers), message)
         if self.unsent:
             self.socket.sendall(b"".join(self.unsent))
             self.unsent.clear()
+
+    def begin(self, headers: bytes, message: bytes) -> None:
+        stream = next(self.streams)
+        body = struct.pack(">BI", 0, len(message)) + message
+        self.unsent.append(frame(HEADERS, END_HEADERS, stream, headers))
+        self.unsent.append(frame(DATA, END_STREAM, stream, body))
 
     def take_answers(self) -> int:
         answers = at = 0
@@ -145,6 +142,17 @@ class EtcdConnection(Connection):
                 raise ConnectionError("etcd has broken off a call")
         self.unread = self.unread[at:]
         return answers
+
+
+def grpc_headers(path: bytes) -> dict[bytes, bytes]:
+    return {
+        b":method": b"POST",
+        b":scheme": b"http",
+        b":authority": b"localhost",
+        b":path": path,
+        b"content-type": b"application/grpc",
+        b"te": b"trailers",
+    }
 
 
 def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:

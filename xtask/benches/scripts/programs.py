@@ -28,6 +28,7 @@ class Row(NamedTuple):
 
 
 ROWS = [Row("put", 1, 1), Row("put", 64, 1.5), Row("get", 1, 1), Row("get", 64, 2)]
+HANDOVER = Row("lock", 50, 1)
 
 
 class Speed(NamedTuple):
@@ -98,7 +99,7 @@ def main(stack: ExitStack) -> bool:
         rows = ROWS
     else:
         other = start_etcd(stack, folder / "other")
-        rows = ROWS + [row._replace(is_at_leader=True) for row in ROWS]
+        rows = ROWS + [row._replace(is_at_leader=True) for row in ROWS] + [HANDOVER]
     for side in (own, other):
         # This writes each key.
         measure(side, Row("put", KEYS, 0), options.seconds)

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from load import Call, Connection, EtcdConnection, HttpConnection
 from processes import free_port, spawn
+from waiters import TTL_S, EtcdWaiter, HttpWaiter
 
 MEMBERS = 3
 START_S_MAX = 60
@@ -50,14 +51,16 @@ def start_dhlrs(
     ready = [next(iter(node.stdout or []), "") for node in nodes]
     if not all(ready):
         raise ChildProcessError(f"{command} fails")
-    bag = f"{api}/{'web' if is_cluster else 'main'}/m"
+    store = f"{api}/{'web' if is_cluster else 'main'}"
 
     def leads(port: int) -> bool:
         name = ready[ports.index(port)].split()[1]
         return f'"leader":"{name}"' in fetch(port, "GET", "/status")
 
     def connect(clients: list[int], call: Call) -> list[Connection]:
-        return [HttpConnection(port, call, bag) for port in clients]
+        if call == "lock":
+            return [HttpWaiter(port, store) for port in clients]
+        return [HttpConnection(port, call, f"{store}/m") for port in clients]
 
     return Servers([node.pid for node in nodes], ports, leads, connect)
 
@@ -87,11 +90,18 @@ def start_etcd(stack: ExitStack, folder: Path) -> Servers:
         return "leader" in status and status["leader"] == status["header"]["member_id"]
 
     def connect(clients: list[int], call: Call) -> list[Connection]:
+        if call == "lock":
+            return [EtcdWaiter(port, new_lease(port)) for port in clients]
         return [EtcdConnection(port, call, n) for port, n in Counter(clients).items()]
 
     servers = Servers([member.pid for member in members], ports, leads, connect)
     servers.leader()
     return servers
+
+
+def new_lease(port: int) -> int:
+    granted = fetch(port, "POST", "/v3/lease/grant", json.dumps({"TTL": TTL_S}))
+    return int(json.loads(granted)["ID"])
 
 
 def distinct_ports(servers: int) -> tuple[list[int], list[int]]:
@@ -102,7 +112,7 @@ def distinct_ports(servers: int) -> tuple[list[int], list[int]]:
     return sorted(ports)[:servers], sorted(ports)[servers:]
 
 
-def fetch(port: int, method: str, path: str) -> str:
+def fetch(port: int, method: str, path: str, body: str | None = None) -> str:
     with closing(HTTPConnection("127.0.0.1", port, timeout=5)) as connection:
-        connection.request(method, path)
+        connection.request(method, path, body)
         return connection.getresponse().read().decode()

@@ -1,4 +1,4 @@
-//! `dhlrs-bindgen MODULE FOLDER` writes `engine.js` and `engine_bg.wasm` into the folder.
+//! `dhlrs-bindgen MODULE FOLDER` writes `engine.js` and `engine_bg.wasm` into the directory.
 
 #![forbid(unsafe_code)]
 

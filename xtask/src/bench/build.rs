@@ -1,4 +1,4 @@
-//! `cargo xtask bench build`: the processor time that a newcomer's first `cargo demo` takes.
+//! `cargo xtask bench build`: the CPU time that a newcomer's first `cargo demo` takes.
 
 use std::fs;
 
@@ -30,7 +30,7 @@ pub(super) fn run(workspace: &Workspace) -> Result<bool, XtaskError> {
     Ok(minutes <= MINUTES_MAX * TOLERANCE)
 }
 
-/// The processor time of all child processes that have ended.
+/// The CPU time of all child processes that have ended.
 fn minutes_of_children() -> Result<f64, XtaskError> {
     let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
     // `cutime` and `cstime` are the 14th and 15th field after the program's name.

@@ -1,7 +1,7 @@
 //! The content of the archive as a Debian package.
 
 use std::{
-    fs,
+    env, fs,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -14,6 +14,9 @@ use crate::{
     workspace::{make_parent, output},
 };
 
+/// The templates and maintainer scripts in the repository.
+pub(super) const SOURCES: &str = "packaging/debian";
+const MAN: &str = "usr/share/man";
 const DOCS: &str = "usr/share/doc/dhlrs";
 const PROGRAM: &str = "usr/bin/dhlrs";
 /// The files of the archive that are also installed outside of [`DOCS`].
@@ -41,28 +44,40 @@ pub(crate) fn has_tools() -> bool {
     find_program("dpkg-shlibdeps").is_some()
 }
 
-/// Moves `content` into a package in the folder `out`.
+/// Moves `content` into a package in the directory `out`.
 pub(super) fn pack(
     workspace: &Workspace,
     content: &Path,
     scratch: &Path,
     out: &Path,
 ) -> Result<PathBuf, XtaskError> {
-    let (root, sources) = (
-        scratch.join("root"),
-        workspace.root().join("packaging/debian"),
-    );
+    let root = scratch.join("root");
+    let sources = workspace.root().join(SOURCES);
     for (file, place) in PLACES {
         copy(&content.join(file), &root.join(place))?;
     }
     copy(&sources.join("copyright"), &content.join("copyright"))?;
     rename(&content.join("dhlrs"), &root.join(PROGRAM))?;
+    rename(&content.join("man"), &root.join(MAN))?;
     rename(content, &root.join(DOCS))?;
+    let maintainer = maintainer();
+    let changelog = workspace
+        .read(&sources.join("changelog"))?
+        .replace("@VERSION@", VERSION)
+        .replace("@MAINTAINER@", &maintainer)
+        .replace("@DATE@", output(Command::new("date").arg("-uR"))?.trim());
+    let changelog_file = root.join(DOCS).join("changelog");
+    workspace.write(&changelog_file, &changelog)?;
+    output(
+        Command::new("gzip")
+            .arg("-9nr")
+            .args([changelog_file, root.join(MAN)]),
+    )?;
     for file in ["conffiles", "postinst", "prerm", "postrm"] {
         copy(&sources.join(file), &root.join("DEBIAN").join(file))?;
     }
 
-    // The tool runs only beside such a file.
+    // `dpkg-shlibdeps` requires this file to exist.
     workspace.write(&scratch.join("debian/control"), "")?;
     let libraries = output(
         Command::new("dpkg-shlibdeps")
@@ -75,6 +90,7 @@ pub(super) fn pack(
     let control = workspace
         .read(&sources.join("control"))?
         .replace("@VERSION@", VERSION)
+        .replace("@MAINTAINER@", maintainer.trim_end_matches(" <>"))
         .replace("@ARCHITECTURE@", architecture.trim())
         .replace("@KIB@", size.split_whitespace().next().unwrap_or_default())
         .replace(
@@ -91,6 +107,15 @@ pub(super) fn pack(
             .args([&root, &package]),
     )?;
     Ok(package)
+}
+
+/// `NAME <ADDRESS>`, from the variables that Debian's tools use. The project has no address, so the default is empty.
+fn maintainer() -> String {
+    let name = env::var("DEBFULLNAME").unwrap_or_else(|_| "The dhlrs contributors".to_owned());
+    match env::var("DEBEMAIL").unwrap_or_default() {
+        with_name if with_name.contains('<') => with_name,
+        address => format!("{name} <{address}>"),
+    }
 }
 
 fn rename(from: &Path, to: &Path) -> Result<(), XtaskError> {

@@ -1,4 +1,4 @@
-//! The licences of the libraries in the program, which their terms ask to pass on.
+//! Collects the licence texts of the program's dependencies, which must be distributed with it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,10 +11,10 @@ use cargo_metadata::{CargoOpt, MetadataCommand};
 use super::FEATURES;
 use crate::{Workspace, XtaskError, tidy::packages_of};
 
-/// The beginnings of the names of such files.
+/// The name prefixes of licence files.
 const NAMES: [&str; 5] = ["licen", "unlicense", "copying", "copyright", "notice"];
 
-/// A list of the packages, and then each distinct text with the packages that have it.
+/// Lists the packages, followed by each distinct licence text and the packages that use it.
 pub(super) fn of_dependencies(workspace: &Workspace) -> Result<String, XtaskError> {
     let used = packages_of(workspace, "dhlrs-cli", &["--features", &FEATURES.join(",")])?;
     let used: BTreeSet<Vec<&str>> = used
@@ -61,7 +61,7 @@ pub(super) fn of_dependencies(workspace: &Workspace) -> Result<String, XtaskErro
     Ok(page)
 }
 
-/// Also those in subfolders, where a package keeps a library in C.
+/// Reads a package's licence files, including those of C libraries in its subdirectories.
 fn texts(package: &Path) -> io::Result<Vec<String>> {
     let (mut folders, mut texts) = (vec![package.to_owned()], Vec::new());
     while let Some(folder) = folders.pop() {

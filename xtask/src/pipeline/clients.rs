@@ -1,11 +1,11 @@
-//! The clients for Python and JavaScript, the inspector, copies in browsers, and the description of the HTTP API.
+//! The clients for Python and JavaScript, the inspector, replicas in browsers, and the description of the HTTP API.
 
 use std::{path::Path, process::Command};
 
 use dhlrs_broker_testkit::find_program;
 
-use super::{Run, tally::Tally};
-use crate::{XtaskError, install, web};
+use super::{Run, group::HOLDERS, setup, tally::Tally, tests};
+use crate::{XtaskError, earlier, install, web};
 
 const VITE: &str = "vite@6.4.1";
 /// Later versions send `emulation.setMediaFeaturesOverride`, which Firefox 153 lacks.
@@ -16,6 +16,7 @@ const REACT: &[&str] = &[
     "react@19.3.1",
     "react-dom@19.3.1",
 ];
+const HTTPX: &[&str] = &["httpx==0.29.0", "httpx-sse==0.4.3"];
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
 /// Runs the tests of each client, and lets both work on one store.
@@ -26,6 +27,25 @@ pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
     together.arg("clients/tests/together.py").arg(folder.path());
     tally += run.part("python, and both", &mut together)?;
     Ok(tally)
+}
+
+/// Lets all clients share one lock. The long form adds a client of the newest release, from the Git history.
+pub(super) fn holders(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
+    let mut test = tests::named(&run.built()?.tests, "dhlrs-cli/it")?.command();
+    test.args([HOLDERS, "--ignored", "--nocapture"])
+        .env(
+            "DHLRS_PYTHON",
+            install::python(run.workspace, "holders", HTTPX)?,
+        )
+        .envs(setup::faketime_library().map(|library| ("DHLRS_FAKETIME", library)));
+    let scratch = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
+    if is_long {
+        let [.., commit] = earlier::RELEASES;
+        let release = earlier::Earlier::extract_below(run.workspace, commit, scratch.path())?;
+        test.env("DHLRS_LONG", "1")
+            .env("DHLRS_RELEASED_CLIENTS", release.source.join("clients"));
+    }
+    run.command("holders", &mut test)
 }
 
 /// Drives the inspector in Chromium.
@@ -47,14 +67,14 @@ pub(super) fn board(run: &Run<'_>) -> Result<Tally, XtaskError> {
     run.command("board", web::with_chromium(run.workspace, &mut tests)?)
 }
 
-/// Drives copies in Chromium. The long form has all kills and loads.
+/// Drives replicas in Chromium. The long form has all kills and loads.
 pub(super) fn browser(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
     let mut tests = browser_tests(run)?;
     tests.envs(is_long.then_some(("DHLRS_LONG", "1")));
     run.command("browser", &mut tests)
 }
 
-/// Drives copies in Firefox. It calls its makers' services at each start, so it gets a network that has only loopback.
+/// Drives replicas in Firefox. It calls its makers' services at each start, so it gets a network that has only loopback.
 pub(super) fn firefox(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let tests = browser_tests(run)?;
     let modules = install::node(run.workspace, "firefox", &[FIREFOX_PLAYWRIGHT])?;
@@ -69,6 +89,19 @@ pub(super) fn firefox(run: &Run<'_>) -> Result<Tally, XtaskError> {
         .env("DHLRS_PLAYWRIGHT", modules.join("playwright-core"))
         .envs(find_program("firefox").map(|path| ("DHLRS_FIREFOX", path)));
     run.command("firefox", &mut isolated)
+}
+
+/// Drives the browser package of the newest release beside the present one, at a present base.
+pub(super) fn released_browser(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let [.., commit] = earlier::RELEASES;
+    let scratch = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
+    let package = earlier::browser_package(run.workspace, commit, scratch.path())?;
+    let mut tests = node_tests(run, "clients/tests/released-browser")?;
+    tests.env("DHLRS_RELEASED_PACKAGE", package);
+    run.command(
+        "released browser",
+        web::with_chromium(run.workspace, &mut tests)?,
+    )
 }
 
 fn browser_tests(run: &Run<'_>) -> Result<Command, XtaskError> {
@@ -87,7 +120,7 @@ pub(super) fn contract(run: &Run<'_>) -> Result<Tally, XtaskError> {
     )
 }
 
-/// `node --test` for the files `*.test.js` of a folder, one after the other.
+/// `node --test` for the files `*.test.js` of a directory, one after the other.
 fn node_tests(run: &Run<'_>, folder: &str) -> Result<Command, XtaskError> {
     let files = run.workspace.files().iter();
     let tests = files

@@ -4,6 +4,8 @@
 pub(super) const MANY_HISTORIES: &str = "random_histories::many_of_stores";
 /// The ignored tests that `cargo xtask compat` runs.
 pub(super) const WITH_A_RELEASE: &str = "earlier::";
+/// The ignored test that the step `holders` runs.
+pub(super) const HOLDERS: &str = "cluster::holders::";
 
 /// The beginnings of the names of a binary and of a test, and their group. The first match counts.
 #[rustfmt::skip]
@@ -11,6 +13,7 @@ const GROUPS: &[(&str, &str, Group)] = &[
     (super::genro::BINARY, "", Group::Elsewhere),
     ("dhlrs-reducer/it", MANY_HISTORIES, Group::Elsewhere),
     ("dhlrs-cli/it", WITH_A_RELEASE, Group::Elsewhere),
+    ("dhlrs-cli/it", HOLDERS, Group::Elsewhere),
     ("xtask/it", "tidy::the_house_is_tidy", Group::Elsewhere),
     ("dhlrs-cli/it", "manual::the_readme", Group::Readme),
     ("dhlrs-cli/it", "demo::tells_its_story", Group::Demo),

@@ -1,4 +1,4 @@
-//! dhlrs as users get it, outside the checkout: from Git, the packed crates, the archive and the Debian package.
+//! Tests dhlrs as users install it: from Git, the packed crates, the archive and the Debian package.
 
 use std::{
     env::consts::EXE_SUFFIX,
@@ -20,11 +20,11 @@ use crate::{
 };
 
 const PACKAGE: &str = "dhlrs-cli";
-/// The files of the inspector. Some are links to other folders, which a packed crate has to hold as files.
+/// The files of the inspector. Some are symbolic links, which a packed crate must contain as regular files.
 const PAGE: &str = "crates/dhlrs-http/page";
 
-/// Files of the archive and, below `root`, of the Debian package, each with a part of its text.
-const PACKED_TEXTS: [(&str, &str); 5] = [
+/// Files of the archive and, under `root`, of the Debian package, each with a string that it must contain.
+const PACKED_TEXTS: &[(&str, &str)] = &[
     ("LICENSE-MIT", "Permission"),
     ("LICENSE-THIRD-PARTY", "librdkafka"),
     ("completions/_dhlrs", "#compdef dhlrs"),
@@ -33,12 +33,34 @@ const PACKED_TEXTS: [(&str, &str); 5] = [
         "/usr/bin/dhlrs serve",
     ),
     ("root/etc/dhlrs/node.toml", "data = "),
+    ("root/lib/systemd/system/dhlrs.service", "\nType=notify\n"),
+    (
+        "root/lib/systemd/system/dhlrs.service",
+        "\nEnvironmentFile=-/etc/default/dhlrs\n",
+    ),
+    ("packaging/compose.yaml", "services:"),
+    (
+        "root/usr/share/doc/dhlrs/packaging/kubernetes.yaml",
+        "StatefulSet",
+    ),
+    ("packaging/hardening.conf", "ProtectSystem=strict"),
+    ("man/man1/dhlrs.1", r"dhlrs\-serve(1)"),
+    ("man/man1/dhlrs-cluster-drain.1", r"\fB\-\-undo\fR"),
+    (
+        "root/usr/share/man/man1/dhlrs-serve.1.gz",
+        r"\fB\-\-config <FILE>\fR",
+    ),
+    (
+        "root/usr/share/doc/dhlrs/changelog.gz",
+        concat!("dhlrs (", env!("CARGO_PKG_VERSION"), ")"),
+    ),
+    ("root/DEBIAN/prerm", "deb-systemd-invoke stop"),
 ];
 
 /// Installs the last commit without its lock file, and then the crates of the step `package`. Tries each program.
 pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let folder = smoke::new_folder("dhlrs-installed-")?;
-    // Cargo takes files from Git as unchanged, and would install the crates that it has built from another commit.
+    // Cargo assumes that Git sources never change, and would reuse crates built from another commit.
     let mut clean = run.workspace.cargo();
     clean.args(["clean", "--workspace", "--target-dir"]);
     output(clean.arg(plain_target(run)))?;
@@ -68,23 +90,31 @@ pub(super) fn packages(
     )?;
     output(
         Command::new("dpkg-deb")
-            .arg("--extract")
+            .arg("--raw-extract")
             .args(debian)
             .arg("root")
             .current_dir(&folder),
     )?;
     for (file, text) in PACKED_TEXTS {
-        if !run
-            .workspace
-            .read(&folder.path().join(file))?
-            .contains(text)
-        {
+        // With `-f`, gzip passes an uncompressed file through.
+        let content = output(
+            Command::new("gzip")
+                .args(["-cdf", file])
+                .current_dir(&folder),
+        )?;
+        if !content.contains(text) {
             return Err(XtaskError::new(format!("{file} lacks `{text}`")));
         }
     }
     let mut tally = Tally::default();
     for home in [folder.path(), &folder.path().join("root/usr/bin")] {
         let program = home.join(PROGRAM);
+        if output(Command::new("readelf").arg("--sections").arg(&program))?.contains(".symtab") {
+            return Err(XtaskError::new(format!(
+                "{} is not stripped",
+                program.display()
+            )));
+        }
         tally += Tally::of(
             serves_inspector(run.workspace, &program, home)?
                 && (!runs_demo || smoke::demo(&program)?),
@@ -93,7 +123,7 @@ pub(super) fn packages(
     Ok(tally)
 }
 
-/// Installs the program from `source`, the arguments of `cargo install`, into the new folder `root`.
+/// Installs the program into the new directory `root`, and tests it. `source` is passed to `cargo install`.
 fn install_and_try(run: &Run<'_>, root: &Path, source: &[&str]) -> Result<Tally, XtaskError> {
     make_folder(root)?;
     let mut cargo = run.workspace.cargo();
@@ -111,7 +141,7 @@ fn install_and_try(run: &Run<'_>, root: &Path, source: &[&str]) -> Result<Tally,
     Ok(tally)
 }
 
-/// Unpacks all crates into a new workspace, in which they stand in for the registry. Returns the folder of the program's crate.
+/// Unpacks all crates into a new workspace, where they replace the registry. Returns the directory of the program's crate.
 fn unpack(workspace: &Workspace, folder: &Path) -> Result<PathBuf, XtaskError> {
     make_folder(folder)?;
     let mut patches = Vec::new();
@@ -149,7 +179,7 @@ fn profiles(workspace: &Workspace) -> Result<String, XtaskError> {
     }
 }
 
-/// Whether the program serves each file of the inspector as the checkout has it.
+/// Whether every inspector file that the program serves matches the checkout.
 fn serves_inspector(
     workspace: &Workspace,
     program: &Path,
@@ -188,7 +218,7 @@ fn serves_inspector(
     Ok(is_served)
 }
 
-/// The whole response. In HTTP/1.0 it has no chunks, and ends with the connection.
+/// Returns the whole response. HTTP/1.0 avoids chunked encoding, and closes the connection at the end.
 fn get(address: &str, path: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect(address)?;
     stream.set_read_timeout(Some(Duration::from_secs(WAIT_SECONDS_MAX)))?;

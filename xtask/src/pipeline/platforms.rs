@@ -24,7 +24,7 @@ const ARM: [[&str; 3]; 2] = [
 ];
 const WINDOWS: &str = "x86_64-pc-windows-gnu";
 const MACOS: &str = "aarch64-apple-darwin";
-/// The folder below the target directory.
+/// The directory below the target directory.
 const FOLDER: &str = "platforms";
 
 /// Builds for 32 and 64 bits. In an emulator, each program passes the smoke test, and opens the data of all releases.

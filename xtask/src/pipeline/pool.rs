@@ -48,7 +48,7 @@ pub(super) fn run(run: &Run<'_>, tests: &[Test<'_>], per_core: usize) -> Tally {
 fn execute(run: &Run<'_>, test: &Test<'_>) -> Tally {
     let start = Instant::now();
     let mut command = test.command();
-    // The folder with the Python environments of the step `meshlogd`.
+    // The directory with the Python environments of the step `meshlogd`.
     command.env("DHLRS_VENVS", run.workspace.target());
     let result = run.command(&test.binary.name, &mut command);
     let tally = result.unwrap_or_else(|error| {

@@ -9,7 +9,7 @@ use crate::{
     smoke::compat,
 };
 
-/// The manifest of the examples. `CRATES` stands for the folder of the present crates.
+/// The manifest of the examples. `CRATES` stands for the directory of the present crates.
 const MANIFEST: &str = r#"[workspace]
 
 [package]
@@ -79,7 +79,7 @@ pub(super) fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
 /// The sources come from the Git history.
 pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let [.., commit] = RELEASES;
-    // Other steps build in the release's usual folder at the same time.
+    // Other steps build in the release's usual directory at the same time.
     let folder = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
     let earlier = match Earlier::extract_below(run.workspace, commit, folder.path()) {
         Ok(earlier) => earlier,
@@ -110,7 +110,7 @@ pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
     Ok(tally)
 }
 
-/// Runs the client tests of a release with the clients in its folder.
+/// Runs the client tests of a release with the clients in its directory.
 fn client_tests(run: &Run<'_>, earlier: &Earlier, title: &str) -> Result<Tally, XtaskError> {
     let program = &run.built()?.program;
     let folder = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;

@@ -78,7 +78,7 @@ impl<'a> Run<'a> {
         name: &str,
         command: &mut Command,
     ) -> Result<(bool, String), XtaskError> {
-        // The same cases each time: a change must pass or fail by what it is. `cargo test` draws new ones.
+        // Use the same cases on each run, so that the result depends only on the code. `cargo test` generates new cases.
         if std::env::var_os(CASES_SEED).is_none() {
             command.env(CASES_SEED, "1");
         }

@@ -114,7 +114,7 @@ fn javascript(run: &Run<'_>) -> Result<Tally, XtaskError> {
     Ok(tally)
 }
 
-/// The folder with [`NODE_PACKAGES`]. The first call installs them.
+/// The directory with [`NODE_PACKAGES`]. The first call installs them.
 pub(crate) fn node_modules(workspace: &Workspace) -> Result<PathBuf, XtaskError> {
     install::node(workspace, "scripts", NODE_PACKAGES)
 }

@@ -1,6 +1,10 @@
 //! The programs and libraries that tests need on a machine.
 
-use std::{path::Path, process::Command};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use dhlrs_broker_testkit::find_program;
 
@@ -62,6 +66,11 @@ pub(super) const NODE: Need = Need {
     is_there: || has(&["node", "npm"]),
 };
 
+pub(super) const FAKETIME: Need = Need {
+    packages: "libfaketime",
+    is_there: || faketime_library().is_some(),
+};
+
 pub(super) const CHROMIUM: Need = Need {
     packages: "chromium fonts-dejavu-core",
     is_there: || has(&["chromium"]),
@@ -79,7 +88,7 @@ pub(super) const NAMESPACES: Need = Need {
     is_there: || succeeds("unshare", &["--map-root-user", "--net", "ip", "link"]),
 };
 
-/// It is not installed unasked, because its package starts a service.
+/// It is only unpacked, because its package starts a service.
 pub(super) const PROMTOOL: Need = Need {
     packages: "prometheus",
     is_there: || has(&["promtool"]),
@@ -106,10 +115,10 @@ pub(super) const DEBIAN_TOOLS: Need = Need {
     packages: "dpkg-dev",
     is_there: debian::has_tools,
 };
-/// Debian lacks it, and conda-forge has it.
-pub(super) const ACTIONLINT: Need = Need {
-    packages: "actionlint",
-    is_there: || has(&["actionlint"]),
+/// Without `systemd-sysv`, the package does not become the init system, and starts nothing.
+pub(super) const SYSTEMD: Need = Need {
+    packages: "systemd",
+    is_there: || has(&["systemd-analyze"]),
 };
 pub(super) const MINGW: Need = Need {
     packages: "gcc-mingw-w64-x86-64-win32",
@@ -129,6 +138,7 @@ const USUAL: &[Need] = &[
     KAFKA_TOOLS,
     NODE,
     CHROMIUM,
+    FAKETIME,
     Need {
         packages: "iso-codes",
         is_there: || Path::new("/usr/share/iso-codes/json/iso_3166-2.json").is_file(),
@@ -155,6 +165,14 @@ const USUAL: &[Need] = &[
     },
 ];
 
+/// The library that shifts the clock of a process. Debian keeps it in the folder of the architecture.
+pub(super) fn faketime_library() -> Option<PathBuf> {
+    let folders = fs::read_dir("/usr/lib").ok()?.flatten();
+    folders
+        .map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"))
+        .find(|library| library.is_file())
+}
+
 /// Adds Rust's missing components, and provides the usual needs.
 pub(super) fn machine() -> Result<(), XtaskError> {
     for (component, command) in [("clippy", "clippy"), ("rustfmt", "fmt")] {
@@ -164,10 +182,18 @@ pub(super) fn machine() -> Result<(), XtaskError> {
         }
     }
     provide(USUAL)?;
-    match (NGINX.is_there)() || !install::can_install() {
-        true => provide(&[NGINX]),
-        false => install::server(NGINX.packages),
+    if install::can_install() {
+        if !(NGINX.is_there)() {
+            install::server(NGINX.packages, "nginx")?;
+        }
+        if !(PROMTOOL.is_there)() {
+            // Releases of Debian after 12 have a separate package.
+            install::server(PROMTOOL.packages, "promtool")
+                .or_else(|_| install::server("promtool", "promtool"))?;
+        }
+        return Ok(());
     }
+    provide(&[NGINX, PROMTOOL])
 }
 
 /// As root on Debian, installs the missing needs. Elsewhere it names their packages.

@@ -7,14 +7,14 @@ use dhlrs_broker_testkit::Kind as Broker;
 use super::{
     Run,
     build::{self, AS_WITH_TESTS, SHARED_FEATURES, plain_target},
-    clients, genro,
+    clients, configurations, genro,
     group::{Group, MANY_HISTORIES, WITH_A_RELEASE},
     installed, platforms, projects, released,
     run::in_background,
     scripts,
     setup::{
-        ACTIONLINT, ARM_TOOLS, CHROMIUM, CLIPPY, DEBIAN_TOOLS, FIREFOX, KAFKA_TOOLS, MINGW,
-        NAMESPACES, NODE, PROCPS, PROMTOOL, PYTHON, RUSTFMT, SASL, SPREADSHEET,
+        ARM_TOOLS, CHROMIUM, CLIPPY, DEBIAN_TOOLS, FAKETIME, FIREFOX, KAFKA_TOOLS, MINGW,
+        NAMESPACES, NODE, PROCPS, PROMTOOL, PYTHON, RUSTFMT, SASL, SPREADSHEET, SYSTEMD,
     },
     step::{Lane, Step},
     tally::Tally,
@@ -81,10 +81,14 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
     Step::new("browser", Lane::Processes, "copies in Chromium keep their writes and converge", |run| clients::browser(run, false))
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]),
+    Step::new("holders", Lane::Brokers, "four languages count under one lock, while members with wrong clocks freeze and die",
+        |run| clients::holders(run, false)).after(&[BUILD]).needs(&[PYTHON, NODE, FAKETIME]),
     Step::new("topics", Lane::Brokers, "stores and programs of others meet in real brokers, while both are killed", topics)
         .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON]),
     Step::new("archives", Lane::Brokers, "the archive and the Debian package hold a program that serves",
         |run| installed::packages(run, &run.built()?.program, false)).after(&[BUILD]).installs(&[DEBIAN_TOOLS]).needs(&[DEBIAN_TOOLS]),
+    Step::new("configurations", Lane::Logic, "systemd-analyze, nginx, promtool and actionlint accept their files, and each alert fires",
+        configurations::check).installs(&[SYSTEMD]),
     Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy).needs(&[CLIPPY]),
     Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc),
     Step::new(PACKAGE, Lane::Cargo, "every crate can be packed for the registry", package),
@@ -102,6 +106,8 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
     Step::new("firefox", Lane::Processes, "copies in Firefox keep their writes and converge", clients::firefox)
         .after(&[BUILD, "web"]).installs(&[FIREFOX]).needs(&[NODE, FIREFOX, NAMESPACES]).long(),
+    Step::new("mixed-holders", Lane::Processes, "a released client shares that lock, through 24 faults",
+        |run| clients::holders(run, true)).after(&[BUILD]).needs(&[PYTHON, NODE, FAKETIME]).long(),
     Step::new("contract", Lane::Processes, "schemathesis and promtool accept the HTTP API and the metrics", clients::contract)
         .after(&[BUILD]).needs(&[PYTHON, PROMTOOL]).long(),
     Step::new("random", Lane::Cargo,
@@ -110,6 +116,8 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
     Step::new("upgraded", Lane::Processes, "the client tests of the newest release pass with its clients and with the present ones", released::clients)
         .after(&[BUILD]).needs(&[PYTHON, NODE]).long(),
+    Step::new("mixed-browsers", Lane::Cargo, "the browser package of the newest release stays in sync with a present base across Marks", clients::released_browser)
+        .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
     Step::new("project", Lane::Cargo, "a new project without a lock file compiles with all features", projects::all_features)
         .installs(&[SASL]).needs(&[KAFKA_TOOLS, SASL]).long(),
     Step::new("alone", Lane::Cargo, "the README of each crate of the design runs with only the dependencies that it names",
@@ -118,8 +126,6 @@ pub(super) const STEPS: &[Step] = &[
         installed::check).after(&[PACKAGE]).long(),
     Step::new("dist", Lane::Cargo, "from the archive and from the Debian package, the shipped build runs the demo",
         |run| installed::packages(run, &dist::build(run.workspace)?, true)).installs(&[DEBIAN_TOOLS]).needs(&[DEBIAN_TOOLS, KAFKA_TOOLS]).long(),
-    Step::new("workflow", Lane::Logic, "actionlint accepts the workflow for GitHub",
-        |run| run.command("actionlint", Command::new("actionlint").current_dir(run.workspace.root()))).needs(&[ACTIONLINT]).long(),
     Step::new("features", Lane::Cargo, "the library compiles with each transport alone", features).needs(&[KAFKA_TOOLS]).long(),
     Step::new("verify", Lane::Cargo, "every packed crate builds alone", verify).needs(&[KAFKA_TOOLS]).long(),
     Step::new("arm", Lane::Cargo, "emulated, the programs for 32-bit and 64-bit ARM pass the smoke test and open released data",

@@ -146,7 +146,7 @@ impl Binary {
         }
     }
 
-    /// The binary in the folder of its package, and with the variables of Cargo that tests read.
+    /// The binary in the directory of its package, and with the variables of Cargo that tests read.
     pub(super) fn command(&self) -> Command {
         let mut command = Command::new(&self.executable);
         command

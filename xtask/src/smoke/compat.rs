@@ -2,6 +2,7 @@
 
 mod backlog;
 mod cluster;
+mod conflicts;
 mod lists;
 mod record;
 
@@ -42,7 +43,8 @@ const NAMES: [&str; 3] = ["first", "middle", "last"];
 const OWNED: &str = "own";
 /// The releases, each with its tests in `dhlrs-cli`. Those of guards need the library: a
 /// command line sends no plain write behind a guarded one.
-const CLI_TESTS: [(&str, &str); 24] = [
+const CLI_TESTS: [(&str, &str); 25] = [
+    ("47a1107", "is_followed_by_a_mirror"),
     ("47a1107", "shares_rights_as_a_member"),
     ("47a1107", "passes_live_queries_on"),
     ("0707850", "passes_requests_for_backlogs_on"),
@@ -72,8 +74,8 @@ const CLI_TESTS: [(&str, &str); 24] = [
 /// Options of `cargo xtask compat`.
 #[derive(Debug, Default, clap::Args)]
 pub struct Options {
-    /// The commit of the earlier version; by default each release is tried. It is built from the Git history, which takes some
-    /// minutes the first time, unless `$DHLRS_RELEASES` names a folder with the program `dhlrs-COMMIT`
+    /// The commit of the earlier version; by default each release is tried. It is built from the Git history, which takes
+    /// some minutes the first time, unless `$DHLRS_RELEASES` names a directory with the program `dhlrs-COMMIT`
     #[arg(value_name = "COMMIT")]
     commit: Option<String>,
     /// Uses this program as the earlier version, and does not build COMMIT
@@ -89,7 +91,7 @@ pub struct Options {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Part {
-    /// Three nodes in a line replicate a store, pass on requests, and join at a Mark
+    /// Three nodes in a line replicate a store, pass on requests, and join at a compaction point
     Lines,
     /// This version opens large stores of the earlier one
     Upgrade,
@@ -97,6 +99,8 @@ enum Part {
     Record,
     /// Lists keep their order through an upgrade, a mirror and a forward, if the earlier version has documents
     Lists,
+    /// Nodes stay in sync across compaction points with open conflicts, whichever version has the root key
+    Conflicts,
     /// A gateway of 0.1.1 or later is upgraded with partly delivered backlogs; this needs Redis and Python
     Backlog,
     /// A cluster is upgraded under writes with one step back, if the earlier version has clusters
@@ -139,6 +143,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
                 Part::Upgrade => upgrade(&old, &new, folder, checks),
                 Part::Record => record::save(&old, &new, folder, checks),
                 Part::Lists => lists::run(&old, &new, folder, checks),
+                Part::Conflicts => conflicts::run(&old, &new, folder, checks),
                 Part::Backlog => backlog::upgrade(workspace, &old, &new, folder, checks),
                 Part::Cluster => cluster::upgrade(&old, &new, folder, checks),
                 Part::Requests => requests(workspace, commit, &old, checks),
@@ -165,7 +170,7 @@ fn requests(
 }
 
 /// Lets three nodes in a line replicate a store: the program of `commit` at both ends, then in the middle. The last one also
-/// asks the first one for a store of its own. The same lines join a store at a Mark.
+/// asks the first one for a store of its own. The same lines join a store at a compaction point.
 fn lines(
     commit: &str,
     old: &Path,
@@ -286,8 +291,9 @@ fn pass_on(first: &Node, last: &Node, checks: &mut Checks) -> Result<(), XtaskEr
     Ok(())
 }
 
-/// The first node has the root key, and compacts the history. The last one then gets the Mark's checkpoint from the middle one,
-/// which has encoded it itself. It takes the checkpoint only if its bytes have the hash that the root has signed.
+/// The first node has the root key, and compacts the history. The last one then gets the compaction point's checkpoint from
+/// the middle one, which has encoded it itself. It takes the checkpoint only if its bytes have the hash that the root has
+/// signed.
 fn marks(programs: [&Path; 3], folder: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
     fs::create_dir(folder).map_err(|error| XtaskError::io("cannot make", folder, error))?;
     let program = |place: usize| Program::new(programs[place], folder.join(NAMES[place]));
@@ -302,7 +308,7 @@ fn marks(programs: [&Path; 3], folder: &Path, checks: &mut Checks) -> Result<(),
     let mut count = WRITES;
     let both = [&first, &middle];
     same("a member gets the history", &both, count, checks)?;
-    // A replica keeps the events since the Mark before its last one.
+    // A replica keeps the events since the compaction point before its last one.
     for prefix in ["a", "b", "c"] {
         let before = middle.mark()?;
         first.set_many(prefix, MARK_WRITES)?;
@@ -372,7 +378,7 @@ fn upgrade(old: &Path, new: &Path, folder: &Path, checks: &mut Checks) -> Result
     Ok(())
 }
 
-/// Builds the program of a commit, in a folder of its own below the target directory.
+/// Builds the program of a commit, in a directory of its own below the target directory.
 fn build_commit(workspace: &Workspace, commit: &str) -> Result<PathBuf, XtaskError> {
     let earlier = Earlier::extract(workspace, commit)?;
     let mut cargo = earlier.cargo(workspace);

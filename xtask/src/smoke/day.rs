@@ -26,7 +26,7 @@ const STATE_DIGITS: usize = 8;
 
 type Part = fn(&Program, &mut Checks) -> Result<(), XtaskError>;
 
-/// The parts of the day, by the names that their checks and folders have.
+/// The parts of the day, by the names that their checks and directories have.
 const PARTS: &[(&str, Part)] = &[
     ("owned", owned),
     ("without-root", without_root),
@@ -133,7 +133,7 @@ fn replicated(
     Ok(())
 }
 
-/// Repeats a write until it is acknowledged, since a grant takes a moment to arrive.
+/// Retries a write until it is acknowledged, since a grant takes a moment to arrive.
 fn set_when_granted(node: &Node) -> Result<Written, XtaskError> {
     let mut written = Written::default();
     until(|| {

@@ -20,7 +20,7 @@ const FREE_PORT: &str = "ws://127.0.0.1:0";
 const IDENTITY: &str = "client.key";
 const UNTIL_STDIN_ENDS: &str = "--until-stdin-ends";
 
-/// The program under test, and the folder in which its processes run and leave their files.
+/// The program under test, and the directory in which its processes run and leave their files.
 #[derive(Debug, Clone)]
 pub(crate) struct Program {
     path: PathBuf,
@@ -52,7 +52,7 @@ pub(crate) struct Written {
 }
 
 impl Program {
-    /// Makes the folder.
+    /// Makes the directory.
     pub(crate) fn new(path: &Path, folder: PathBuf) -> Result<Self, XtaskError> {
         fs::create_dir(&folder).map_err(|error| XtaskError::io("cannot make", &folder, error))?;
         let mut program = Self {
@@ -241,7 +241,7 @@ impl Node {
         hash.ok_or_else(|| XtaskError::new("`dhlrs feeds --json` printed no state_hash"))
     }
 
-    /// The number of the last Mark. 0: there is none, or it is not reduced yet.
+    /// The number of the last compaction point. 0: there is none, or it is not reduced yet.
     pub(crate) fn mark(&self) -> Result<u64, XtaskError> {
         let control = &self.feeds()?["control"];
         let [mark, reduced] = ["mark", "reduced"].map(|name| control[name].as_u64());

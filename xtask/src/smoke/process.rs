@@ -73,7 +73,7 @@ impl Process {
 }
 
 impl Files {
-    /// `NAME.out` and `NAME.err` in this folder.
+    /// `NAME.out` and `NAME.err` in this directory.
     pub(crate) fn new(folder: &Path, name: &str) -> Self {
         Self {
             out: folder.join(format!("{name}.out")),

@@ -83,11 +83,11 @@ pub fn record(workspace: &Workspace, commit: &str) -> Result<(), XtaskError> {
     Ok(())
 }
 
-/// Reads the libraries of the workspace in the folder `root`.
+/// Reads the libraries of the workspace in the directory `root`.
 ///
 /// # Errors
 ///
-/// When a folder or a file cannot be read.
+/// When a directory or a file cannot be read.
 pub fn sources(root: &Path) -> Result<Sources, XtaskError> {
     let mut todo = Vec::new();
     for folder in children(root, Path::new("crates"))? {

@@ -1,4 +1,4 @@
-//! Who may depend on whom.
+//! The allowed dependencies between crates.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -7,7 +7,7 @@ use cargo_metadata::{DependencyKind, Node, PackageId};
 use super::{EDGE_LAYER, Problem};
 use crate::{Workspace, XtaskError, workspace::output};
 
-/// What a core crate must not reach, not even through others.
+/// Crates that a core crate must not depend on, even transitively.
 const IO_CRATES: &[&str] = &[
     "async-io",
     "async-std",

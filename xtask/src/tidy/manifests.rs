@@ -1,4 +1,4 @@
-//! What stands in each `Cargo.toml`.
+//! Checks of each `Cargo.toml`.
 
 use std::{collections::BTreeSet, path::Path};
 
@@ -11,7 +11,7 @@ const EXPLAINED: &str = "docs/dependencies.md";
 /// A module that the tests of several crates include by its path.
 const FUZZED_INPUTS: &str = "fuzz/checks/kept.rs";
 
-/// What every published manifest says, and that it takes it from the workspace.
+/// The fields that every published manifest must inherit from the workspace.
 const INHERITED: &[&str] = &[
     "version",
     "edition",
@@ -188,7 +188,7 @@ pub(super) fn unit_tests_are_built(workspace: &Workspace) -> Result<Vec<Problem>
     Ok(problems)
 }
 
-/// Whether a text holds an identifier as a whole word.
+/// Whether a string holds an identifier as a whole word.
 #[must_use]
 pub fn names(text: &str, ident: &str) -> bool {
     let is_word = |char: char| char.is_alphanumeric() || char == '_';
@@ -202,7 +202,7 @@ fn is_rust(file: &Path) -> bool {
     file.extension().is_some_and(|extension| extension == "rs")
 }
 
-// Examples may lie outside of the package's folder, and Cargo names them by the way there: `…/../../examples/a.rs`.
+// Examples may lie outside of the package's directory, and Cargo names them by the way there: `…/../../examples/a.rs`.
 fn is_target(workspace: &Workspace, package: &Package, file: &Path) -> bool {
     let Ok(path) = workspace.root().join(file).canonicalize() else {
         return false;

@@ -27,7 +27,7 @@ pub(crate) const ALONE: &[&str] = &[
     "dhlrs-transport-redis",
     "dhlrs-transport-kafka",
 ];
-/// The folder of the crates, seen from a project beside a clone.
+/// The directory of the crates, seen from a project beside a clone.
 pub(crate) const CRATES_FOLDER: &str = "../dhlrs/crates";
 
 const NAME: &str = "README.md";

@@ -1,4 +1,4 @@
-//! What each Rust file looks like.
+//! Checks of each Rust source file.
 
 use std::{
     collections::BTreeMap,

@@ -1,4 +1,4 @@
-//! What a clean clone elsewhere would miss.
+//! Finds anything that a clean clone on another machine would lack.
 
 use std::path::Path;
 
@@ -44,7 +44,7 @@ pub(super) fn stands_alone(workspace: &Workspace) -> Result<Vec<Problem>, XtaskE
                 "is a page of the manual that docs/README.md does not list",
             ));
         }
-        // What is no text names no path that anybody could follow.
+        // A binary file contains no paths to check.
         let Ok(text) = workspace.read(file) else {
             continue;
         };

@@ -77,7 +77,7 @@ pub(super) fn outage(bench: &mut Bench<'_>, writes: u64) -> Result<String, Xtask
     let forwarded_at_kill = arrivals.last()?;
     peaks.kill(&mut gateway)?;
     peaks.start(&mut gateway)?;
-    // A repeat of the last readings would arrive before this one.
+    // A duplicate of the last readings would arrive before this one.
     let end = last + 1;
     write(&gateway, end..=end, end)?;
     arrivals.wait_for(end)?;
@@ -102,7 +102,7 @@ pub(super) fn outage(bench: &mut Bench<'_>, writes: u64) -> Result<String, Xtask
 }
 
 impl Peaks {
-    /// Checks the most memory that the process has had, and kills it. Only Linux tells that figure.
+    /// Checks the peak memory of the process, and kills it. Only Linux reports that figure.
     fn kill(&mut self, gateway: &mut Node) -> Result<(), XtaskError> {
         let bytes = gateway.process_id().and_then(peak_bytes).unwrap_or(0);
         gateway.kill();

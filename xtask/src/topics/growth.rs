@@ -1,4 +1,4 @@
-//! The topic of a store with a root stays short, whoever is away.
+//! The topic of a store with a root key stays short, even while a replica is offline.
 
 use std::fmt::Write;
 use std::time::Instant;
@@ -15,7 +15,7 @@ const AT_ONCE: usize = 1_000;
 /// The topic is to be smaller than so many checkpoints.
 const CHECKPOINTS: u64 = 3;
 
-/// Overwrites values while one node is away. It finds its writes as drafts, and a newcomer begins at a checkpoint.
+/// Overwrites values while one node is offline. It finds its writes as drafts, and a newcomer begins at a checkpoint.
 pub(super) fn growth(bench: &mut Bench<'_>, overwrites: u32) -> Result<String, XtaskError> {
     let url = bench.url.clone();
     let key = bench.program.run(&["key", "--identity", "root.key"])?;

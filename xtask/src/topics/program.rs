@@ -10,14 +10,14 @@ use crate::{Workspace, XtaskError, install, workspace::output};
 
 const REQUIREMENTS: [&str; 3] = ["nats-py==2.11.0", "redis==6.4.0", "confluent-kafka==2.12.0"];
 
-/// A Python that has the clients, and the folder of the scripts.
+/// A Python that has the clients, and the directory of the scripts.
 #[derive(Debug)]
 pub(crate) struct Python {
     path: PathBuf,
     scripts: PathBuf,
 }
 
-/// What a program has read of a topic.
+/// The state that a program has read from a topic.
 #[derive(Debug)]
 pub(super) struct Folded {
     /// The newest value of each key.
@@ -70,7 +70,7 @@ impl Python {
         self.two_numbers("size.py", &[url, topic])
     }
 
-    /// Checks that a topic has numbered readings in their order. Returns the last number, and the count of repeats.
+    /// Checks that a topic has numbered readings in their order. Returns the last number, and the count of duplicates.
     pub(crate) fn order(
         &self,
         url: &str,

@@ -78,7 +78,7 @@ pub(super) fn publish(
     ))
 }
 
-/// The programs in the manual read a change with its id, and write a command that the node carries out.
+/// The programs in the manual read a change with its id, and write a command that the node executes.
 pub(super) fn manual(bench: &mut Bench<'_>) -> Result<String, XtaskError> {
     let module = match bench.kind.name() {
         "kafka" => "confluent_kafka",
@@ -132,7 +132,7 @@ pub(super) fn manual(bench: &mut Bench<'_>) -> Result<String, XtaskError> {
     Ok(format!("{} programs", programs.len()))
 }
 
-/// Waits until the topic shows what the store has. Returns the number of records and of ids that came twice.
+/// Waits until the topic matches the store. Returns the number of records and of duplicate ids.
 pub(super) fn agree(
     bench: &Bench<'_>,
     node: &Node,
@@ -186,7 +186,7 @@ pub(super) fn values_in(rows: &str) -> Result<Map<String, Value>, XtaskError> {
     rows.filter_map(Result::transpose).collect()
 }
 
-/// Each right command is carried out once, in order for its key; each wrong one is put aside with its reason.
+/// Each valid command is executed once, in order for its key. Each invalid command becomes a dead letter, with the reason.
 pub(super) fn consume(
     bench: &mut Bench<'_>,
     commands: u32,
@@ -329,7 +329,7 @@ pub(super) fn never_together(bench: &mut Bench<'_>) -> Result<String, XtaskError
             }
         }
         if round < 2 {
-            // What the last two have appended is forgotten.
+            // The broker loses the records that the last two nodes appended.
             bench.server.kill()?;
             let data = bench.server.data();
             fs::remove_dir_all(&data)

@@ -11,7 +11,7 @@ use crate::smoke::members::Members;
 use crate::smoke::node::{Node, STORE};
 use crate::smoke::process::within;
 
-/// The commands between two kills. Each key comes twice, so that a repetition would set one back.
+/// The commands between two kills. Each key comes twice, so that a duplicate would set one back.
 const ROUND_COMMANDS: u32 = 200;
 
 pub(super) fn leaders_killed(bench: &Bench<'_>, kills: u32) -> Result<String, XtaskError> {

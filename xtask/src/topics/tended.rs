@@ -46,7 +46,7 @@ def remake(topic):
     except KafkaException: pass  # The node was faster.
 "#;
 
-const LOSS: &str = "the topic was emptied, made again or rolled back";
+const LOSS: &str = "the topic was emptied, recreated or rolled back";
 
 /// A publication and the topic of replicas are filled again, and no command of a new topic is skipped.
 pub(super) fn tended(bench: &mut Bench<'_>) -> Result<String, XtaskError> {

@@ -1,8 +1,9 @@
-//! What the rules catch, and that they hold.
+//! Tests that the tidy rules catch violations, and that the workspace passes them.
 
 mod api;
 mod brokers;
 mod data;
+mod guarantees;
 mod layout;
 mod links;
 mod mutants;

@@ -1,4 +1,4 @@
-//! The same as `cargo xtask tidy`, for whoever runs plain tests.
+//! Runs the checks of `cargo xtask tidy` as an ordinary test.
 
 use xtask::{Workspace, tidy};
 

@@ -58,7 +58,7 @@ class AsyncClient:
 
 
 class AsyncStore(DrivenStore):
-    """A `Store` for asyncio. `AsyncClient.store` makes it."""
+    """A `Store` for asyncio. `AsyncClient.store` returns it."""
 
     get = reading(_plans.get)
     read = reading(_plans.read)

@@ -54,7 +54,7 @@ class AsyncConnection:
         return await self._driver.get().run(_plans.document("/v2/status"))
 
     async def aclose(self) -> None:
-        """Ends the watches, waits for the writes that have begun, and closes the sockets."""
+        """Stops the watches, waits for the writes that have begun, and closes the sockets."""
         await self.__aexit__()
 
     async def __aenter__(self) -> "AsyncConnection":
@@ -107,12 +107,12 @@ class AsyncDocumentStore(DrivenStore):
 
     @contextlib.asynccontextmanager
     async def lock(
-        self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True
+        self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True, wait_s: float | None = None
     ) -> AsyncGenerator[Lock, None]:
         driver = self._driver.get()
         claim = Claim(self._address, path, ttl_s)
         try:
-            lock = await driver.run_lingering(claim.take(wait))
+            lock = await driver.run_lingering(claim.take(wait, wait_s))
         except asyncio.CancelledError:
             with contextlib.suppress(Error, asyncio.TimeoutError):
                 await asyncio.wait_for(driver.run(claim.abandon()), LINGER_S_MAX)

@@ -13,7 +13,7 @@ from ._errors import Error
 from ._order import Order, let_tasks_start
 from ._paths import Address
 from ._pool import REQUESTS_MAX, Pool
-from ._protocol import Answer, Attempts, Pause, Plan, Request
+from ._protocol import LANES, Answer, Attempts, Pause, Plan, Request
 from ._scopes import scope_of
 
 T = TypeVar("T")
@@ -28,8 +28,7 @@ class AsyncDriver:
     def __init__(self, settings: dict[str, Any], attempts: Attempts = _protocol.once) -> None:
         self.pool = Pool(httpx.AsyncClient, settings)
         self._attempts = attempts
-        self._slots = asyncio.Semaphore(REQUESTS_MAX)
-        self._urgent_slots = asyncio.Semaphore(REQUESTS_MAX)
+        self._slots = {lane: asyncio.Semaphore(REQUESTS_MAX) for lane in LANES}
         self._order = Order()
         self._write_ends: dict[asyncio.Event, object] = {}
         """The end of each write, and the holder of the lock that is its condition, or `None`."""
@@ -79,7 +78,7 @@ class AsyncDriver:
 
     async def _request(self, request: Request) -> Answer:
         # A request keeps its slot between attempts: its key could expire in the queue.
-        async with self._urgent_slots if request.is_urgent else self._slots:
+        async with self._slots[request.lane]:
             with self.pool.lend() as http:
                 return await _drive(self._attempts(request), functools.partial(_execute, http))
 

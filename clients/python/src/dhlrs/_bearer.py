@@ -42,7 +42,7 @@ class _Supplied:
 
 
 class Renewal(httpx.Auth):
-    """Repeats a request with a new token if the node has refused the last one."""
+    """Retries a request with a new token if the node has refused the last one."""
 
     def __init__(self, supply: Callable[[], object]) -> None:
         self._supply = supply

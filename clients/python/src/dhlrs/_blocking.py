@@ -73,7 +73,7 @@ def _method(
 
 
 class Store:
-    """One tree of values. `Client.store` makes it."""
+    """One tree of values. `Client.store` returns it."""
 
     def __init__(self, driver: PerProcess[Driver], address: Address) -> None:
         self._driver = driver
@@ -96,7 +96,7 @@ class Store:
     fetch_into = _method(_plans.fetch_into)
 
     def watch(self, path: Path = "") -> Generator[Change, None, None]:
-        """Yields the present matches of a pattern, or the bag nodes of a branch, then each change.
+        """Yields the current matches of a pattern, or the bag nodes of a branch, then each change.
 
         It resumes a broken stream. It raises an error if the first stream fails, or if the node
         answers with 4xx.

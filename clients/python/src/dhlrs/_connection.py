@@ -33,8 +33,8 @@ def connect(
 ) -> "Connection":
     """A connection to one node, or to the members of one cluster. Sends no request.
 
-    `timeout_s` limits each wait for the network. A request is repeated for `retry_s`, at most 45,
-    and a write acts once all the same. `tls` replaces the default trust in certificates.
+    `timeout_s` limits each wait for the network. A request is retried for `retry_s`, at most 45,
+    but a write is applied only once. `tls` replaces the default trust in certificates.
     `token` can be a function. It is called again when a node has refused its last result.
     """
     return Connection(Nodes(urls, token, timeout_s, retry_s, tls))
@@ -42,7 +42,7 @@ def connect(
 
 @final
 class Connection:
-    """`connect` makes it. Threads can share it, and a forked process opens its own sockets."""
+    """Returned by `connect`. Threads can share it, and a forked process opens its own sockets."""
 
     def __init__(self, nodes: Nodes) -> None:
         self._driver = PerProcess(lambda: Driver(nodes.settings, nodes.repeat))
@@ -62,7 +62,7 @@ class Connection:
         return self._run(_plans.document("/v2/status"))
 
     def close(self) -> None:
-        """Ends the watches, and closes the sockets, of this process."""
+        """Closes this process's watches and sockets."""
         self._background.get().close()
         self._driver.get().close()
 
@@ -90,7 +90,7 @@ def _method(
 
 
 class DocumentStore:
-    """One store. `Connection.store` makes it."""
+    """One store. `Connection.store` returns it."""
 
     def __init__(self, connection: Connection, address: Address) -> None:
         self._connection = connection
@@ -122,10 +122,10 @@ class DocumentStore:
     fetch_into = _method(_plans.fetch_into)
 
     def query_all(self, pattern: str, **query: Any) -> Generator[Record, None, None]:
-        """Yields all records of a query. It takes the options of `query`; `limit` is that of a page.
+        """Yields all records of a query. It takes the options of `query`; `limit` is the page size.
 
         Each page is read at its own revision, so a record whose sort value changes meanwhile can
-        be missed or come twice.
+        be missed or returned twice.
         """
         page: dict[str, Any] | None = _document_plans.first_page(query)
         while page is not None:
@@ -135,15 +135,21 @@ class DocumentStore:
 
     @contextlib.contextmanager
     def lock(
-        self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True
+        self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True, wait_s: float | None = None
     ) -> Generator[Lock, None, None]:
         """Holds a lock within a `with` block. A thread renews it.
 
-        It raises `precondition_failed` if another holder has the lock and `wait` is false, and at
-        the end of the block if the lock was lost. Writes with `only_if=lock` fail from then on.
+        Waiters get it in the order of their arrival, and wait out an outage. It raises
+        `precondition_failed` if another holder has the lock after `wait_s`, or at once with
+        `wait=False`. It also does so at the end of the block if the lock was lost. Writes with
+        `only_if=lock` fail from then on.
         """
         claim, has_ended = Claim(self._address, path, ttl_s), threading.Event()
-        lock = self._connection._run(claim.take(wait))
+        try:
+            lock = self._connection._run(claim.take(wait, wait_s))
+        except (KeyboardInterrupt, SystemExit):
+            self._connection._run(claim.abandon())
+            raise
 
         def renew() -> None:
             while not has_ended.wait(claim.renewal_s) and self._connection._run(claim.renew(lock)):
@@ -161,7 +167,8 @@ class DocumentStore:
         """Yields the whole document, `None` while it is missing, now and after each change.
 
         For a pattern, it takes the options of `query`, and yields its results. It may skip values,
-        but never the newest. It waits out an outage, and raises a refusal. `files` is as in `get`.
+        but never the newest. It reconnects after an outage, and raises if the node refuses it.
+        `files` is as in `get`.
         """
         streams = self._connection._streams
         return self._connection._iterate(_following.follow(streams, self._address, path, query))
@@ -169,9 +176,9 @@ class DocumentStore:
     def watch(
         self, path: Path = "", *, items: bool = False, files: bool = False
     ) -> Generator[Event, None, None]:
-        """Yields the state, then each change. A change within a list has the whole list.
+        """Yields the state, then each change. A change within a list contains the whole list.
 
-        With `items`, the path is that of a list. Its state is a list of `Item`, and each change has
+        With `items`, the path must be a list. Its state is a list of `Item`, and each change has
         one whole item, with its `label` and `rank`. Only such a watch takes `files`.
         """
         streams = self._connection._streams

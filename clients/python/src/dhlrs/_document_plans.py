@@ -12,7 +12,18 @@ from ._documents import decode, encode
 from ._paths import Address, Path, text_of
 from ._plans import UPDATE_S, duration_of, found, revision_of, until_written, write
 from ._protocol import Answer, Plan, Request, body_of
-from ._records import Appended, Condition, Document, Found, Lock, Patched, Record, Removed, Revision
+from ._records import (
+    Appended,
+    Condition,
+    Document,
+    Found,
+    Listing,
+    Lock,
+    Patched,
+    Record,
+    Removed,
+    Revision,
+)
 from ._steps import Step
 
 _DEFAULT_ROWS_MAX = 1_000
@@ -32,11 +43,11 @@ def get(
 ) -> Plan[Any]:
     """Reads a document. Returns `default` if it is missing.
 
-    In a replicated store, `at` is a time or a stamp in the past, and `reach` a `token` of another
-    copy to wait for.
+    In a replicated store, `at` is a past time or history `stamp`, and `reach` is a `token` of
+    another replica to wait for.
 
     With `files`, an attachment is `{"$file": {"name", "type", "size", "hash"}}`, and not `None`. A
-    write with `files` accepts that in its place.
+    write with `files` accepts this object at the same path.
     """
     moment = encode(at)["$dt"] if isinstance(at, datetime) else at
     answer = yield from found(store, path, {"at": moment, "reach": reach, "files": _flag(files)})
@@ -131,9 +142,10 @@ def _arguments(args: Mapping[str, Any] | None) -> str:
     return body_of(encode(args or {})).decode()
 
 
-def conflicts(store: Address, /, path: Path = "") -> Plan[list[dict[str, Any]]]:
+def conflicts(store: Address, /, path: Path = "") -> Plan[Listing]:
     """Lists the concurrent values of a replicated store, as `dhlrs conflicts --json`."""
-    return list(decode((yield Request("GET", store.url(path), {"conflicts": ""})).json))
+    answer = yield Request("GET", store.url(path), {"conflicts": ""})
+    return Listing(decode(answer.json), answer.incomplete_until)
 
 
 def why(store: Address, /, path: Path) -> Plan[list[dict[str, Any]]]:
@@ -142,7 +154,7 @@ def why(store: Address, /, path: Path) -> Plan[list[dict[str, Any]]]:
 
 
 def token(store: Address, /, path: Path = "") -> Plan[str]:
-    """Stands for all changes that this copy has. An access token with places names one."""
+    """Returns a token for all changes in this replica. A scoped caller passes a `path`."""
     return str((yield Request("GET", store.url(path), {"token": ""})).json["token"])
 
 
@@ -264,7 +276,7 @@ def add(
 
 
 def expire(store: Address, /, path: Path, ttl_s: float | None) -> Plan[None]:
-    """Lets the store remove a bag node after `ttl_s`, or with `None` never."""
+    """Sets the TTL of a bag node. `None` removes the TTL."""
     time = "never" if ttl_s is None else duration_of(ttl_s)
     yield Request("POST", store.url(path), {"expire": time})
 
@@ -312,10 +324,10 @@ def update(
     timeout_s: float = UPDATE_S,
     files: bool = False,
 ) -> Plan[Any]:
-    """Writes `function(value)` unless another writer came between, and returns the new value.
+    """Writes `function(value)` by compare-and-swap, and returns the new value.
 
-    After a conflict it begins again, for up to `timeout_s`. If the path is missing, `function` gets
-    a copy of `default`. Records keep their attributes and attachments.
+    After a concurrent write it retries, for up to `timeout_s`. If the path is missing, `function`
+    gets a copy of `default`. Records keep their attributes and attachments.
     """
 
     def change(old: Answer | None, only_if: Condition) -> tuple[Any, Request]:

@@ -12,7 +12,7 @@ import httpx
 from . import _protocol
 from ._errors import Error
 from ._pool import REQUESTS_MAX, Pool
-from ._protocol import Answer, Attempts, Pause, Plan, Request
+from ._protocol import LANES, Answer, Attempts, Pause, Plan, Request
 
 T = TypeVar("T")
 
@@ -23,8 +23,7 @@ class Driver:
     def __init__(self, settings: dict[str, Any], attempts: Attempts = _protocol.once) -> None:
         self.pool = Pool(httpx.Client, settings)
         self._attempts = attempts
-        self._slots = threading.Semaphore(REQUESTS_MAX)
-        self._urgent_slots = threading.Semaphore(REQUESTS_MAX)
+        self._slots = {lane: threading.Semaphore(REQUESTS_MAX) for lane in LANES}
 
     def run(self, plan: Plan[T]) -> T:
         return _drive(plan, self._request)
@@ -35,7 +34,7 @@ class Driver:
 
     def _request(self, request: Request) -> Answer:
         # A request keeps its slot between attempts: its key could expire in the queue.
-        with self._urgent_slots if request.is_urgent else self._slots, self.pool.lend() as http:
+        with self._slots[request.lane], self.pool.lend() as http:
             return _drive(self._attempts(request), functools.partial(_execute, http))
 
 

@@ -7,8 +7,8 @@ class Error(Exception):
     `kind` is the kind that the node names, such as `precondition_failed`, or one of these:
 
     - `unreachable`: the node has not answered, and nothing has changed.
-    - `outcome_unknown`: the write may have been applied. Read before you repeat it.
-    - `bad_answer`: the answer is not that of a node.
+    - `outcome_unknown`: the write may have been applied. Read before you retry it.
+    - `bad_answer`: the response is not from a node.
 
     `status` is the HTTP status, or `None` if no answer has arrived.
     """

@@ -1,11 +1,15 @@
 """The requests of one holder of a lock, as plans."""
 
+import contextlib
 import logging
+import math
 import os
 import random
 import secrets
 import socket
 import time
+from collections.abc import Iterator
+from dataclasses import replace
 
 from ._document_plans import time_to_live
 from ._errors import Error
@@ -18,6 +22,12 @@ from ._records import Lock
 TTL_S = 15.0
 """The default time for which a lock outlives a holder that has died."""
 _HELD_SHARE = 0.8
+_ATTEMPT_S_MAX = 10.0
+_HOLD_S = 2.0
+"""The further wait for the answer to a waiter. A node holds that back for up to 1 s."""
+_ABANDON_S = 0.5
+"""The wait for the answer to a release, after an outage has ended the wait for the lock."""
+_WAIT_S_MAX = 365 * 86_400
 _PAUSE_S_MIN = 0.02
 _PAUSE_S_MAX = 0.5
 
@@ -30,7 +40,16 @@ class Claim:
             raise ValueError("a lock needs the path of a bag node, and a `ttl_s` of at least 1")
         self._store, self._path, self._ttl_s = store, text_of(path), ttl_s
         self._label = f"holder-{secrets.token_hex(16)}"
-        self.renewal_s = ttl_s / 4
+        self._holder = f"{self._path}.{self._label}"
+        self._body = {self._label: f"{socket.gethostname()}/{os.getpid()}"}
+        self._url = store.url(self._path)
+        self._attempt_s = min(max(ttl_s / 8, min(ttl_s / 4, 1)), _ATTEMPT_S_MAX)
+        """The wait for a silent member. It leaves time to try the others before the lock ends."""
+        self._renewed_s = 0.0
+        """A monotonic time before the store has set the deadline."""
+        self._has_reached_store = False
+        self._is_limited = False
+        """Whether `wait_s` bounds an outage from the start, in place of the client's `retry_s`."""
         self._owner = process()
 
     @property
@@ -38,76 +57,145 @@ class Claim:
         """`False` in a child process, which must not release the lock of its parent."""
         return self._owner == process()
 
-    def take(self, wait: bool) -> Plan[Lock]:
-        body = {self._label: f"{socket.gethostname()}/{os.getpid()}"}
-        url = self._store.url(self._path)
+    @property
+    def renewal_s(self) -> float:
+        """The time until the next renewal is due."""
+        return max(self._renewed_s + self._ttl_s / 4 - time.monotonic(), 0)
+
+    def take(self, wait: bool, wait_s: float | None) -> Plan[Lock]:
+        if wait_s is not None and not (wait and wait_s >= 0):
+            raise ValueError("`wait_s` is at least 0, and does not go with `wait=False`")
+        if wait and not isinstance(wait, bool) and wait_s is None:
+            _log.warning("`wait=%r` sets no limit for the lock %s: use `wait_s`", wait, self._path)
+        self._is_limited = 0 < (wait_s or 0) < math.inf
+        until_s = time.monotonic() + (math.inf if wait_s is None else wait_s) if wait else 0
+        pauses = _pauses()
         while True:
-            began = time.monotonic()
             try:
-                answer = yield write("PUT", url, "held", body, "missing", None, self._ttl_s)
-                lock = Lock(answer.json["revision"], f"{self._path}.{self._label}", 0)
-                while time.monotonic() > began + self.renewal_s:
-                    began = time.monotonic()
-                    yield self._renewal(lock)
-                lock.until_s = began + _HELD_SHARE * self._ttl_s
-                return lock
+                token = yield from self._ask(until_s)
+                while not self.renewal_s:
+                    yield from self._renew()
+                return Lock(token, self._holder, self._renewed_s + _HELD_SHARE * self._ttl_s)
             except Error as error:
-                if error.status != 412:
+                if self._is_limited and error.kind == "no_url":
+                    # The usual retries pass over a member without `/v2`.
+                    self._is_limited = False
+                    continue
+                # An outage from the start may be a wrong address, so it must have an end.
+                self._has_reached_store |= error.status == 412 or error.kind == "overloaded"
+                is_patient = self._has_reached_store or self._is_limited
+                goes_on = is_patient and time.monotonic() < until_s
+                if goes_on and error.status == 412:
+                    continue
+                if not _is_outage(error):
                     raise
-            yield from self._until_free(wait)
+                if not goes_on:
+                    yield from self.abandon(_ABANDON_S)
+                    raise
+            yield next(pauses)
 
     def renew(self, lock: Lock) -> Plan[bool]:
-        """Returns whether the lock is still held."""
-        began = time.monotonic()
-        try:
-            yield self._renewal(lock)
+        """Retries until it has renewed the lock, or that is lost. Returns whether it is held."""
+        pauses = _pauses()
+        while lock.is_held:
+            try:
+                yield from self._renew()
+            except Error as error:
+                if error.status != 412:
+                    yield next(pauses)
+                if lock.until_s and (error.status == 412 or not lock.is_held):
+                    _log.warning("the lock %s is not renewed: %s", self._path, error)
+                    lock.until_s = 0
+                continue
             if lock.is_held:
-                lock.until_s = began + _HELD_SHARE * self._ttl_s
-        except Error as error:
-            if lock.until_s:
-                _log.warning("the lock %s is not renewed: %s", self._path, error)
-            if error.status == 412:
-                lock.until_s = 0
-        return lock.is_held
+                lock.until_s = self._renewed_s + _HELD_SHARE * self._ttl_s
+                return True
+        return False
 
     def release(self, lock: Lock) -> Plan[None]:
         """Raises if another holder may have had the lock meanwhile."""
         was_held, lock.until_s = lock.is_held, 0
         try:
-            url = self._store.url(self._path)
-            yield Request("DELETE", url, {"lock": lock.holder}, is_urgent=True)
+            yield self._as_holder("DELETE", is_retried=True)
         except Error as error:
             if error.status == 412 or not was_held:
                 raise
             _log.warning("the lock %s is not released, and expires: %s", self._path, error)
 
-    def abandon(self) -> Plan[None]:
-        """Releases the lock that an interrupted `take` may have got."""
-        return self.release(Lock(0, f"{self._path}.{self._label}", 0))
+    def abandon(self, timeout_s: float | None = None) -> Plan[None]:
+        """Leaves the queue, or releases the lock that an interrupted `take` may have got."""
+        with contextlib.suppress(Error):
+            request = self._as_holder("DELETE", is_retried=False)
+            yield replace(request, timeout_s=timeout_s or request.timeout_s)
 
-    def _renewal(self, lock: Lock) -> Request:
-        return Request(
-            "POST",
-            self._store.url(self._path),
-            {"expire": duration_of(self._ttl_s), "held": "", "lock": lock.holder},
-            timeout_s=self.renewal_s,
-            is_urgent=True,
-        )
-
-    def _until_free(self, wait: bool) -> Plan[None]:
-        pause_s = _PAUSE_S_MIN
-        while True:
-            try:
-                left_s = yield from time_to_live(self._store, self._path)
-            except Error as error:
-                if error.kind == "missing":
-                    return
+    def _ask(self, until_s: float) -> Plan[int]:
+        """Returns the token."""
+        self._renewed_s = time.monotonic()
+        left_s = max(until_s - self._renewed_s, 0)
+        wait = duration_of(min(left_s, _WAIT_S_MAX))
+        request = write("PUT", self._url, "acquire", self._body, None, None, self._ttl_s, wait=wait)
+        if self._has_reached_store:
+            request = replace(request, lane="waiter", is_retried=False)
+        timeout_s = self._attempt_s + _HOLD_S
+        if self._is_limited:
+            request = replace(request, is_retried=False)
+            timeout_s = min(timeout_s, left_s + _HOLD_S)
+        try:
+            answer = yield replace(request, timeout_s=timeout_s)
+        except Error as error:
+            last = error.__cause__ if isinstance(error.__cause__, Error) else error
+            if last.kind not in ("usage", "unsupported"):
                 raise
-            if left_s is None:
+        else:
+            self._has_reached_store = True
+            return int(answer.json["revision"])
+        return (yield from self._poll(until_s))
+
+    def _poll(self, until_s: float) -> Plan[int]:
+        """Asks a node of 47a1107, which has no queue. If the lock is held, fails once it is free."""
+        try:
+            answer = yield write("PUT", self._url, "held", self._body, "missing", None, self._ttl_s)
+            return int(answer.json["revision"])
+        except Error as error:
+            if error.status != 412:
+                raise
+        self._has_reached_store = True
+        pauses = _pauses()
+        try:
+            while (yield from time_to_live(self._store, self._path)) is not None:
+                if time.monotonic() >= until_s:
+                    break
+                yield next(pauses)
+            else:
                 hint = "a lock needs a path of its own"
                 raise Error("exists", f"{self._path} is data that never expires", hint, 409)
-            if not wait:
-                message = f"another holder has the lock {self._path}"
-                raise Error("precondition_failed", message, None, 412)
-            yield Pause(random.uniform(pause_s / 4, pause_s))
-            pause_s = min(2 * pause_s, _PAUSE_S_MAX)
+        except Error as error:
+            if error.kind != "missing":
+                raise
+        raise Error("precondition_failed", f"another holder has the lock {self._path}", None, 412)
+
+    def _renew(self) -> Plan[None]:
+        began_s = time.monotonic()
+        yield self._as_holder("POST", is_retried=False, expire=duration_of(self._ttl_s), held="")
+        self._renewed_s = began_s
+
+    def _as_holder(self, method: str, is_retried: bool, **options: str) -> Request:
+        return Request(
+            method,
+            self._url,
+            {**options, "lock": self._holder},
+            timeout_s=self._attempt_s,
+            lane="holder",
+            is_retried=is_retried,
+        )
+
+
+def _is_outage(error: Error) -> bool:
+    return error.status in (None, 502, 503, 504)
+
+
+def _pauses() -> Iterator[Pause]:
+    pause_s = _PAUSE_S_MIN
+    while True:
+        yield Pause(random.uniform(pause_s / 4, pause_s))
+        pause_s = min(2 * pause_s, _PAUSE_S_MAX)

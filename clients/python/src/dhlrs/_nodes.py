@@ -1,4 +1,4 @@
-"""Requests that are repeated, at one node or at the members of a cluster. No IO."""
+"""Requests that are retried, at one node or at the members of a cluster. No IO."""
 
 import random
 import secrets
@@ -7,17 +7,21 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
+import httpx
+
 from ._bearer import AsyncToken
 from ._errors import Error
 from ._leaders import Leaders
 from ._protocol import READ_FIRST, Answer, Pause, Plan, Request, settings
 
 RETRY_S = 15.0
-"""The default time for which a request is repeated."""
+"""The default time for which a request is retried."""
 _RETRY_S_MAX = 45.0
 """A store keeps each key for a minute at least."""
 _ATTEMPT_S = 10.0
 """A node answers one transaction within 5 s. So after this time, the answer is lost."""
+_PROBE_S = 2.0
+"""A member that does not answer `/healthz` within this time counts as frozen."""
 _SHORTCUT_S = 1.0
 """The wait for a member that may lead. After it, the write takes the usual way."""
 _SHORTCUT_BYTES_MAX = 16 << 10
@@ -43,6 +47,7 @@ class Nodes:
         self._leaders = Leaders(self._urls)
         self._retry_s = retry_s
         self._attempt_s = min(timeout_s, _ATTEMPT_S)
+        self._probes = len(self._urls) > 1 and timeout_s > _ATTEMPT_S
         self._answered_s = 0.0
         """The wall time of the last answer that needed no repetition."""
 
@@ -51,12 +56,13 @@ class Nodes:
             self.present = self._urls[(self._urls.index(failed) + 1) % len(self._urls)]
 
     def repeat(self, request: Request) -> Plan[Answer]:
-        """Repeats a request while its error may pass."""
+        """Retries a request while its error is temporary."""
         # A part of a file may be gone after one attempt.
         has_file = request.into is not None or not isinstance(request.body, bytes | None)
         # A wait in the queue counts only during an outage, so that a backlog fails together.
         began_s = min(max(request.made_s, self._answered_s), time.time())
-        deadline = began_s + (0 if has_file else self._retry_s)
+        retry_s = self._retry_s if request.is_retried and not has_file else 0
+        deadline = began_s + retry_s
         key = (
             {"Idempotency-Key": secrets.token_hex(16)} if request.is_write and not has_file else {}
         )
@@ -64,7 +70,7 @@ class Nodes:
         is_in_doubt, pause_s = False, _PAUSE_S_MIN
         headers = {**request.headers, **key}
         candidate = self._leaders.candidate(request.url) if _is_plain(request) else None
-        if is_quick and candidate and candidate != self.present and self._retry_s > _SHORTCUT_S:
+        if is_quick and candidate and candidate != self.present and retry_s > _SHORTCUT_S:
             timeout_s = min(request.timeout_s or self._attempt_s, _SHORTCUT_S)
             hurried = replace(request, headers=headers, timeout_s=timeout_s)
             try:
@@ -82,6 +88,9 @@ class Nodes:
             if is_quick and time.time() + _ATTEMPT_S + _PAUSE_S_MAX < deadline:
                 keyed = replace(keyed, timeout_s=request.timeout_s or self._attempt_s)
             try:
+                is_read = not request.is_write and request.timeout_s is None
+                if is_read and self._probes and time.time() + _ATTEMPT_S + _PROBE_S < deadline:
+                    return (yield from self._read(node, request))
                 return (yield from self._send(node, keyed))
             except Error as error:
                 if error.kind == "unsupported" and key and not is_in_doubt:
@@ -103,6 +112,16 @@ class Nodes:
                     ) from error
                 raise
 
+    def _read(self, node: str, request: Request) -> Plan[Answer]:
+        """Fails early at a frozen member. A living one gets a slow read again, with more time."""
+        try:
+            return (yield from self._send(node, replace(request, timeout_s=_ATTEMPT_S)))
+        except Error as error:
+            is_late = isinstance(error.__cause__, httpx.ReadTimeout)
+            if not is_late or not (yield from _is_alive(node)):
+                raise
+        return (yield from self._send(node, request))
+
     def _send(self, node: str, request: Request) -> Plan[Answer]:
         try:
             answer = yield replace(request, url=node + request.url)
@@ -122,10 +141,18 @@ class Nodes:
         return error.status in (None, 502, 503, 504) and error.kind not in ("resolver", "no_blob")
 
 
+def _is_alive(node: str) -> Plan[bool]:
+    try:
+        yield Request("GET", f"{node}/healthz", timeout_s=_PROBE_S)
+    except Error as error:
+        return error.status is not None
+    return True
+
+
 def _is_plain(request: Request) -> bool:
     """Whether a write is small, and has no condition.
 
-    A refusal leaves no key. So an attempt that was given up could act after its repetition was
+    A refusal leaves no key. So an attempt that was given up could act after its retry was
     refused.
     """
     is_large = isinstance(request.body, bytes) and len(request.body) > _SHORTCUT_BYTES_MAX

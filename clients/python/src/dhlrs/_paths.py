@@ -8,7 +8,7 @@ from urllib.parse import quote, unquote
 from ._values import checked_label
 
 Path: TypeAlias = str | Sequence[str]
-"""A text in the syntax of the command line, or a list of labels, which need no escapes."""
+"""A string in command-line syntax, or a list of labels, which need no escapes."""
 
 _SYNTAX = re.compile(r"[./#?*~&=\\]")
 _ESCAPED = re.compile(r"\\.", re.DOTALL)

@@ -16,7 +16,7 @@ from ._difference import merge_patch
 from ._errors import Error
 from ._paths import Address, Path
 from ._protocol import Answer, Pause, Plan, Request, body_of
-from ._records import Appended, Attached, Condition, Lock, Page, Reading, Revision, Row
+from ._records import Appended, Attached, Condition, Listing, Lock, Page, Reading, Revision, Row
 from ._steps import Step
 from ._values import decode, decode_attributes, encode_document, encode_plain
 
@@ -64,7 +64,7 @@ def found(store: Address, path: Path, options: dict[str, str | int | None]) -> P
 def children(
     store: Address, /, path: Path = "", *, after: str | None = None, limit: int | None = None
 ) -> Plan[Page]:
-    """Lists up to `limit` children of a bag, at most 1,000, behind `after` of a page."""
+    """Lists up to `limit` children of a bag, at most 1,000, from the cursor `after`."""
     answer = yield Request("GET", store.url(path), {"children": "", "after": after, "limit": limit})
     bag = answer.json["node"]["path"]
     prefix = f"{bag}." if bag else ""
@@ -96,7 +96,7 @@ def history(
     siblings: bool = False,
     before: str | None = None,
     limit: int | None = None,
-) -> Plan[list[dict[str, Any]]]:
+) -> Plan[Listing]:
     """Lists up to 1,000 events of a replicated store, the newest first, as `dhlrs log --json`.
 
     `before` is the `stamp` of an event. `siblings` lists only the concurrent values. The node
@@ -107,7 +107,8 @@ def history(
         store.url(path),
         {"history": "", "siblings": "" if siblings else None, "before": before, "limit": limit},
     )
-    return [{**event, "value": decode(event["value"])} for event in answer.json]
+    events = ({**event, "value": decode(event["value"])} for event in answer.json)
+    return Listing(events, answer.incomplete_until)
 
 
 def replace(
@@ -142,7 +143,7 @@ def patch(
 def remove(
     store: Address, /, path: Path, *, only_if: Condition | None = None, reason: str | None = None
 ) -> Plan[Revision]:
-    """Removes a bag node with its content, or an attribute. A missing one is no error."""
+    """Removes a bag node with its content, or an attribute. It need not exist."""
     answer = yield Request("DELETE", store.url(path), _options(only_if, reason), _headers(only_if))
     return revision_of(answer.json)
 
@@ -197,7 +198,7 @@ def update(
     reason: str | None = None,
     timeout_s: float = UPDATE_S,
 ) -> Plan[Any]:
-    """Writes `function(value)` unless another writer came between, and returns the new value.
+    """Writes `function(value)` by compare-and-swap, and returns the new value.
 
     After a conflict it reads again and calls `function` again, for up to `timeout_s`. If the path
     is missing, `function` gets a copy of `default`. Each bag node that stays keeps its attributes.
@@ -220,7 +221,7 @@ def until_written(
     change: Callable[[Answer | None, Condition], tuple[Any, Request]],
     timeout_s: float,
 ) -> Plan[Any]:
-    """The loop of `update`. `change` turns what was read into the new value and its write."""
+    """The loop of `update`. `change` turns the old value into the new value and its write."""
     # A condition tests the bag node, so it cannot tell that an attribute is still missing.
     if _paths.names_attributes(path):
         raise ValueError(f"{path!r} names attributes, and `update` needs a bag node")

@@ -13,7 +13,7 @@ from typing import Any, Generic, TypeVar
 import httpx
 
 REQUESTS_MAX = 64
-"""The most requests in flight. Urgent requests are counted apart, and watches not at all."""
+"""The most requests in flight in one lane. Watches are not counted."""
 
 Http = TypeVar("Http", httpx.Client, httpx.AsyncClient)
 

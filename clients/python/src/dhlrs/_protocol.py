@@ -10,7 +10,7 @@ import ssl
 import time
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, field
-from typing import IO, Any, TypeAlias, TypeVar
+from typing import IO, Any, Literal, TypeAlias, TypeVar
 from urllib.parse import unquote
 
 import httpx
@@ -46,6 +46,10 @@ _TOO_LARGE = {
 }
 """Cause and remedy, by the status of an answer that has no error of a node."""
 
+Lane: TypeAlias = Literal["plain", "holder", "waiter"]
+"""Each lane has its own bound, so that the renewal of a lock and the wait for one delay nothing."""
+LANES: tuple[Lane, ...] = ("plain", "holder", "waiter")
+
 
 @dataclass(frozen=True)
 class Request:
@@ -61,14 +65,15 @@ class Request:
     """Replaces the timeout of the client."""
     steps: list[dict[str, Any]] | None = None
     """The steps in the body. `None`: it is no transaction."""
-    is_urgent: bool = False
-    """Whether it renews or releases a lock, and so must not queue behind reads and writes."""
+    lane: Lane = "plain"
+    is_retried: bool = True
+    """`False`: it gets one attempt, because its plan decides on retries."""
     made_s: float = field(default_factory=time.time)
     """The wall time at which its plan has made it."""
 
     @property
     def is_conditional(self) -> bool:
-        return any(name.startswith("If-") for name in self.headers)
+        return "acquire" in self.options or any(name.startswith("If-") for name in self.headers)
 
     @property
     def is_write(self) -> bool:
@@ -98,6 +103,7 @@ class Answer:
     """Its revision."""
     leader: str = ""
     """The name of the store's leader, if the node has passed a write on to it."""
+    incomplete_until: str | None = None
 
 
 T = TypeVar("T")
@@ -148,7 +154,8 @@ def answer_of(request: Request, response: httpx.Response) -> Answer:
     # A proxy that compresses an answer marks its tag as weak.
     etag = response.headers.get("etag", "").removeprefix("W/").strip('"').partition(";")[0]
     try:
-        return Answer(response.json(), etag, response.headers.get("dhlrs-leader", ""))
+        cut = response.headers.get("dhlrs-incomplete-until")
+        return Answer(response.json(), etag, response.headers.get("dhlrs-leader", ""), cut)
     except ValueError:
         raise _foreign(request, response) from None
 

@@ -1,6 +1,7 @@
 """The results of requests."""
 
 import time
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias
 
@@ -52,7 +53,7 @@ class Lock:
 
     @property
     def is_held(self) -> bool:
-        """`False` once it is gone, or has not been renewed for four fifths of its time.
+        """`False` once it is gone, or has not been renewed for four fifths of its TTL.
 
         It is also `False` in a child process, which does not learn of renewals.
         """
@@ -158,7 +159,7 @@ class Item(Record):
     """An item in the state of a watched list."""
 
     rank: str
-    """The list has its items in the order of these texts."""
+    """The list has its items in the order of these strings."""
 
 
 @dataclass(frozen=True)
@@ -200,3 +201,12 @@ class Event:
     """With `items`: the label of the changed item."""
     rank: str | None = None
     """With `items`, for `set`: its rank, as in `Item`."""
+
+
+class Listing(list[dict[str, Any]]):
+    """The events or the conflicts of a replicated store."""
+
+    def __init__(self, rows: Iterable[dict[str, Any]], incomplete_until: str | None = None) -> None:
+        super().__init__(rows)
+        self.incomplete_until = incomplete_until
+        """The time up to which entries may be missing. `None`: none are."""

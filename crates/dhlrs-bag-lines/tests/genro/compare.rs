@@ -31,7 +31,7 @@ pub(crate) fn run(
     let mut session = Session::new();
     // Whether bags were merged since a transaction began.
     let mut updated = false;
-    // What the bag held when the open transaction began.
+    // The content of the bag when the open transaction began.
     let mut open: Option<Value> = None;
     for (at, line) in lines.iter().enumerate() {
         let request: Value = serde_json::from_str(line).unwrap_or_default();
@@ -122,8 +122,8 @@ fn dump(session: &mut Session) -> Value {
     ask(session, &json!({"op": "dump"}))
 }
 
-/// What an open transaction of the whole bag promises and did not keep: no bag-level event is told
-/// before it ends, and one that is given up tells nothing and leaves nothing.
+/// The guarantee, if any, that an open transaction on the whole bag violated. No bag-level event may be delivered
+/// before the transaction ends, and an aborted transaction must leave no events and no changes.
 fn broken(session: &mut Session, request: &Value, ours: &Value, before: &Value) -> Option<Value> {
     let told = ours["ev"].as_array().into_iter().flatten();
     if request["op"] == "end" {
@@ -168,7 +168,7 @@ fn leads_nowhere(session: &mut Session, request: &Value, ours: &Value) -> Option
     None
 }
 
-/// What is not even asked, because an F row decides it and it would change the two differently.
+/// The reason to skip a request: an F row of the specification applies, and the two implementations would diverge.
 fn left_out(session: &mut Session, request: &Value) -> Option<&'static str> {
     if let Some((before, _)) = request["path"]
         .as_str()
@@ -198,7 +198,7 @@ fn has_parent(session: &mut Session, request: &Value) -> bool {
     reply.is_some_and(|reply| reply.contains("\"ok\""))
 }
 
-/// What is refused here and not there; nothing has changed here, so nothing is to change there.
+/// The reason not to send a request to the reference: only we reject it, and both states must remain unchanged.
 fn not_asked(ours: &Value, has_parent: bool) -> Option<&'static str> {
     match ours["err"].as_str()? {
         "through-scalar" => Some("through a scalar"),

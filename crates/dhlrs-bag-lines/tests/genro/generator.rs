@@ -1,6 +1,5 @@
-//! Random sequences of requests, one profile each. What an F row of the specification decides
-//! otherwise than the reference is not asked here, or is masked in `compare.rs`; our own answer to
-//! it is tested in `tests/it`.
+//! Random sequences of requests, one profile each. Cases in which an F row of the specification deviates from the
+//! reference are not generated, or are masked in `compare.rs`. `tests/it` covers our behaviour in those cases.
 
 use dhlrs_process_testkit::Random;
 use serde_json::{Map, Value, json};
@@ -213,7 +212,7 @@ impl Generator {
             .as_str()
             .is_some_and(|path| path.contains('?'))
         {
-            // What is fired at an attribute is the value of the node, for whatever reason.
+            // In the reference, a value that is fired at an attribute becomes the value of the node.
             request["value"] = match &request["value"] {
                 tuple if tuple.get("$t").is_some() => tuple.clone(),
                 _ => self.scalar(),

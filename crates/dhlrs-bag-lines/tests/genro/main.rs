@@ -94,7 +94,7 @@ fn answers_as_genro_bag_does() {
     }
 }
 
-// What a run of the usual length has to come by.
+// The minimum coverage of a run of the default length.
 const REQUESTS_MIN: usize = 20_000;
 const SUCCESSES_MIN: usize = 100;
 const REFUSALS_MIN: usize = 10;

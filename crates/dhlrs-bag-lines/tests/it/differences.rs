@@ -1,5 +1,5 @@
-//! Our answers where an F row of the specification, or a sentence of it, decides otherwise than
-//! genro-bag. What is masked in the comparison is here.
+//! Our answers where an F row of the specification, or a sentence of it, deviates from genro-bag. These tests cover the
+//! cases that the comparison masks.
 
 use crate::session::{answers, last};
 

@@ -1,4 +1,4 @@
-//! What the line protocol answers.
+//! Integration tests of the line protocol.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 

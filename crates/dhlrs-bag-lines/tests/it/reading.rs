@@ -1,4 +1,4 @@
-//! What reads answer, also where they are asked in odd ways.
+//! Replies to reads, including unusual requests.
 
 use crate::session::answers;
 

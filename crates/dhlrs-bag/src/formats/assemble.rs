@@ -1,4 +1,4 @@
-//! A bag from what a reader hands out.
+//! Builds a bag from the output of a reader.
 
 use dhlrs_path::PATH_BYTES_MAX;
 use triomphe::Arc;
@@ -15,14 +15,14 @@ use crate::{
     tree::ROOT_SLOT,
 };
 
-/// Makes a bag of rows in pre-order, as they come.
+/// Builds a bag incrementally from rows in pre-order.
 #[derive(Debug)]
 pub(super) struct Assembly {
     limits: ReadLimits,
     tree: Tree,
     loader: Loader,
     rows: u64,
-    // How long the paths of the bags above the next row print.
+    // The printed path length of each ancestor of the next row.
     path_bytes: Vec<usize>,
 }
 
@@ -47,7 +47,7 @@ impl Assembly {
             Item::RootAttributes(own) => self.root_attributes(own),
             Item::RootValue(value) => Err(FormatError::new(
                 Kind::NotABag,
-                format!("the document is {}, no bag", value.type_name()),
+                format!("the document is {}, not a bag", value.type_name()),
             )),
         }
     }
@@ -59,7 +59,7 @@ impl Assembly {
         {
             return Err(FormatError::new(
                 Kind::TooLarge,
-                "more attributes than a node may have",
+                "too many attributes for one node",
             ));
         }
         self.dress(ROOT_SLOT, own, None);
@@ -92,17 +92,17 @@ impl Assembly {
         let depth = usize::from(depth);
         self.limits.check_depth(depth)?;
         if depth >= self.loader.depth() {
-            let detail = format!("node {number} has no place");
+            let detail = format!("node {number} has no valid position");
             return Err(FormatError::new(Kind::BadShape, detail));
         }
         self.path_bytes.truncate(depth);
         let around = self.path_bytes.last().map_or(0, |bytes| bytes + 1);
         let is_bag = value.is_none();
-        // Printed, no byte of a label takes more than two.
+        // Escaping at most doubles the length of a label.
         if is_bag || around + 2 * label.len() > PATH_BYTES_MAX {
             let bytes = around + label.printed_bytes();
             if bytes > PATH_BYTES_MAX {
-                let detail = format!("a path of {bytes} bytes, limit {PATH_BYTES_MAX}");
+                let detail = format!("path too long: {bytes} bytes, limit {PATH_BYTES_MAX}");
                 return Err(FormatError::new(Kind::TooLarge, detail));
             }
             if is_bag {
@@ -121,12 +121,13 @@ impl Assembly {
             true => Ok(()),
             false => Err(FormatError::new(
                 Kind::DuplicateLabel,
-                format!("node {number}: its bag has that label already"),
+                format!("node {number}: the label already exists in the parent bag"),
             )),
         }
     }
 
-    // The last bag of its depth, whose attributes and resolver stood behind what is in it.
+    // Sets the attributes and the resolver of the most recent bag at this depth. In the input, they came after the
+    // bag's children.
     #[cfg(feature = "json")]
     fn late(&mut self, row: Row) -> Result<(), FormatError> {
         check_node(&row)?;
@@ -150,7 +151,7 @@ impl Assembly {
     }
 }
 
-// A Null stands for an attribute that is not there.
+// Attributes with the value Null count as absent.
 fn stored(attributes: Attributes, resolver: Option<ResolverRef>) -> Option<Arc<Extra>> {
     match attributes.is_empty() {
         true => extra(attributes, resolver),
@@ -158,7 +159,7 @@ fn stored(attributes: Attributes, resolver: Option<ResolverRef>) -> Option<Arc<E
     }
 }
 
-/// What no node holds, whatever the format.
+/// Rejects rows that are invalid as nodes in every format.
 fn check_node(row: &Row) -> Result<(), FormatError> {
     let has_more = !row.attributes.is_empty() || row.resolver.is_some();
     let value_bytes = row.value.as_ref().map_or(0, Value::encoded_bytes);
@@ -177,7 +178,7 @@ fn check_node(row: &Row) -> Result<(), FormatError> {
         return Err(FormatError::new(
             Kind::TooLarge,
             format!(
-                "`{}`: a node of {bytes} bytes, limits {VALUE_BYTES_MAX} a value and {NODE_BYTES_MAX} in all",
+                "`{}`: node too large: {bytes} bytes, limits {VALUE_BYTES_MAX} per value and {NODE_BYTES_MAX} in total",
                 row.label
             ),
         ));

@@ -1,17 +1,17 @@
-//! Base64 (RFC 4648, section 4) with padding, to bytes; values print themselves.
+//! Decodes padded base64 (RFC 4648, section 4). Encoding is part of printing a value.
 
 use ::base64::{Engine, engine::general_purpose::STANDARD};
 
 use crate::Bytes;
 
-/// The bytes that standard base64 with padding spells.
+/// Decodes standard, padded base64.
 ///
 /// # Errors
 ///
-/// If the text is invalid. `Err` holds the reason.
+/// Fails if the text is invalid. `Err` holds the reason.
 pub fn bytes_of_base64(text: &str) -> Result<Bytes, &'static str> {
     STANDARD
         .decode(text)
         .map(|bytes| Bytes::new(&bytes))
-        .map_err(|_| "this is no base64 with padding")
+        .map_err(|_| "this is not padded base64")
 }

@@ -1,4 +1,4 @@
-//! CSV: the header names the columns, each row is a bag of Text.
+//! Reads CSV. The header supplies the column names, and each row becomes a bag of Text values.
 
 use std::{
     borrow::Cow,
@@ -19,37 +19,37 @@ mod separator;
 
 use quoted::Quoted;
 
-/// The most bytes of one CSV row; a quote that is never closed would else take the whole file into
-/// memory.
+/// The maximum size of a CSV row in bytes. Without this limit, an unclosed quote would load the whole file into memory.
 pub const CSV_ROW_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Reads CSV (RFC 4180) with a header as rows.
 ///
-/// - Rows are labelled `0`, `1` … or, with a key, by the cell of that column; the column stays.
-/// - The separator of the columns is found in the header: a comma, a semicolon, a tab or a `|`. A first line `sep=;` names
-///   it, too. If it could be several, that is an error.
-/// - Rows without any text are left out, and so are those that repeat a header of several columns, as
-///   in files that were joined. Missing last cells are empty Texts. An empty cell needs no
-///   column; any other that has none is an error.
-/// - A quote that is not closed, anything beside the quotes of a cell, and a row that stands in quotes as a whole are
-///   errors. So is a row that names most columns again, but not as the header does: that of a file that was joined. A row
-///   whose key cannot be a label is an error that [skips](FormatError::skipped_nodes) the row.
+/// - Rows are labelled `0`, `1` …. If a key column is specified, each row is instead labelled with its cell in that
+///   column. The key cell is also kept as a field.
+/// - The column separator is detected from the header: a comma, a semicolon, a tab or `|`. A first line such as `sep=;`
+///   also specifies it. An ambiguous separator is an error.
+/// - Empty rows are skipped, as are repetitions of a multi-column header, which occur in concatenated files. Missing
+///   trailing cells become empty Texts. A cell without a column is an error, unless it is empty.
+/// - An unclosed quote, text outside the quotes of a cell, and a row that is quoted as a whole are errors. A row that
+///   repeats most column names but differs from the header is an error too, because it looks like the header of a
+///   concatenated file. A row whose key cannot be a label is an error that [skips](FormatError::skipped_nodes) the row.
 ///
-/// With a key, the labels of all rows are kept until the end, to detect duplicates. Without one, at most one row is kept.
+/// With a key, the labels of all rows are kept until the end, to detect duplicates. Without a key, at most one row is
+/// kept.
 #[derive(Debug)]
 pub struct CsvReader<R> {
-    // `None` once its header has been read.
+    // The input before parsing starts. `None` once the header has been read.
     begin: Option<Begin<R>>,
-    // `None` before that.
+    // The CSV parser. `None` until the header has been read.
     rows: Option<Reader<Quoted<Utf8Reader<R>>>>,
     key: Option<String>,
-    // `None` for a column without a name.
+    // The label of each column; `None` for a column without a name.
     columns: Vec<Option<Label>>,
     header_line: u64,
     key_column: Option<usize>,
     labels: BTreeSet<Label>,
     record: StringRecord,
-    // Of the record.
+    // The line number of the current record.
     line: u64,
     next_label: u64,
     state: State,
@@ -59,7 +59,7 @@ pub struct CsvReader<R> {
 struct Begin<R> {
     text: Utf8Reader<R>,
     separator: Option<u8>,
-    // 0 if nothing is said.
+    // The line number of the header; 0 if unspecified.
     header_line: u64,
 }
 
@@ -72,8 +72,8 @@ enum State {
 }
 
 impl<R: Read> CsvReader<R> {
-    /// Reads `input`, in the encoding that its byte order mark says or else in UTF-8; `key` is the
-    /// column that labels the rows.
+    /// Creates a reader for `input`, which is decoded as UTF-8 unless a byte order mark indicates another encoding.
+    /// `key` is the column that supplies the row labels.
     pub fn new(input: R, key: Option<String>) -> Self {
         Self::of_text(Utf8Reader::new(input, None), key)
     }
@@ -99,7 +99,8 @@ impl<R: Read> CsvReader<R> {
         }
     }
 
-    /// Separates the columns by this ASCII character, regardless of the header. Has no effect once an item has been read.
+    /// Uses this ASCII character as the column separator, instead of detecting the separator from the header. Has no
+    /// effect once an item has been read.
     #[must_use]
     pub fn separated_by(mut self, separator: u8) -> Self {
         if let Some(begin) = &mut self.begin {
@@ -108,8 +109,8 @@ impl<R: Read> CsvReader<R> {
         self
     }
 
-    /// Takes this line, counted from 1, as the header, and leaves out those above. Has no effect once
-    /// an item has been read.
+    /// Uses this line, counted from 1, as the header, and skips the lines before it. Has no effect once an item has
+    /// been read.
     #[must_use]
     pub fn header_on_line(mut self, line: u64) -> Self {
         if let Some(begin) = &mut self.begin {
@@ -118,12 +119,12 @@ impl<R: Read> CsvReader<R> {
         self
     }
 
-    /// The names of the columns, in the order of the cells of each row. There are none until an item has been read.
+    /// Returns the column names, in cell order. The iterator is empty until an item has been read.
     pub fn columns(&self) -> impl Iterator<Item = &Label> {
         self.columns.iter().flatten()
     }
 
-    /// The line on which the last row that was read begins, counted from 1.
+    /// Returns the line on which the last row that was read begins, counted from 1.
     pub const fn line(&self) -> u64 {
         self.line
     }
@@ -232,12 +233,12 @@ impl<R: Read> CsvReader<R> {
                         format!("no column is called `{key}`: `{name}` has spaces around its name")
                     }
                     None => format!(
-                        "no column is called `{key}`; there are {}",
+                        "no column is called `{key}`; the columns are {}",
                         names.join(", ")
                     ),
                 };
                 let error = self.error(Kind::MissingKey, message);
-                // A title fills one cell, or few of them.
+                // A line that fills only one or a few cells is probably a title rather than the header.
                 return Err(match names.len() == 1 || names.len() < self.columns.len() {
                     true => error.settled_by(ReadSetting::HeaderLine),
                     false => error,
@@ -247,7 +248,7 @@ impl<R: Read> CsvReader<R> {
         Ok(())
     }
 
-    // Some programs put each line into quotes, which makes one cell of it.
+    // Rejects a line that is quoted as a whole. Some programs write such lines, which would parse as a single cell.
     fn check_quotes(&self) -> Result<(), FormatError> {
         let separator = (self.rows.as_ref()).map(|rows| char::from(rows.get_ref().separator()));
         let is_quoted = |cell: &str| separator.is_some_and(|separator| cell.contains(separator));
@@ -258,8 +259,8 @@ impl<R: Read> CsvReader<R> {
         match (self.record.len(), self.record.get(0)) {
             (1, Some(cell)) if is_header_too && is_quoted(cell) => {
                 let detail = format!(
-                    "`{}` is the only cell of its row, in quotes; if it is the whole row, take these quotes away, and \
-                     write `\"\"` in it as `\"`; if it is one cell, write a separator behind it",
+                    "`{}` is the only cell of its row, in quotes; if it is the whole row, remove these quotes, and \
+                     write `\"\"` in it as `\"`; if it is one cell, write a separator after it",
                     shortened(cell)
                 );
                 Err(self.error(Kind::Syntax, detail))
@@ -268,7 +269,7 @@ impl<R: Read> CsvReader<R> {
         }
     }
 
-    // The rows behind the header of another file would stand in the wrong columns.
+    // Rejects a row that looks like the header of another file: the rows after it would end up in the wrong columns.
     fn check_names(&self) -> Result<(), FormatError> {
         let column = |cell: &str| {
             let mut columns = self.columns.iter();
@@ -278,7 +279,7 @@ impl<R: Read> CsvReader<R> {
             })
         };
         let mut cells = self.record.iter().filter(|cell| !cell.is_empty());
-        // Hardly any other row begins like that, so that wide tables pay for one cell.
+        // Ordinary rows rarely start with a column name, so usually only the first cell of a wide table is checked.
         let Some(first) = cells.next().and_then(column) else {
             return Ok(());
         };
@@ -288,13 +289,13 @@ impl<R: Read> CsvReader<R> {
             return Ok(());
         }
         let detail = format!(
-            "names the columns again, but not as line {} does; if two files were joined here, import each by itself",
+            "looks like a second header, which differs from line {}; if two files were joined here, import each separately",
             self.header_line
         );
         Err(self.error(Kind::Syntax, detail))
     }
 
-    // Each cell with text has a column.
+    // Checks that every non-empty cell belongs to a column.
     fn check_width(&self) -> Result<(), FormatError> {
         if self.record.len() == self.columns.len() && self.columns.iter().all(Option::is_some) {
             return Ok(());
@@ -337,7 +338,7 @@ impl<R: Read> CsvReader<R> {
         }
     }
 
-    // Whether there was one more row with text.
+    // Reads the next non-empty row. Returns `false` at the end of the input.
     fn read(&mut self) -> Result<bool, FormatError> {
         let Some(rows) = &mut self.rows else {
             return Ok(false);
@@ -364,7 +365,9 @@ impl<R: Read> CsvReader<R> {
             ErrorKind::Io(cause) if cause.kind() == io::ErrorKind::FileTooLarge => {
                 FormatError::new(
                     Kind::TooLarge,
-                    format!("a row of more than {CSV_ROW_BYTES_MAX} bytes; is a quote not closed?"),
+                    format!(
+                        "the row has more than {CSV_ROW_BYTES_MAX} bytes; is a quote not closed?"
+                    ),
                 )
             }
             ErrorKind::Io(cause) => FormatError::io(cause),
@@ -389,7 +392,7 @@ impl<R: Read> Iterator for CsvReader<R> {
     }
 }
 
-// Whether a row has the names of the columns again. In a table of one column that can be a value.
+// Returns whether a row repeats the header. In a single-column table, such a row may be ordinary data.
 fn repeats(columns: &[Option<Label>], row: &StringRecord) -> bool {
     let names = columns
         .iter()
@@ -397,7 +400,7 @@ fn repeats(columns: &[Option<Label>], row: &StringRecord) -> bool {
     columns.len() > 1 && names.eq(row.iter())
 }
 
-// Whether there was one. It ends with `\r\n`, `\n` or `\r`.
+// Skips a line ending in `\r\n`, `\n` or `\r`. Returns whether there was a line.
 fn skip_line(text: &mut impl BufRead) -> io::Result<bool> {
     loop {
         let rest = text.fill_buf()?;
@@ -420,12 +423,12 @@ fn skip_line(text: &mut impl BufRead) -> io::Result<bool> {
 
 fn label(text: &str) -> Result<Label, String> {
     Label::new(text).map_err(|cause| match text {
-        "" => "it is empty; a label has at least one byte".to_owned(),
+        "" => "it is empty; a label must have at least one byte".to_owned(),
         _ => format!("`{}` cannot be a label: {cause}", shortened(text)),
     })
 }
 
-// What a message shows of a cell.
+// Shortens a cell for use in a message.
 fn shortened(text: &str) -> Cow<'_, str> {
     const SHOWN_CHARS_MAX: usize = 60;
     match text.char_indices().nth(SHOWN_CHARS_MAX) {

@@ -1,4 +1,4 @@
-//! Texts in any encoding, read as UTF-8.
+//! Decodes text in any supported encoding to UTF-8.
 
 use std::io::{self, BufRead, Read};
 
@@ -9,14 +9,14 @@ use super::{FormatError, FormatErrorKind as Kind, ReadSetting};
 mod guess;
 mod marks;
 
-/// How much of a text [`Utf8Reader::beginning`] shows.
+/// The maximum length of the text that [`Utf8Reader::beginning`] returns.
 pub const BEGINNING_BYTES_MAX: usize = 16 * 1024;
 
 const RAW_BYTES: usize = 16 * 1024;
 const TEXT_BYTES: usize = 2 * BEGINNING_BYTES_MAX;
-// Ends files of DOS.
+// The DOS end-of-file marker.
 const END_MARK: u8 = 0x1a;
-// An XML declaration is shorter.
+// The number of bytes examined to detect the encoding. This is enough for an XML declaration.
 const MARK_BYTES_MAX: usize = 1024;
 
 /// An encoding of the [Encoding Standard](https://encoding.spec.whatwg.org): UTF-8, UTF-16LE,
@@ -25,8 +25,8 @@ const MARK_BYTES_MAX: usize = 1024;
 pub struct TextEncoding(&'static Encoding);
 
 impl TextEncoding {
-    /// The encoding that is called so, in any case; `latin1` and `iso-8859-1` are windows-1252. Names that Windows and
-    /// Python have for some of them are known, too: `cp932`, `latin-1`, `utf-8-sig`.
+    /// Looks up an encoding by name, ignoring case; `latin1` and `iso-8859-1` are windows-1252. Some Windows and Python
+    /// aliases are also accepted: `cp932`, `latin-1`, `utf-8-sig`.
     pub fn named(name: &str) -> Option<Self> {
         let name = name.trim().to_ascii_lowercase();
         let label = match name.as_str() {
@@ -43,55 +43,60 @@ impl TextEncoding {
         Encoding::for_label_no_replacement(label.as_bytes()).map(Self)
     }
 
-    /// Its name in the standard.
+    /// Returns the encoding's name in the Encoding Standard.
     pub fn name(self) -> &'static str {
         self.0.name()
     }
 
-    /// Whether ASCII texts are the same bytes in it.
+    /// Returns whether this encoding represents ASCII characters by their ASCII bytes.
     pub fn is_ascii_compatible(self) -> bool {
         self.0.is_ascii_compatible()
     }
 }
 
-/// Converts a text of any supported encoding to UTF-8, as a stream.
+/// Converts text in any supported encoding to UTF-8, as a stream.
 ///
-/// The encoding is that of the byte order mark; without one it is the one that was given; without
-/// that, the one that an XML declaration names; else UTF-8, or UTF-16 if every other byte at the
-/// beginning is zero. The byte order mark is left out, and so is the encoding in an XML
-/// declaration, which would no longer be true. A document that declares an encoding of one byte a
-/// character, and whose first characters beyond ASCII are UTF-8, is read as that: editors save such.
+/// The encoding comes from the first of these that applies:
 ///
-/// Left out are also byte order marks at the beginnings of lines, which files have that were joined,
-/// and the control character 0x1A at the end, with which DOS ends files.
+/// - the byte order mark
+/// - the encoding that the caller specified
+/// - the XML declaration
+/// - UTF-16 if every other byte at the beginning is zero, and otherwise UTF-8
 ///
-/// An [`io::Error`] about bytes that are not of the encoding holds a [`FormatError`] with their
-/// line; [`FormatError::io`] gives it back.
+/// The output omits the byte order mark. It also omits the `encoding` of an XML declaration, because the output is
+/// always UTF-8. Editors often save a file as UTF-8 without updating the declaration. So a declared single-byte
+/// encoding is ignored if the first non-ASCII characters are valid UTF-8.
+///
+/// The output also omits byte order marks at the start of a line, which occur in concatenated files, and a final 0x1A,
+/// the DOS end-of-file character.
+///
+/// If the input is invalid in its encoding, the [`io::Error`] wraps a [`FormatError`] with the line number. Use
+/// [`FormatError::io`] to extract the wrapped error.
 #[derive(Debug)]
 pub struct Utf8Reader<R> {
     input: R,
     given: Option<TextEncoding>,
     // `None` until the first bytes have been read.
     decoder: Option<Decoder>,
-    // Whether the encoding is more than the usual one.
+    // Whether the encoding was specified or detected, rather than the default.
     is_told: bool,
-    // What an XML declaration names, until characters beyond ASCII confirm it.
+    // The encoding in the XML declaration, until non-ASCII characters confirm it.
     unconfirmed: Option<TextEncoding>,
     overruled: Option<TextEncoding>,
     raw: Buffer,
     text: Buffer,
     has_input_ended: bool,
     has_ended: bool,
-    // Of the next byte that is decoded, counted from 1.
+    // The line of the next byte to decode, counted from 1.
     line: u64,
     // The last byte of the text so far.
     last: u8,
-    // Whether the text goes on with an `END_MARK`, if anything follows that.
+    // Whether an `END_MARK` is being held back. The mark is emitted only if more text follows.
     is_at_end_mark: bool,
     mistake: Option<Mistake>,
 }
 
-// What ends the text before its end.
+// A decoding error that ends the text early.
 #[derive(Debug)]
 struct Mistake {
     kind: Kind,
@@ -109,7 +114,7 @@ struct Buffer {
 }
 
 impl<R: Read> Utf8Reader<R> {
-    /// Reads `input`; `encoding` counts where no byte order mark says another one.
+    /// Reads `input`. A byte order mark takes precedence over `encoding`.
     pub fn new(input: R, encoding: Option<TextEncoding>) -> Self {
         Self {
             input,
@@ -129,21 +134,20 @@ impl<R: Read> Utf8Reader<R> {
         }
     }
 
-    /// The encoding that the XML declaration names, if the text is nevertheless read as UTF-8.
+    /// Returns the encoding in the XML declaration, if the reader overrode that encoding and decoded the text as UTF-8.
     pub const fn overruled(&self) -> Option<TextEncoding> {
         self.overruled
     }
 
-    /// The next [`BEGINNING_BYTES_MAX`] bytes of the text, or all of it if there is less; they stay
-    /// to be read.
+    /// Peeks at up to [`BEGINNING_BYTES_MAX`] bytes of the text without consuming them.
     ///
     /// # Errors
-    /// When the input cannot be read, or its first bytes are in no encoding that is read here.
+    /// Fails if the input cannot be read, or starts in an unsupported encoding.
     pub fn beginning(&mut self) -> io::Result<&[u8]> {
         while self.text.rest().len() < BEGINNING_BYTES_MAX && !self.has_ended {
             self.text.make_room();
             match self.decode() {
-                // It is told to whoever reads up to it.
+                // The error is reported when the reader reaches its position.
                 Err(_) if self.mistake.is_some() && !self.text.rest().is_empty() => break,
                 done => done?,
             }
@@ -188,8 +192,9 @@ impl<R: Read> Utf8Reader<R> {
         }
     }
 
-    // How much of what was read can be decoded now. Editors save documents in UTF-8 and leave the declaration as it was;
-    // texts in other encodings are hardly ever valid UTF-8. Until the first character beyond ASCII the decoder can change.
+    // Returns the number of buffered bytes that can be decoded now. Editors often save a document as UTF-8 without
+    // updating its declaration, and text in other encodings is rarely valid UTF-8. So the choice of decoder stays open
+    // until the first non-ASCII character.
     fn confirm(&mut self) -> io::Result<usize> {
         while let Some(declared) = self.unconfirmed {
             let raw = self.raw.rest();
@@ -216,7 +221,7 @@ impl<R: Read> Utf8Reader<R> {
         Ok(self.raw.rest().len())
     }
 
-    // Adds to the text, unless it has ended.
+    // Decodes more input into the text buffer, unless the input has ended.
     fn decode(&mut self) -> io::Result<()> {
         if let Some(mistake) = &self.mistake {
             return Err(mistake.told());
@@ -325,7 +330,7 @@ impl Buffer {
         &mut self.bytes[self.to..]
     }
 
-    // What was written to the room.
+    // Extends the content by the bytes that were written to the spare capacity, and returns them.
     fn grow(&mut self, bytes: usize) -> &mut [u8] {
         let begin = self.to;
         self.to += bytes;
@@ -348,7 +353,7 @@ impl Buffer {
         (self.from, self.to) = (0, self.to - self.from);
     }
 
-    // Whether there was more.
+    // Reads more input. Returns `false` at its end.
     fn fill(&mut self, input: &mut impl Read) -> io::Result<bool> {
         loop {
             match input.read(self.room()) {

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, error::Error, fmt, io};
 
-// How much of a text of the document a message shows: a key can have megabytes.
+// The maximum length of a quotation in a message. A key can be megabytes long.
 const SHOWN_CHARS_MAX: usize = 120;
 
 /// An invalid document, with the cause and its position.
@@ -24,39 +24,39 @@ pub struct FormatError {
 pub enum FormatErrorKind {
     /// The input could not be read.
     Io,
-    /// The bytes are not of the format: a syntax error, or they end too early.
+    /// The input has a syntax error or is truncated.
     Syntax,
     /// Valid syntax for a feature that this crate never reads, such as an XML document type.
     Refused,
     /// A string, a number, a list, a node or the whole document is over its limit.
     TooLarge,
-    /// More nodes than the limit of the read.
+    /// The document has more nodes than the read limit allows.
     TooManyNodes,
-    /// Nested deeper than a tree may be.
+    /// The document exceeds the maximum nesting depth.
     TooDeep,
-    /// A number that neither an integer nor a float of 64 bits holds.
+    /// A number fits neither a 64-bit integer nor a 64-bit float.
     BadNumber,
-    /// A text that is no value of the type that is named beside it: no number, no time, no base64.
+    /// A string is invalid for its declared type, such as a number, a time or base64.
     BadValue,
-    /// A value of a type that there is none of here: a calendar date, a map, a list in a list.
+    /// A value of an unsupported type: a calendar date, a map, or a nested list.
     NoType,
-    /// A text that cannot be a label, or the name of an attribute.
+    /// A string is not a valid label or attribute name.
     BadLabel,
     /// Two children of one bag have the same label.
     DuplicateLabel,
     /// A record lacks the field that should be its label.
     MissingKey,
-    /// Two records have the same text in the field that should be their label.
+    /// Two records have the same value in the key field, which supplies their labels.
     DuplicateKey,
-    /// The syntax is right, but it does not say a tree.
+    /// The syntax is valid, but does not describe a tree.
     BadShape,
-    /// The document is one value, where a bag is wanted.
+    /// Expected a bag, but the document is a single value.
     NotABag,
-    /// Written by a later version of this format.
+    /// The document was written in a newer version of this format.
     UnknownVersion,
 }
 
-/// A setting of a reader, for documents that are ambiguous without it.
+/// A reader setting that resolves an ambiguity in a document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ReadSetting {
@@ -69,8 +69,7 @@ pub enum ReadSetting {
 }
 
 impl FormatError {
-    /// An error without a place; for readers of further formats, which hand out
-    /// `Item`s too.
+    /// Creates an error without a position, for readers of additional formats that also produce `Item`s.
     pub fn new(kind: FormatErrorKind, detail: impl Into<Cow<'static, str>>) -> Self {
         Self {
             kind,
@@ -84,7 +83,7 @@ impl FormatError {
         }
     }
 
-    /// An error for input that could not be read. If `source` holds a `FormatError`, returns that error.
+    /// Creates an error for input that could not be read. If `source` holds a `FormatError`, returns that error.
     pub fn io(source: io::Error) -> Self {
         match source.downcast::<Self>() {
             Ok(own) => own,
@@ -95,7 +94,7 @@ impl FormatError {
         }
     }
 
-    /// The error, with the line that it is on, counted from 1.
+    /// Adds the line number, counted from 1, to the error.
     #[must_use]
     pub fn on_line(self, line: u64) -> Self {
         Self {
@@ -104,7 +103,7 @@ impl FormatError {
         }
     }
 
-    /// The error, with the byte that it is at, counted from 0.
+    /// Adds the byte offset, counted from 0, to the error.
     #[must_use]
     pub fn at_byte(self, byte: u64) -> Self {
         Self {
@@ -113,7 +112,7 @@ impl FormatError {
         }
     }
 
-    /// The error, with a pointer (RFC 6901) to the value.
+    /// Adds the JSON pointer (RFC 6901) of the invalid value to the error.
     #[must_use]
     pub fn at_pointer(self, pointer: &str) -> Self {
         Self {
@@ -122,7 +121,7 @@ impl FormatError {
         }
     }
 
-    /// The error, of a reader that goes on behind these nodes: one, and the nodes below it.
+    /// Marks the error as recoverable: the reader skips this many nodes (one node and its descendants) and continues.
     #[must_use]
     pub fn skipping(self, nodes: u64) -> Self {
         Self {
@@ -131,13 +130,13 @@ impl FormatError {
         }
     }
 
-    /// How many nodes the document has here that the reader leaves out. If there are any, the
-    /// reader's next item is the one behind them; 0 ends the document.
+    /// Returns the number of nodes that the reader skips at this error before it continues. 0 means that the error ends
+    /// the document.
     pub const fn skipped_nodes(&self) -> u64 {
         self.skipped_nodes
     }
 
-    /// Marks the error as one that this setting of the reader can resolve.
+    /// Records that changing this reader setting may resolve the error.
     #[must_use]
     pub fn settled_by(self, setting: ReadSetting) -> Self {
         Self {
@@ -146,7 +145,8 @@ impl FormatError {
         }
     }
 
-    /// The setting of the reader that may resolve the error. `None` if the document is invalid with every setting.
+    /// Returns the setting of the reader that may resolve the error. `None` if the document is invalid with every
+    /// setting.
     pub const fn setting(&self) -> Option<ReadSetting> {
         self.setting
     }
@@ -156,12 +156,12 @@ impl FormatError {
         self.kind
     }
 
-    /// The line of the document, counted from 1, where the format has lines.
+    /// Returns the line number of the error, counted from 1, if the format has lines.
     pub const fn line(&self) -> Option<u64> {
         self.line
     }
 
-    /// About which byte of the document it was, counted from 0.
+    /// The approximate byte offset of the error, counted from 0.
     pub const fn byte(&self) -> Option<u64> {
         self.byte
     }
@@ -194,7 +194,7 @@ impl Error for FormatError {
     }
 }
 
-/// As much of a text as a message shows.
+/// Shortens a string for use in a message.
 pub(super) fn shortened(text: &str) -> Cow<'_, str> {
     match text.char_indices().nth(SHOWN_CHARS_MAX) {
         Some((end, _)) => Cow::Owned(format!("{}…", text.get(..end).unwrap_or_default())),

@@ -1,6 +1,6 @@
-//! Which form a document has.
+//! Detects the format of a document.
 
-/// The forms of documents that people have.
+/// Common document formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum DocumentForm {
@@ -8,7 +8,7 @@ pub enum DocumentForm {
     Json,
     /// JSON Lines: a value on each line.
     JsonLines,
-    /// A table whose header shows the separator of its columns.
+    /// A table whose column separator is detected from the header.
     Csv,
     /// A table whose columns are separated by tabs.
     Tsv,
@@ -17,8 +17,7 @@ pub enum DocumentForm {
 }
 
 impl DocumentForm {
-    /// The form that the end of a file's name says: `.json`, `.jsonl`, `.ndjson`, `.csv`, `.tsv`,
-    /// `.tab`, `.xml`.
+    /// Detects the format from a file's extension: `.json`, `.jsonl`, `.ndjson`, `.csv`, `.tsv`, `.tab`, `.xml`.
     pub fn of_name(name: &str) -> Option<Self> {
         let (_, ending) = name.rsplit_once('.')?;
         Some(match ending.to_ascii_lowercase().as_str() {
@@ -31,8 +30,8 @@ impl DocumentForm {
         })
     }
 
-    /// The form that a text shows at its beginning: `<` is XML, `{` and `[` are JSON, and a line of
-    /// names between separators is the header of a table.
+    /// Detects the format from the beginning of a document: `<` is XML, `{` and `[` are JSON, and a line of names
+    /// between separators is the header of a table.
     pub fn of_beginning(text: &[u8]) -> Option<Self> {
         let text = text.trim_ascii_start();
         match text.first()? {
@@ -45,8 +44,8 @@ impl DocumentForm {
         }
     }
 
-    /// This form, unless it is JSON and `text` begins with a line for each record: many programs
-    /// call such files `.json`.
+    /// Returns JSON Lines if this form is JSON and `text` starts with one record per line, because many programs
+    /// name such files `.json`. Otherwise returns this form.
     #[must_use]
     pub fn or_lines(self, text: &[u8]) -> Self {
         match self {
@@ -56,7 +55,7 @@ impl DocumentForm {
     }
 }
 
-/// What a text is that people save under the name of a table.
+/// Identifies other formats that are often saved with the file extension of a table.
 #[cfg(feature = "csv")]
 pub(super) fn no_table(text: &[u8]) -> Option<&'static str> {
     let text = text.trim_ascii_start();
@@ -65,27 +64,27 @@ pub(super) fn no_table(text: &[u8]) -> Option<&'static str> {
         first.is_some_and(|first| first.eq_ignore_ascii_case(with.as_bytes()))
     };
     if begins("<!doctype html") || begins("<html") {
-        return Some("an HTML page, no table; does the address that it is from want a login?");
+        return Some("an HTML page, not a table; does its URL require a login?");
     }
-    // An element without a declaration. A name of a column can begin like one, as `<5 mm` does.
+    // Detect XML without a declaration. A column name such as `<5 mm` must not be mistaken for an element.
     let is_element = || {
         let name = text.strip_prefix(b"<").and_then(<[u8]>::first);
         name.is_some_and(u8::is_ascii_alphabetic) && text.trim_ascii_end().ends_with(b">")
     };
     if begins("<?xml") || begins("<!doctype") || is_element() {
-        return Some("an XML document, no table");
+        return Some("an XML document, not a table");
     }
-    // A name of a column can begin with a bracket.
+    // A leading bracket does not prove that this is JSON: a column name can also begin with a bracket.
     let mut signs = text.iter().filter(|byte| !byte.is_ascii_whitespace());
     let is_json = matches!(
         (signs.next(), signs.next()),
         (Some(b'{' | b'['), Some(b'"' | b'{' | b'[' | b'}' | b']'))
     );
-    is_json.then_some("JSON, no table")
+    is_json.then_some("JSON, not a table")
 }
 
-// Whether a line ends with a record and the next one begins with one. No document of JSON has that,
-// as a comma would stand between them, and strings hold no line ends.
+// Returns whether a line ends with a record and the next line begins with another record. That cannot occur in a single
+// JSON document: a comma would separate the records, and strings contain no line breaks.
 fn has_lines_of_json(text: &[u8]) -> bool {
     let mut lines = text
         .split(|byte| matches!(byte, b'\r' | b'\n'))
@@ -96,7 +95,7 @@ fn has_lines_of_json(text: &[u8]) -> bool {
     matches!((ends, begins), (Some(b'}' | b']'), Some(b'{' | b'[')))
 }
 
-// Whether something separates columns on the first line, outside of quotes.
+// Returns whether the first line contains a column separator outside quotes.
 fn is_header(text: &[u8]) -> bool {
     let mut is_quoted = false;
     for byte in text {

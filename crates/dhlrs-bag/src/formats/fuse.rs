@@ -1,8 +1,8 @@
-//! A bound on what one piece of a document may take.
+//! Limits the number of bytes read for one unit of a document, such as an XML tag.
 
 use std::io::{self, Read};
 
-/// Lets so many bytes through, then fails; its reader sets `left` anew at each piece.
+/// Passes `left` bytes through, then fails. The reader resets `left` for each unit of the document.
 #[derive(Debug)]
 pub(crate) struct Fuse<R> {
     pub(crate) input: R,

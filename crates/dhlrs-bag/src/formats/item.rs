@@ -1,22 +1,22 @@
-//! What readers hand out: rows, and those that were read before all is known about them.
+//! The output of readers: complete rows, and rows that are returned before they are fully known.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use super::{FormatError, assemble::Assembly};
 use crate::{Attributes, Bag, Label, Row, Value};
 
-/// How many rows wait for one that is not complete.
+/// The maximum number of rows buffered behind an incomplete row.
 pub const PENDING_ROWS_MAX: usize = 65_536;
 
-/// An item of a reader. Items come in an order in which they can be written.
+/// An item produced by a reader. Items can be written to a tree in the order in which they are produced.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Item {
     /// The next bag node, in pre-order.
     Row(Row),
-    /// A bag that was handed out earlier, `labels` being the bags above it; this row has the attributes and the
-    /// resolver that stood behind its content.
+    /// Supplies the attributes and the resolver of a bag that the reader has already returned. In the input, they came
+    /// after the bag's content. `labels` are the labels of the bag's ancestors.
     Late {
-        /// From the top down to the bag's own.
+        /// The labels from the root down to the bag, inclusive.
         labels: Vec<Label>,
         /// The bag, with the parts that were missing.
         row: Row,
@@ -27,7 +27,7 @@ pub enum Item {
     RootValue(Value),
 }
 
-/// A row that holds a value and nothing else: most rows do, and the others are three times as large.
+/// A row with only a value. Most rows are like this, and a full row is three times as large.
 #[derive(Debug)]
 pub(super) struct Leaf {
     pub(super) depth: u16,
@@ -35,12 +35,12 @@ pub(super) struct Leaf {
     pub(super) value: Value,
 }
 
-/// What came of a token.
+/// The result of processing a token.
 #[derive(Debug)]
 pub(super) enum Step {
-    /// A row that is handed out at once.
+    /// A row that is returned immediately.
     Leaf(Leaf),
-    /// Nothing, or what is in the queue.
+    /// Any resulting items are in the queue.
     Queued,
     /// The document has ended.
     End,
@@ -52,15 +52,15 @@ impl From<Leaf> for Row {
     }
 }
 
-/// A reader that takes tokens one by one.
+/// A reader that processes one token at a time.
 pub(super) trait Steps {
-    /// What waits to be handed out.
+    /// The items that have been read but not yet returned.
     fn pending(&mut self) -> &mut Pending;
 
-    /// Takes the next token.
+    /// Processes the next token.
     fn step(&mut self) -> Result<Step, FormatError>;
 
-    /// The error, at the place that has been read.
+    /// Adds the current read position to the error.
     fn placed(&self, error: FormatError) -> FormatError;
 
     fn next_item(&mut self) -> Result<Option<Item>, FormatError> {
@@ -76,7 +76,7 @@ pub(super) trait Steps {
         }
     }
 
-    /// Makes a bag of all there is.
+    /// Builds a bag from the remaining input.
     fn assemble(&mut self, mut assembly: Assembly) -> Result<Bag, FormatError> {
         loop {
             let taken = match self.pending().pop()? {
@@ -95,7 +95,8 @@ pub(super) trait Steps {
     }
 }
 
-/// A queue whose head waits until it is complete. Numbers name rows for as long as they are in it.
+/// A queue of items that yields its first row only when that row is complete. Each queued row has a fixed sequence
+/// number.
 #[derive(Debug)]
 pub(super) struct Pending {
     items: VecDeque<Entry>,
@@ -103,14 +104,14 @@ pub(super) struct Pending {
     // The number of the first item.
     first: u64,
     open: BTreeSet<u64>,
-    // The row that is being skipped, until one comes that is not in it.
+    // The row being skipped. Skipping ends at the first row outside its subtree.
     skipping: Option<Skipping>,
 }
 
 #[derive(Debug)]
 enum Entry {
     Item(Item),
-    // A row that no node can take. The rows in it are skipped, too.
+    // A row that cannot become a valid node. Its descendants are skipped too.
     Skipped(Skipping),
 }
 
@@ -137,7 +138,7 @@ impl Pending {
         self.first + self.items.len() as u64 - 1
     }
 
-    /// Adds a row that is not handed out, and neither are those in it.
+    /// Adds a row that is skipped together with its descendants.
     pub(super) fn push_skipped(&mut self, depth: u16, error: FormatError) {
         let skipping = Skipping {
             depth,
@@ -147,7 +148,7 @@ impl Pending {
         self.items.push_back(Entry::Skipped(skipping));
     }
 
-    /// Skips an open row, and those in it.
+    /// Skips an incomplete row and its descendants.
     pub(super) fn skip(&mut self, number: u64, error: FormatError) {
         let depth = self.complete(number).map(|row| row.depth);
         if let (Some(depth), Some(entry)) = (depth, self.entry(number)) {
@@ -159,7 +160,7 @@ impl Pending {
         }
     }
 
-    /// Hands a value back that need not wait; adds it otherwise.
+    /// Returns the leaf if it can be yielded immediately; otherwise queues it.
     #[inline]
     pub(super) fn pass(&mut self, leaf: Leaf) -> Step {
         if self.items.is_empty() && self.skipping.is_none() {
@@ -170,14 +171,14 @@ impl Pending {
         Step::Queued
     }
 
-    /// Adds a row that is not handed out before [`Pending::complete`].
+    /// Adds an incomplete row, which is held back until [`Pending::complete`] is called.
     pub(super) fn push_open(&mut self, row: Row) -> u64 {
         let number = self.push(Item::Row(row));
         self.open.insert(number);
         number
     }
 
-    /// The open row, unless it has been handed out by [`Pending::give_up`].
+    /// Marks a row as complete and returns it. Returns `None` if [`Pending::give_up`] has already released the row.
     pub(super) fn complete(&mut self, number: u64) -> Option<&mut Row> {
         if !self.open.remove(&number) {
             return None;
@@ -206,7 +207,8 @@ impl Pending {
         self.open.pop_first();
     }
 
-    /// The next item; `None` while there is none that is complete. An error tells of what was skipped before it.
+    /// Returns the next complete item, if any. If input before that item was skipped, an error reports the skipped
+    /// input first.
     pub(super) fn pop(&mut self) -> Result<Option<Item>, FormatError> {
         loop {
             if self.open.first() == Some(&self.first) {
@@ -233,7 +235,7 @@ impl Pending {
         }
     }
 
-    /// Nothing more is in the row that is being skipped.
+    /// Ends the subtree of the skipped row.
     pub(super) fn end_skipping(&mut self) -> Result<(), FormatError> {
         match self.skipping.take() {
             Some(Skipping { nodes, error, .. }) => Err(error.skipping(nodes)),

@@ -33,10 +33,10 @@ pub(crate) use value::{read_json_attributes, read_json_resolver};
 pub(crate) use value::{read_json_held, text_of, want, write_text, write_value};
 
 impl Bag {
-    /// The bag that a plain JSON document says: an object is a bag, a scalar a value, a flat list
-    /// a List, any other list a bag with the labels `0`, `1` ….
+    /// Parses a plain JSON document. An object becomes a bag, a scalar a value, a flat list a List, any other list a
+    /// bag with the labels `0`, `1` ….
     ///
-    /// Does not recurse. O(n log n) in the width of the bags.
+    /// Does not recurse. O(n log n) in the number of children per bag.
     ///
     /// # Errors
     /// See [`FormatErrorKind`](super::FormatErrorKind); `NotABag` for a document that is one value.
@@ -45,7 +45,7 @@ impl Bag {
         PlainJsonReader::whole(json, *limits).assemble(Assembly::new(*limits))
     }
 
-    /// The bag that [`BagNode::to_typed_json`] wrote.
+    /// Parses typed JSON, as written by [`BagNode::to_typed_json`].
     ///
     /// # Errors
     /// See [`FormatErrorKind`](super::FormatErrorKind); `NotABag` for a document that is one value.
@@ -56,13 +56,13 @@ impl Bag {
 }
 
 impl BagNode<'_> {
-    /// The stored content as plain JSON, and the losses of this format. O(n).
+    /// Returns the stored content as plain JSON, and a report of the data that this format cannot represent. O(n).
     ///
-    /// This is the document that [`Bag::from_json`] has read: a bag is a list if its labels are `0`,
-    /// `1`, `2` … and not all that is in it is scalar; see [`JsonDocumentWriter`].
+    /// This reproduces the document that [`Bag::from_json`] read. A bag becomes a list if its labels are `0`, `1`,
+    /// `2` … and its children are not all scalars; see [`JsonDocumentWriter`].
     pub fn to_json(&self) -> (String, Losses) {
         let mut out = Vec::new();
-        // Memory takes everything.
+        // Writing to memory cannot fail.
         let losses = self.write_json(&mut out).unwrap_or_default();
         (String::from_utf8(out).unwrap_or_default(), losses)
     }
@@ -77,7 +77,7 @@ impl BagNode<'_> {
         Ok(writer.finish(self.attributes())?.1)
     }
 
-    /// The stored content as typed JSON, which [`Bag::from_typed_json`] reads to an equal tree. O(n).
+    /// Returns the stored content as typed JSON, which [`Bag::from_typed_json`] reads back as an equal tree. O(n).
     pub fn to_typed_json(&self) -> String {
         value::text_of(|out| self.write_typed_json(out))
     }

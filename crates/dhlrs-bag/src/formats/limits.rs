@@ -1,4 +1,4 @@
-//! How much a reader takes in.
+//! Input limits for readers.
 
 use dhlrs_path::DEPTH_MAX;
 
@@ -6,20 +6,20 @@ use super::{FormatError, FormatErrorKind as Kind};
 
 /// The limits beyond which a reader refuses a document.
 ///
-/// The limits of one bag node always hold, and a tree is never deeper than [`DEPTH_MAX`](dhlrs_path::DEPTH_MAX).
+/// Regardless of these settings, the size limits of a single bag node apply, and a tree is never deeper than
+/// [`DEPTH_MAX`](dhlrs_path::DEPTH_MAX).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadLimits {
-    /// How many bytes the document may have.
+    /// The maximum size of the document in bytes.
     pub bytes_max: u64,
-    /// How many nodes it may bring.
+    /// The maximum number of nodes in the document.
     pub nodes_max: u64,
-    /// How deep the tree may be.
+    /// The maximum depth of the tree.
     pub depth_max: usize,
 }
 
 impl ReadLimits {
-    /// For readers whose rows are used up as they come: no limit of bytes and nodes. Of a document
-    /// only the labels of the bags that are open stay in memory.
+    /// For streaming readers: no limit on bytes or nodes. Only the labels of the open bags stay in memory.
     pub const STREAM: Self = Self {
         bytes_max: u64::MAX,
         nodes_max: u64::MAX,
@@ -33,7 +33,7 @@ impl ReadLimits {
         let limit = self.bytes_max;
         Err(FormatError::new(
             Kind::TooLarge,
-            format!("a document of more than {limit} bytes"),
+            format!("a document must not have more than {limit} bytes"),
         )
         .at_byte(limit))
     }
@@ -49,7 +49,7 @@ impl ReadLimits {
         ))
     }
 
-    /// Whether a child may stand `depth` bags below the top.
+    /// Checks that a node at `depth` is within the depth limit.
     pub(super) fn check_depth(&self, depth: usize) -> Result<(), FormatError> {
         let limit = self.depth_max.min(DEPTH_MAX);
         if depth < limit {
@@ -63,7 +63,7 @@ impl ReadLimits {
 }
 
 impl Default for ReadLimits {
-    /// 256 MiB, 4,194,304 nodes, the depth of a tree.
+    /// Allows 256 MiB, 4,194,304 nodes and the maximum depth of a tree.
     fn default() -> Self {
         Self {
             bytes_max: 256 * 1024 * 1024,

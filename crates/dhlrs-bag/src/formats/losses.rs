@@ -1,4 +1,4 @@
-//! What a format had no room for, and what it spells in another way: the first of it by path.
+//! Data that a format dropped or represented differently, with the paths of the first occurrences.
 
 use std::fmt;
 
@@ -6,28 +6,29 @@ use dhlrs_path::Path;
 
 use crate::{Label, branch::RowRef};
 
-/// How many losses [`Losses`] lists by path; the others are counted.
+/// The maximum number of losses that [`Losses`] lists with their paths. Further losses are only counted.
 pub const LOSSES_LISTED_MAX: usize = 32;
 
 /// The parts of a tree that a written document lacks.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Losses {
-    /// Attributes that are not in it.
+    /// The number of omitted attributes.
     pub attributes: u64,
-    /// Resolvers that are not in it.
+    /// The number of omitted resolvers.
     pub resolvers: u64,
-    /// Values and attributes that are in it as text, without their type.
+    /// The number of values and attributes written as strings, without their type.
     pub values: u64,
-    /// Texts in which characters were replaced that the format cannot hold.
+    /// The number of strings in which characters were replaced because the format cannot represent them.
     pub characters: u64,
-    /// The first [`LOSSES_LISTED_MAX`] of them, and as many changes of each kind, which are not counted.
+    /// The first [`LOSSES_LISTED_MAX`] losses. The list also reports changes of representation that lose no data, up to
+    /// the same limit for each kind. These changes are not included in the counts.
     pub first: Vec<Loss>,
 }
 
-/// One thing that a written document lacks, or has in another way.
+/// Something that a written document omits or represents differently.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Loss {
-    /// The node, seen from the top of the document.
+    /// The node's path, relative to the root of the document.
     pub path: Path<'static>,
     /// The kind of the loss.
     pub kind: LossKind,
@@ -41,25 +42,27 @@ pub enum LossKind {
     Attribute,
     /// The resolver is left out.
     Resolver,
-    /// The value, or an attribute, became text.
+    /// The value or an attribute was written as a string, and lost its type.
     Type,
     /// Characters were replaced by U+FFFD.
     Characters,
-    /// A change: each record in a bag has its label in one of its fields, as readers label the records of a list. It is
-    /// written as an object.
+    /// A change of representation: the bag was written as an object, although it looks like a keyed list. Each record's
+    /// label equals one of the record's fields.
     Keyed,
-    /// A change: the element has another name than the label, because no namespace is declared for its prefix.
+    /// A change of representation: the element name differs from the label, because no namespace is declared for the
+    /// label's prefix.
     Element,
-    /// A change: a reader of the document gives the node another label.
+    /// A change of representation: the node will get a different label when the document is read back.
     Label,
-    /// A change: white space stands beside text that had none.
+    /// White space was added beside text.
     Space,
-    /// A change: the record does not have its label at the key, so the bag around it is written as an object.
+    /// A change of representation: the record's key field does not equal its label, so the parent bag is written as an
+    /// object instead of a list.
     Unkeyed,
 }
 
 impl LossKind {
-    /// Whether nothing is lost, but the document differs from one that was read.
+    /// Returns whether this kind only changes the representation, without losing data.
     pub const fn is_change(self) -> bool {
         matches!(
             self,
@@ -69,13 +72,13 @@ impl LossKind {
 }
 
 impl Losses {
-    /// Whether the document has everything, as it was.
+    /// Whether the document was written without losses or changes.
     pub fn is_empty(&self) -> bool {
         let counted = self.attributes + self.resolvers + self.values + self.characters;
         counted == 0 && self.first.is_empty()
     }
 
-    /// Lists a change.
+    /// Records a change of representation.
     #[cold]
     pub(super) fn list(&mut self, kind: LossKind, path: impl FnOnce() -> Path<'static>) {
         let listed = self.first.iter().filter(|loss| loss.kind == kind).count();
@@ -135,22 +138,22 @@ pub(super) struct Trail {
 }
 
 impl Trail {
-    /// Takes note of the next row. Those that are no bags can be left out for [`Trail::path_of`].
+    /// Records the next row. A caller that uses only [`Trail::path_of`] may skip rows that are not bags.
     pub(super) fn row(&mut self, row: RowRef<'_>) {
         self.above.truncate(usize::from(row.depth));
         self.above.push(row.label.clone());
     }
 
-    /// The path of the next row.
+    /// Returns the path of the next row.
     pub(super) fn path_of(&self, row: RowRef<'_>) -> Path<'static> {
         let above = self.above.iter().take(usize::from(row.depth));
         Path::from_labels(above.chain([row.label])).unwrap_or_default()
     }
 
-    /// The path of the last row.
+    /// Returns the path of the last row.
     #[cfg(feature = "xml")]
     pub(super) fn path(&self) -> Path<'static> {
-        // Within the limits of a tree these are a path; beyond them the place is not told.
+        // Within the limits of a tree, these labels form a path. Beyond the limits, no location is reported.
         Path::from_labels(&self.above).unwrap_or_default()
     }
 }

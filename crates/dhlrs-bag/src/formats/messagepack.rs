@@ -8,24 +8,24 @@ use crate::{
     ResolverRef, Row, Text, Timestamp, VALUE_BYTES_MAX, Value, branch::RowRef,
 };
 
-/// The first element of a bag in MessagePack.
+/// The format version, which is the first element of a bag encoded as MessagePack.
 pub const MESSAGEPACK_VERSION: u8 = 1;
 
 // MessagePack's own extension type for instants.
 const TIMESTAMP: i8 = -1;
-// The scale in one byte, then the mantissa in 16, most significant first.
+// The extension type for decimals: the scale in one byte, then the mantissa in 16 bytes, big-endian.
 const DECIMAL: i8 = 1;
-// A bag, whose children are the deeper rows that follow. No payload.
+// The extension type for a bag, whose children are the deeper rows that follow. No payload.
 const BAG: i8 = 2;
 
 impl BagNode<'_> {
-    /// The stored content of this bag as MessagePack, which [`Bag::from_messagepack`] reads to an equal tree; of a leaf, its
-    /// attributes alone. O(n).
+    /// Returns the stored content of this bag as MessagePack, which [`Bag::from_messagepack`] reads back as an equal
+    /// tree. For a leaf, only the attributes are written. O(n).
     ///
-    /// `[1, {attribute: value}, [row…]]` with rows `[depth, label, value, {attribute: value},
-    /// resolver?]` in pre-order, a resolver being `[name, cache time in ms, read only, {parameter:
-    /// value}]`. A Timestamp is MessagePack's own extension −1, a Decimal extension 1, a bag the
-    /// empty extension 2; a List is an array.
+    /// The layout is `[1, {attribute: value}, [row…]]`, with rows
+    /// `[depth, label, value, {attribute: value}, resolver?]` in pre-order. A resolver is
+    /// `[name, cache time in ms, read only, {parameter: value}]`. A Timestamp is MessagePack's own extension −1, a
+    /// Decimal extension 1, a bag the empty extension 2; a List is an array.
     pub fn to_messagepack(&self) -> Vec<u8> {
         let mut rows = Vec::new();
         let mut count = 0;
@@ -43,7 +43,7 @@ impl BagNode<'_> {
     }
 }
 
-// Writing to memory cannot fail; these say so once.
+// Writing to memory cannot fail, so these helpers return no errors.
 fn array(out: &mut Vec<u8>, len: usize) {
     let _: Result<_, _> = encode::write_array_len(out, u32::try_from(len).unwrap_or(u32::MAX));
 }
@@ -112,7 +112,7 @@ fn write_scalar(out: &mut Vec<u8>, value: &Value) {
         Value::Text(value) => text(out, value),
         Value::Bytes(value) => drop(encode::write_bin(out, value.as_slice())),
         Value::Timestamp(value) => {
-            // The longest of the three layouts, which has room for every instant.
+            // Use the longest of MessagePack's three timestamp layouts, which can represent every instant.
             let (seconds, ns) = (
                 value.as_ns().div_euclid(NS_PER_S),
                 value.as_ns().rem_euclid(NS_PER_S),
@@ -128,7 +128,7 @@ fn write_scalar(out: &mut Vec<u8>, value: &Value) {
             bytes.extend_from_slice(&value.mantissa().to_be_bytes());
             ext(out, DECIMAL, &bytes);
         }
-        // Lists hold none; each caller writes its own.
+        // Lists do not nest, and each caller writes top-level lists itself.
         Value::List(_) => array(out, 0),
     }
 }
@@ -136,23 +136,25 @@ fn write_scalar(out: &mut Vec<u8>, value: &Value) {
 const NS_PER_S: i64 = 1_000_000_000;
 
 impl Bag {
-    /// The bag that [`BagNode::to_messagepack`] wrote.
+    /// Decodes a bag that was encoded by [`BagNode::to_messagepack`].
     ///
-    /// Memory is bounded by the length of the input, regardless of the lengths that it announces. O(n log n) in the width of
-    /// the bags.
+    /// Memory is bounded by the length of the input, regardless of the lengths declared in the input. O(n log n) in the
+    /// number of children per bag.
     ///
     /// # Errors
-    /// See [`FormatErrorKind`](super::FormatErrorKind); the error says at which byte.
+    /// See [`FormatErrorKind`](super::FormatErrorKind); the error has the byte offset.
     pub fn from_messagepack(bytes: &[u8], limits: &ReadLimits) -> Result<Self, FormatError> {
         limits.check_bytes(bytes.len() as u64)?;
         let mut tokens = Tokens { bytes, at: 0 };
         let mut assembly = Assembly::new(*limits);
         if tokens.array()? != 3 {
-            return Err(tokens.wrong("a bag is [version, attributes, rows]"));
+            return Err(tokens.wrong("a bag must be [version, attributes, rows]"));
         }
         let version = tokens.int()?;
         if version != i64::from(MESSAGEPACK_VERSION) {
-            let detail = format!("version {version}; this program knows {MESSAGEPACK_VERSION}");
+            let detail = format!(
+                "unsupported version {version}; this program supports {MESSAGEPACK_VERSION}"
+            );
             return Err(tokens.error(Kind::UnknownVersion, detail));
         }
         let own = tokens.attributes()?;
@@ -166,7 +168,7 @@ impl Bag {
             assembly.row(row).map_err(|error| error.at_byte(at))?;
         }
         if tokens.at < bytes.len() {
-            return Err(tokens.error(Kind::Syntax, "bytes follow the last row"));
+            return Err(tokens.error(Kind::Syntax, "unexpected bytes follow the last row"));
         }
         Ok(assembly.finish())
     }
@@ -189,10 +191,11 @@ impl<'a> Tokens<'a> {
     fn row(&mut self) -> Result<Row, FormatError> {
         let fields = self.array()?;
         if !(4..=5).contains(&fields) {
-            return Err(self.wrong("a row is [depth, label, value, attributes, resolver?]"));
+            return Err(self.wrong("a row must be [depth, label, value, attributes, resolver?]"));
         }
         let depth = self.int()?;
-        let depth = u16::try_from(depth).map_err(|_| self.wrong("a depth beyond a tree"))?;
+        let depth = u16::try_from(depth)
+            .map_err(|_| self.wrong("the depth exceeds the limit for a tree"))?;
         let label = self.text()?;
         let label = Label::new(label)
             .map_err(|cause| self.error(Kind::BadLabel, format!("cannot be a label: {cause}")))?;
@@ -213,12 +216,12 @@ impl<'a> Tokens<'a> {
 
     fn resolver(&mut self) -> Result<ResolverRef, FormatError> {
         if self.array()? != 4 {
-            return Err(self.wrong("a resolver is [name, cache time, read only, parameters]"));
+            return Err(self.wrong("a resolver must be [name, cache time, read only, parameters]"));
         }
         let name = self.name()?;
         let cache_time_ms = self.int()?;
         let Token::Scalar(Value::Bool(read_only)) = self.token()? else {
-            return Err(self.wrong("a resolver is [name, cache time, read only, parameters]"));
+            return Err(self.wrong("a resolver must be [name, cache time, read only, parameters]"));
         };
         Ok(ResolverRef {
             name,
@@ -230,7 +233,7 @@ impl<'a> Tokens<'a> {
 
     fn attributes(&mut self) -> Result<Attributes, FormatError> {
         let Token::Map(len) = self.token()? else {
-            return Err(self.wrong("attributes are a map"));
+            return Err(self.wrong("attributes must be a map"));
         };
         if len > ATTRIBUTES_MAX {
             let detail = format!("{len} attributes, limit {ATTRIBUTES_MAX}");
@@ -242,7 +245,7 @@ impl<'a> Tokens<'a> {
             let token = self.token()?;
             let value = self.value(token)?;
             if attributes.insert(name, value).is_some() {
-                return Err(self.error(Kind::DuplicateLabel, "an attribute stands there twice"));
+                return Err(self.error(Kind::DuplicateLabel, "an attribute appears twice"));
             }
         }
         Ok(attributes)
@@ -256,7 +259,7 @@ impl<'a> Tokens<'a> {
             let detail = format!("a list of {len} items, limit {LIST_ITEMS_MAX}");
             return Err(self.error(Kind::TooLarge, detail));
         }
-        // An item takes a byte at least, so what is reserved is bounded by what is there.
+        // Each item needs at least one byte, so the allocation is bounded by the remaining input.
         let mut items = Vec::with_capacity(len.min(self.bytes.len() - self.at));
         for _ in 0..len {
             let token = self.token()?;
@@ -273,36 +276,37 @@ impl<'a> Tokens<'a> {
             Token::Text(text) if text.len() <= VALUE_BYTES_MAX => Ok(Value::Text(Text::new(text))),
             Token::Text(_) => Err(self.error(
                 Kind::TooLarge,
-                format!("a text of more than {VALUE_BYTES_MAX} bytes"),
+                format!("a text must not have more than {VALUE_BYTES_MAX} bytes"),
             )),
-            _ => Err(self.wrong("a scalar is missing")),
+            _ => Err(self.wrong("expected a scalar")),
         }
     }
 
     fn array(&mut self) -> Result<usize, FormatError> {
         match self.token()? {
             Token::Array(len) => Ok(len),
-            _ => Err(self.wrong("an array is missing")),
+            _ => Err(self.wrong("expected an array")),
         }
     }
 
     fn int(&mut self) -> Result<i64, FormatError> {
         match self.token()? {
             Token::Scalar(Value::Int(number)) => Ok(number),
-            _ => Err(self.wrong("an integer is missing")),
+            _ => Err(self.wrong("expected an integer")),
         }
     }
 
     fn text(&mut self) -> Result<&'a str, FormatError> {
         match self.token()? {
             Token::Text(text) => Ok(text),
-            _ => Err(self.wrong("a string is missing")),
+            _ => Err(self.wrong("expected a string")),
         }
     }
 
     fn name(&mut self) -> Result<Name, FormatError> {
         let text = self.text()?;
-        Name::new(text).map_err(|cause| self.error(Kind::BadLabel, format!("a name: {cause}")))
+        Name::new(text)
+            .map_err(|cause| self.error(Kind::BadLabel, format!("invalid name: {cause}")))
     }
 
     fn token(&mut self) -> Result<Token<'a>, FormatError> {
@@ -320,7 +324,7 @@ impl<'a> Tokens<'a> {
             Marker::U64 => {
                 let number = u64::from_be_bytes(self.fixed()?);
                 int(i64::try_from(number).map_err(|_| {
-                    let detail = format!("{number} is beyond an integer of 64 bits with a sign");
+                    let detail = format!("{number} does not fit a signed 64-bit integer");
                     self.error(Kind::BadNumber, detail)
                 })?)
             }
@@ -355,7 +359,7 @@ impl<'a> Tokens<'a> {
             Marker::Ext8 => self.len8().and_then(|len| self.ext(len)),
             Marker::Ext16 => self.len16().and_then(|len| self.ext(len)),
             Marker::Ext32 => self.len32().and_then(|len| self.ext(len)),
-            Marker::Reserved => Err(self.error(Kind::Syntax, "the byte c1, which nobody writes")),
+            Marker::Reserved => Err(self.error(Kind::Syntax, "invalid byte c1, which is reserved")),
         }
     }
 
@@ -390,11 +394,11 @@ impl<'a> Tokens<'a> {
             BAG if bytes.is_empty() => return Ok(Token::Bag),
             DECIMAL => decimal(bytes).map(Value::Decimal),
             TIMESTAMP => timestamp(bytes).map(Value::Timestamp),
-            _ => return Err(self.wrong("an extension that is none of -1, 1 and 2")),
+            _ => return Err(self.wrong("unsupported extension type: expected -1, 1 or 2")),
         };
         value
             .map(Token::Scalar)
-            .ok_or_else(|| self.wrong("an extension with a payload that it cannot have"))
+            .ok_or_else(|| self.wrong("an extension with an invalid payload"))
     }
 
     fn fixed<const N: usize>(&mut self) -> Result<[u8; N], FormatError> {
@@ -414,7 +418,7 @@ impl<'a> Tokens<'a> {
     }
 
     fn ends(&self) -> FormatError {
-        self.error(Kind::Syntax, "it ends in the middle")
+        self.error(Kind::Syntax, "unexpected end of input")
     }
 
     fn wrong(&self, detail: &'static str) -> FormatError {
@@ -431,7 +435,7 @@ fn decimal(bytes: &[u8]) -> Option<Decimal> {
     Decimal::new(i128::from_be_bytes(mantissa.try_into().ok()?), *scale).ok()
 }
 
-// In any of the three layouts of MessagePack.
+// Decodes a timestamp in any of MessagePack's three layouts.
 fn timestamp(bytes: &[u8]) -> Option<Timestamp> {
     let (seconds, ns) = match bytes.len() {
         4 => (i64::from(u32::from_be_bytes(bytes.try_into().ok()?)), 0),

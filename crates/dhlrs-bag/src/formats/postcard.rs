@@ -1,4 +1,4 @@
-//! The native form: a version, the root's attributes, and rows in postcard, one behind the other.
+//! The native form: a version, the root's attributes, and rows in postcard, in sequence.
 
 use ::postcard::to_extend;
 use dhlrs_codec::{DecodeError, decode_head};
@@ -7,17 +7,17 @@ use serde::Deserialize;
 use super::{FormatError, FormatErrorKind as Kind, ReadLimits, assemble::Assembly};
 use crate::{Attributes, Bag, BagNode, NODE_BYTES_MAX, Row};
 
-/// The first byte of a bag in postcard.
+/// The format version, which is the first byte of a bag encoded as postcard.
 pub const POSTCARD_VERSION: u8 = 1;
 
-// A row's depth, and what an encoding may waste, beyond what a node may be.
+// The maximum size of a node, plus room for the row's depth and for encoding overhead.
 const ROW_BYTES_MAX: usize = NODE_BYTES_MAX + 64;
 
 impl BagNode<'_> {
-    /// The stored content of this bag in the native form, which [`Bag::from_postcard`] reads to an equal tree; of a leaf,
-    /// its attributes alone. O(n).
+    /// Returns the stored content of this bag in the native form, which [`Bag::from_postcard`] reads back as an equal
+    /// tree. For a leaf, only the attributes are written. O(n).
     ///
-    /// The version, the attributes, the number of rows, then each [`Row`], all as this crate
+    /// The output contains the version, the attributes, the number of rows, then each [`Row`], all as this crate
     /// encodes them in postcard.
     pub fn to_postcard(&self) -> Vec<u8> {
         let mut count = 0_u64;
@@ -34,19 +34,19 @@ impl BagNode<'_> {
     }
 }
 
-// Memory takes everything, and rows hold nothing that postcard cannot encode.
+// Writing to memory cannot fail, and postcard can encode every row.
 fn append<T: serde::Serialize>(value: &T, out: &mut Vec<u8>) {
     *out = to_extend(value, std::mem::take(out)).unwrap_or_default();
 }
 
 impl Bag {
-    /// The bag that [`BagNode::to_postcard`] wrote.
+    /// Decodes a bag that was encoded by [`BagNode::to_postcard`].
     ///
-    /// Memory is bounded by the length of the input, regardless of the lengths that it announces. O(n log n) in the width of
-    /// the bags.
+    /// Memory is bounded by the length of the input, regardless of the lengths declared in the input. O(n log n) in the
+    /// number of children per bag.
     ///
     /// # Errors
-    /// See [`FormatErrorKind`](super::FormatErrorKind); the error says at which byte.
+    /// See [`FormatErrorKind`](super::FormatErrorKind); the error has the byte offset.
     pub fn from_postcard(bytes: &[u8], limits: &ReadLimits) -> Result<Self, FormatError> {
         limits.check_bytes(bytes.len() as u64)?;
         match bytes.first() {
@@ -54,11 +54,13 @@ impl Bag {
             Some(other) => {
                 return Err(FormatError::new(
                     Kind::UnknownVersion,
-                    format!("version {other}; this program knows {POSTCARD_VERSION}"),
+                    format!(
+                        "unsupported version {other}; this program supports {POSTCARD_VERSION}"
+                    ),
                 )
                 .at_byte(0));
             }
-            None => return Err(FormatError::new(Kind::Syntax, "no bytes at all").at_byte(0)),
+            None => return Err(FormatError::new(Kind::Syntax, "the input is empty").at_byte(0)),
         }
         let mut input = Input { bytes, at: 1 };
         let mut assembly = Assembly::new(*limits);
@@ -74,7 +76,10 @@ impl Bag {
         }
         let left = bytes.len() - input.at;
         if left > 0 {
-            let error = FormatError::new(Kind::Syntax, format!("{left} bytes follow the last row"));
+            let error = FormatError::new(
+                Kind::Syntax,
+                format!("{left} unexpected bytes follow the last row"),
+            );
             return Err(error.at_byte(input.at as u64));
         }
         Ok(assembly.finish())

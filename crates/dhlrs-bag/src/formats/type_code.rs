@@ -1,14 +1,15 @@
-//! What the type codes of Genro's typed texts say: `1.50::N`.
+//! The type codes of Genro's typed strings, such as `1.50::N`.
 
 use super::{FormatError, FormatErrorKind as Kind, bytes_of_base64, read_json_value};
 use crate::{Decimal, Timestamp, Value};
 
-/// Whether values of a type code are calendar dates or times of day, for which there is no type: they stay texts.
+/// Returns whether a type code denotes a calendar date or a time of day. A bag has no such types, so these values
+/// remain strings.
 pub(crate) fn stays_text(code: &str) -> bool {
     matches!(code, "D" | "H")
 }
 
-/// The value of a type code; `None` for a code that is none.
+/// Decodes a value by its type code; `None` if the code is unknown.
 pub(crate) fn decoded(text: &str, code: &str) -> Option<Result<Value, FormatError>> {
     let wrong = || {
         let detail = format!("`{text}` is not of the type {code}");
@@ -37,7 +38,7 @@ pub(crate) fn decoded(text: &str, code: &str) -> Option<Result<Value, FormatErro
             .or_else(|_| wrong()),
         "DH" | "DHZ" => match text.parse() {
             Ok(time) => Ok(Value::Timestamp(time)),
-            // Without an offset it is UTC, as Genro takes it.
+            // A time without an offset is interpreted as UTC, as in Genro.
             Err(_) => (format!("{text}Z").parse())
                 .map(Value::Timestamp)
                 .or_else(|_| wrong()),
@@ -57,7 +58,7 @@ fn is_date(text: &str) -> bool {
 }
 
 fn is_time(text: &str) -> bool {
-    // Genro leaves the seconds out where there are none.
+    // Genro omits the seconds if they are zero.
     let spelled = [
         format!("2000-01-01T{text}Z"),
         format!("2000-01-01T{text}:00Z"),

@@ -1,4 +1,4 @@
-//! TYTX: JSON whose strings end in the type that they stand for, as Genro Bag writes it.
+//! TYTX, the format of Genro Bag: JSON whose strings end in a type code.
 
 mod reader;
 mod writer;

@@ -16,24 +16,27 @@ pub use reader::{XML_EVENT_BYTES_MAX, XmlReader, XmlRoot};
 pub use writer::{XmlForm, XmlWriter};
 
 impl Bag {
-    /// The bag that an XML document says: the root element is the bag, its children are bag nodes.
+    /// Parses an XML document. The root element becomes the bag, and its children become bag nodes.
     ///
-    /// An element with children is a bag, any other a Text; text beside children becomes a node `_`, white space alone only
-    /// beside other such text. A label that its bag has already gets a number: `a`, `a_1`, `a_2`. Where these rules would
-    /// take a label for another element, an attribute `_tag` has the name of the element, so that [`BagNode::to_xml`] gives
-    /// the document back. Attributes are Texts as they are written. In a document whose root is `GenRoBag`, `_T` says the
-    /// type of a value, and the spelling of an attribute gives its type: `1` an Int, `true` a Bool, `[1,2]` a List,
-    /// `1.50::N` a Decimal; calendar dates and times of day are Texts.
+    /// - An element with children becomes a bag, and any other element a Text.
+    /// - Text between child elements becomes a node labelled `_`. Pure white space becomes a node only if the element
+    ///   also contains other text.
+    /// - Duplicate labels are numbered: `a`, `a_1`, `a_2`. If that makes a label ambiguous, the attribute `_tag` holds
+    ///   the element name, so that [`BagNode::to_xml`] reproduces the document.
+    /// - Attributes become Texts, exactly as written.
+    /// - If the root is `GenRoBag`, `_T` specifies the type of a value, and the spelling of an attribute determines its
+    ///   type: `1` is an Int, `true` a Bool, `[1,2]` a List, `1.50::N` a Decimal. Calendar dates and times of day are
+    ///   Texts.
     ///
-    /// A document type is skipped, and nothing that it names is fetched; one that declares entities
-    /// is refused.
+    /// A document type declaration is skipped, and nothing that it refers to is fetched. A declaration that defines
+    /// entities is rejected.
     ///
     /// # Errors
     /// See [`FormatErrorKind`](super::FormatErrorKind).
     pub fn from_xml(xml: &[u8], limits: &ReadLimits) -> Result<Self, FormatError> {
         limits.check_bytes(xml.len() as u64)?;
         let mut assembly = Assembly::new(*limits);
-        // In UTF-8 it may be longer.
+        // The document may grow when converted to UTF-8.
         let in_utf8 = ReadLimits {
             bytes_max: u64::MAX,
             ..*limits
@@ -47,11 +50,11 @@ impl Bag {
 }
 
 impl BagNode<'_> {
-    /// The stored content of this bag as XML below an element `root`, and the losses of this format; of a leaf, its
-    /// attributes alone. O(n).
+    /// Returns the stored content of this bag as XML below an element `root`, and a report of the data that this format
+    /// cannot represent. For a leaf, only the attributes are written. O(n).
     ///
-    /// The typed form calls its root `GenRoBag`, and [`Bag::from_xml`] reads it to an equal tree,
-    /// unless something is listed.
+    /// The typed form names its root `GenRoBag`. [`Bag::from_xml`] reads the typed form back as an equal tree, unless
+    /// losses are listed.
     pub fn to_xml(&self, form: XmlForm, root: &str) -> (String, Losses) {
         let mut out = Vec::new();
         let written = XmlWriter::begin(&mut out, form, root, self.attributes())
@@ -60,7 +63,7 @@ impl BagNode<'_> {
                 writer.finish()
             })
             .map(|(_, losses)| losses);
-        // Memory takes everything.
+        // Writing to memory cannot fail.
         let losses = written.unwrap_or_default();
         (String::from_utf8(out).unwrap_or_default(), losses)
     }

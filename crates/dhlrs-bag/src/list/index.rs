@@ -1,4 +1,4 @@
-//! The cached order of a list. It is built at its first use, and then follows each change.
+//! The cached item order of a list. The cache is built on first use, and then updated with each change.
 
 use std::cmp::Ordering;
 
@@ -10,10 +10,10 @@ use crate::children::{Children, Listed};
 use crate::marks::{self, Shape};
 use crate::slot::View;
 
-/// A change after a snapshot copies one chunk, and a pointer for each other one.
+/// The maximum number of items per chunk. A change after a snapshot copies one chunk, plus one pointer per other chunk.
 const CHUNK_ITEMS_MAX: usize = 1_024;
 
-/// The slots of the children of a bag whose labels are those of items, by rank.
+/// The arena slots of a list's items, sorted by rank. Children without a valid item label are omitted.
 #[derive(Clone)]
 pub(crate) struct ItemIndex {
     // Invariant: no chunk is empty.
@@ -36,7 +36,7 @@ impl ItemIndex {
         }
     }
 
-    /// Empty behind the last chunk.
+    /// Returns the slots in a chunk, or an empty slice if the chunk does not exist.
     pub(crate) fn chunk(&self, chunk: usize) -> &[u32] {
         self.chunks.get(chunk).map_or(&[], |items| items)
     }
@@ -49,7 +49,7 @@ impl ItemIndex {
             .sum()
     }
 
-    /// The chunk that has this index, and the offset there.
+    /// Returns the chunk that contains the item at `index`, and the item's offset in that chunk.
     pub(crate) fn locate(&self, mut index: usize) -> (usize, usize) {
         for (chunk, items) in self.chunks.iter().enumerate() {
             if index < items.len() {
@@ -60,7 +60,7 @@ impl ItemIndex {
         (self.chunks.len(), 0)
     }
 
-    /// The chunk and the offset at which an item stands or belongs.
+    /// Returns the chunk and the offset at which an item is stored or would be inserted.
     fn search(&self, tree: &Tree, item: u32) -> (usize, usize) {
         let is_before = |other: &u32| tree.compare_items(*other, item).is_lt();
         let passed = self
@@ -94,8 +94,12 @@ impl ItemIndex {
     }
 }
 
+fn has_index(children: &Children) -> bool {
+    children.items.get().is_some()
+}
+
 impl Tree {
-    /// Whether a bag has the mark of a list, and only children with the labels of items.
+    /// Returns whether the bag is marked as a list and all its children have valid item labels.
     pub(crate) fn is_marked_list(&self, bag: u32, view: View) -> bool {
         self.marked_children(bag, view)
             .is_some_and(|children| match &children.listed {
@@ -104,10 +108,10 @@ impl Tree {
             })
     }
 
-    /// The order of a marked list. `None`: that of the tree holds.
+    /// Returns the order of a marked list. `None`: the tree order applies.
     pub(crate) fn item_index(&self, bag: u32, view: View) -> Option<&ItemIndex> {
         let children = self.marked_children(bag, view)?;
-        // Most lists are short and in order, and should take no further memory.
+        // Most lists are short and already sorted. Save memory by not building an index for them.
         if let Listed::Few(few) = &children.listed
             && few
                 .list()
@@ -121,7 +125,7 @@ impl Tree {
         (index.len == children.len()).then_some(index)
     }
 
-    /// The child that `#index` names.
+    /// Returns the child that `#index` refers to.
     pub(crate) fn item_at(&self, bag: u32, view: View, index: i64) -> Option<u32> {
         let Some(items) = self.item_index(bag, view) else {
             return self.child_at(bag, view, index);
@@ -149,21 +153,28 @@ impl Tree {
         self.item_at(self.slot(at).parent, self.view_of(at), index as i64)
     }
 
-    /// Follows the listing of a child, or a change of its rank. No snapshot shares the children of its bag.
+    /// Call after adding a child or changing its rank. The bag's children must not be shared with a
+    /// snapshot.
     #[inline]
     pub(crate) fn index_item(&mut self, bag: u32, view: View, at: u32) {
-        // A reader builds only the index of its snapshot, so each reader of a busy list would sort it again.
+        let slot = self.slot(bag);
+        if slot.extra.is_none() && !slot.held(view).children().is_some_and(has_index) {
+            return;
+        }
+        // Build the index in the writer. An index built by a reader belongs only to that reader's snapshot, so every
+        // reader of a busy list would have to sort again.
         if !self.change_index(bag, view, at, ItemIndex::insert) {
             self.is_marked_list(bag, view);
         }
     }
 
-    /// Precedes the unlisting of a child, or a change of its rank.
+    /// Call before removing a child or changing its rank.
     pub(crate) fn unindex_item(&mut self, bag: u32, view: View, at: u32) {
         self.is_marked_list(bag, view);
-        // Otherwise a snapshot could build the index of these children later, from the old rank.
-        Self::children_mut(&mut self.slots, bag, view);
-        self.change_index(bag, view, at, ItemIndex::remove);
+        // Unshare the children. Otherwise a snapshot could later build the shared index from the old rank.
+        if Self::children_mut(&mut self.slots, bag, view).is_some_and(|own| has_index(own)) {
+            self.change_index(bag, view, at, ItemIndex::remove);
+        }
     }
 
     /// Returns whether the bag has an index.

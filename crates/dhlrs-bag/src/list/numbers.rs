@@ -1,7 +1,8 @@
-//! Numbers for items that earlier releases would have labelled 0, 1, 2 …, so that their programs can still name `list.1`.
+//! Numbers the items that earlier releases would have labelled 0, 1, 2 …, so that existing programs can still use paths
+//! such as `list.1`.
 //!
-//! The attribute [`NUMBERS`] of a list is `true`, or the ascending numbers whose items were removed since. The items have the
-//! other numbers, in their order.
+//! The attribute [`NUMBERS`] of a list is `true`, or lists the numbers of removed items in ascending order. The
+//! remaining numbers are assigned to the items in order.
 
 use dhlrs_path::Path;
 
@@ -9,10 +10,11 @@ use crate::marks::{self, NUMBERS};
 use crate::slot::View;
 use crate::{AttributesWrite, BagNode, Edit, GuardedEdit, List, Op, Precondition, Tree, Value};
 
-/// Each removal writes all removed numbers, so a list loses its numbers after so many.
+/// A list loses its numbering after this many removals. The limit exists because each removal rewrites the whole list
+/// of removed numbers.
 const REMOVED_NUMBERS_MAX: usize = 64;
 
-/// The item of a list that has this number.
+/// Returns the item of a list that has this number.
 pub fn by_number<'a>(list: BagNode<'a>, label: &str) -> Option<BagNode<'a>> {
     let removed = removed_numbers(list).filter(|_| marks::is_number(label))?;
     let number: i64 = label.parse().ok()?;
@@ -20,7 +22,8 @@ pub fn by_number<'a>(list: BagNode<'a>, label: &str) -> Option<BagNode<'a>> {
     marks::child_at(list, number - before as i64)
 }
 
-/// Replaces each number that is no label by the label of its item. `None`: the path stays as it is.
+/// Resolves item numbers in a path, such as the `1` in `list.1`, to the items' labels. A number that is itself an
+/// existing label is kept. Returns `None` if the path is unchanged.
 pub fn by_numbers(tree: &Tree, path: &Path<'_>) -> Option<Path<'static>> {
     path.step_texts().find(|step| marks::is_number(step))?;
     let mut bag = tree.root();
@@ -35,7 +38,8 @@ pub fn by_numbers(tree: &Tree, path: &Path<'_>) -> Option<Path<'static>> {
     None
 }
 
-/// Applies [`by_numbers`] to an edit. The last step of a check, and of a bag node that is to be made, means the label.
+/// Applies [`by_numbers`] to an edit. If the edit is a check or creates a bag node, the path's last step is taken as a
+/// literal label.
 pub fn edit_by_numbers(tree: &Tree, guarded: &GuardedEdit) -> Option<GuardedEdit> {
     let above = |path: &Path<'_>| by_numbers(tree, &path.parent()?)?.join(&path.tail(1)).ok();
     let own = guarded.edit.path();
@@ -82,8 +86,9 @@ pub fn edit_by_numbers(tree: &Tree, guarded: &GuardedEdit) -> Option<GuardedEdit
     Some(edited)
 }
 
-/// Adds to the ops of an edit those that keep a number from passing to another item. A removal leaves a gap. Any other change
-/// of the order ends the numbers of its list. `is_rewritten` tells the lists whose writer has decided their numbers.
+/// Adds the ops that prevent an item's number from being reassigned to another item. A removal leaves a gap. Any other
+/// change of the order disables numbering for that list. `is_rewritten` selects the lists whose numbering the writer
+/// has already set.
 pub fn keep_numbers(tree: &Tree, ops: &mut Vec<Op>, is_rewritten: impl Fn(BagNode<'_>) -> bool) {
     let around = |id| tree.node_by_id(id)?.parent();
     let (lists, leaving) = match ops.first() {
@@ -129,7 +134,7 @@ fn with_gap(mut removed: Vec<i64>, index: i64) -> Option<Value> {
     (list.items().len() <= REMOVED_NUMBERS_MAX).then(|| list.into())
 }
 
-/// `None`: the bag is no list with numbers.
+/// Returns the numbers of the list's removed items; `None` if the bag is not a numbered list.
 fn removed_numbers(list: BagNode<'_>) -> Option<Vec<i64>> {
     let numbers = list
         .attribute(NUMBERS)

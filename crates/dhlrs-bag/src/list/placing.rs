@@ -1,4 +1,5 @@
-//! In a marked list, the position of an edit and the result of a sort become ranks.
+//! Computes item ranks (sort keys) for a bag that is marked as a list. The ranks reflect the position in an edit, or
+//! the result of a sort.
 
 use super::Rank;
 use crate::order::{Judge, Refusal};
@@ -6,8 +7,8 @@ use crate::slot::View;
 use crate::{AttributesWrite, NodeId, Op, Value, fit::check_node, marks};
 
 impl Judge<'_> {
-    /// The rank of an item that is to stand behind the sibling `after`. `moving` is its slot, if it exists. `None`: the bag
-    /// is no list, or ceases to be one.
+    /// Returns the rank for an item placed after the sibling `after`. `moving` is the item's arena slot, if the item
+    /// already exists. Returns `None` if the bag is not a list before or after the edit.
     pub(crate) fn rank_after(
         &self,
         bag: u32,
@@ -30,7 +31,7 @@ impl Judge<'_> {
         fitting.or_else(|| Some(Rank::between(low.as_ref(), high.as_ref(), label)))
     }
 
-    /// Gives a rank to the item in a slot, which has this label after the edit.
+    /// Writes the rank of the item in slot `at`. `label` is the item's label after the edit.
     pub(crate) fn write_rank(&mut self, at: u32, label: &str, rank: &Rank) -> Result<(), Refusal> {
         let slot = self.tree.slot(at);
         let value = rank.to_value(label);

@@ -5,12 +5,13 @@ use std::cmp::Ordering;
 use crate::marks::{self, POSITION};
 use crate::{Attributes, Value, longest_rising};
 
-/// The first digit of the rank of a number, and that of a UUID.
+/// The first digit of the rank of a numeric label. The next constant is the equivalent for a UUID label.
 const NUMBER: u32 = 1 << 30;
 const UUID: u32 = 1 << 31;
-/// The digits of the rank of a label.
+/// The number of digits in a rank that is derived from a label.
 const LABEL_DIGITS: usize = 5;
-/// The distance from a neighbour where the other side is open. One digit then lasts for 32,768 insertions in a row.
+/// The rank distance between a new item and its neighbour, if the rank has no bound on the other side. With this
+/// distance, a one-digit rank suffices for 32,768 consecutive insertions.
 const STEP: u64 = 1 << 16;
 const BASE: u64 = 1 << 32;
 
@@ -19,7 +20,8 @@ const BASE: u64 = 1 << 32;
 pub struct Rank(Vec<u32>);
 
 impl Rank {
-    /// The rank in the attribute [`POSITION`] if that names this label, or else that of the label.
+    /// Returns the rank stored in the attribute [`POSITION`], if that rank was written for this label. Otherwise
+    /// derives the rank from the label.
     pub fn of(label: &str, attributes: &Attributes) -> Self {
         Self::written(label, attributes).unwrap_or_else(|| Self::of_label(label))
     }
@@ -34,7 +36,8 @@ impl Rank {
         Self([class].into_iter().chain(digits).collect())
     }
 
-    /// A rank for the item `label` between its neighbours. At the end of a list, it stays below the labels of later appends.
+    /// Returns a rank for the item `label` between its neighbours. At the end of a list, the rank stays below the ranks
+    /// of items appended later.
     pub(crate) fn between(low: Option<&Self>, high: Option<&Self>, label: &str) -> Self {
         let natural = Self::of_label(label);
         if natural.is_between(low, high) {
@@ -58,7 +61,7 @@ impl Rank {
                     (None, Some(_)) => gap - STEP.min(gap / 2),
                     _ => gap / 2,
                 };
-                // The last digit parts the items that two replicas put at one place.
+                // The last digit separates items that two replicas insert at the same position.
                 let own = natural.0.iter().fold(0, |all, digit| all ^ digit);
                 digits.extend([(from + offset) as u32, own.max(1)]);
                 return Self(digits);
@@ -68,7 +71,7 @@ impl Rank {
         }
     }
 
-    /// Ascending ranks for the items with these labels. The most possible keep their `present` ones.
+    /// Returns ascending ranks for the items with these labels. As many items as possible keep their `present` rank.
     pub fn ascending(labels: &[&str], present: Vec<Option<Self>>) -> Vec<Self> {
         let ranked = present
             .into_iter()
@@ -91,7 +94,7 @@ impl Rank {
         low < Some(self) && high.is_none_or(|high| self < high)
     }
 
-    /// The value of [`POSITION`] that gives an item this rank. Null: its label does.
+    /// Returns the value of [`POSITION`] that gives an item this rank. Null if the label already implies the rank.
     pub fn to_value(&self, label: &str) -> Value {
         if *self == Self::of_label(label) {
             return Value::Null;
@@ -109,7 +112,7 @@ impl Rank {
         ranks.then_with(|| marks::label_order(a.0, b.0))
     }
 
-    /// A text by whose bytes items sort as they do by [`compare`](Self::compare).
+    /// Returns a key whose byte order equals the order of [`compare`](Self::compare).
     pub fn sort_key(label: &str, attributes: &Attributes) -> String {
         let mut key = String::new();
         for digit in Self::of(label, attributes).0 {
@@ -122,7 +125,8 @@ impl Rank {
         }
     }
 
-    /// Release 47a1107 moves an item by copying it to a new label, with its attributes.
+    /// Returns the rank stored in the attributes, if it was written for this label. The label must be checked, because
+    /// release 47a1107 moves an item by copying it, with its attributes, to a new label.
     fn written(label: &str, attributes: &Attributes) -> Option<Self> {
         let text = attributes.get(POSITION)?.as_text()?;
         let digits = text.strip_prefix(label)?.strip_prefix(' ')?.split('.');

@@ -1,4 +1,4 @@
-//! Why a value is not of a type, or cannot be written.
+//! Errors in converting between a tree and a serde type.
 
 use std::{error, fmt};
 
@@ -27,25 +27,25 @@ enum Source {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum TypedErrorKind {
-    /// The content has another type.
+    /// The content does not match the requested type.
     WrongType,
-    /// A number that the type, or a tree, has no room for; a sequence of another length.
+    /// A number is out of range for the type or for a tree, or a sequence has the wrong length.
     OutOfRange,
-    /// A field that the type wants is not there.
+    /// A field that the type requires is missing.
     MissingField,
-    /// A field that the type does not have and does not ignore.
+    /// The content has an unknown field, and the type rejects unknown fields.
     UnknownField,
-    /// No variant of the enum.
+    /// The content matches no variant of the enum.
     UnknownVariant,
     /// A key that cannot be a label.
     BadLabel,
-    /// Deeper or larger than a tree may be.
+    /// The value exceeds the depth or size limit of a tree.
     TooLarge,
-    /// The text is no path, or asks for several attributes.
+    /// The path is invalid, or selects several attributes.
     BadPath,
     /// The bag refused the write; see [`source`](std::error::Error::source).
     Refused,
-    /// The type itself refused; the message is its own.
+    /// A custom error reported by the type's serde implementation.
     Custom,
 }
 
@@ -70,22 +70,26 @@ impl TypedError {
     pub(super) fn of_path(cause: ParsePathError) -> Self {
         Self {
             source: Some(Box::new(Source::Path(cause))),
-            ..Self::new(TypedErrorKind::BadPath, "this is no path")
+            ..Self::new(TypedErrorKind::BadPath, "invalid path")
         }
     }
 
     pub(super) fn many_attributes(path: &Path<'_>) -> Self {
-        Self::new(TypedErrorKind::BadPath, "one attribute is read at a time").at(path)
+        Self::new(
+            TypedErrorKind::BadPath,
+            "only one attribute can be read at a time",
+        )
+        .at(path)
     }
 
     pub(super) fn refused(cause: EditError) -> Self {
         Self {
             source: Some(Box::new(Source::Edit(cause))),
-            ..Self::new(TypedErrorKind::Refused, "the bag refused it")
+            ..Self::new(TypedErrorKind::Refused, "the bag refused the edit")
         }
     }
 
-    /// The error, at this path unless it has one.
+    /// Sets the path of the error, unless it is already set.
     pub(super) fn at(mut self, path: &Path<'_>) -> Self {
         if self.path.is_none() {
             self.path = Some(path.clone().into_owned());
@@ -93,7 +97,7 @@ impl TypedError {
         self
     }
 
-    /// The error, its path seen from a tree in which its top is at `base`.
+    /// Prefixes the path of the error with `base`.
     #[doc(hidden)]
     #[must_use]
     pub fn below(mut self, base: &Path<'_>) -> Self {
@@ -104,7 +108,7 @@ impl TypedError {
             (_, true) => base.as_str().to_owned(),
             _ => format!("{base}.{inner}"),
         };
-        // Too long a path is told as far as its base.
+        // If the combined path is too long, only `base` is reported.
         let whole = Path::parse(&whole).map(Path::into_owned);
         self.path = Some(whole.unwrap_or_else(|_| base.into_owned()));
         self
@@ -115,12 +119,12 @@ impl TypedError {
         self.kind
     }
 
-    /// Where in the tree.
+    /// The path at which the error occurred.
     pub fn path(&self) -> Path<'static> {
         self.path.clone().unwrap_or_default()
     }
 
-    /// The expected content, if the type has named it.
+    /// Returns a description of the expected content, if the type supplied a description.
     pub fn expected(&self) -> Option<&str> {
         self.expected.as_deref()
     }
@@ -156,21 +160,21 @@ impl de::Error for TypedError {
     }
 
     fn invalid_type(found: de::Unexpected<'_>, expected: &dyn de::Expected) -> Self {
-        Self::new(TypedErrorKind::WrongType, format_args!("there is {found}")).expecting(expected)
+        Self::new(TypedErrorKind::WrongType, format_args!("found {found}")).expecting(expected)
     }
 
     fn invalid_value(found: de::Unexpected<'_>, expected: &dyn de::Expected) -> Self {
-        Self::new(TypedErrorKind::OutOfRange, format_args!("there is {found}")).expecting(expected)
+        Self::new(TypedErrorKind::OutOfRange, format_args!("found {found}")).expecting(expected)
     }
 
     fn invalid_length(len: usize, expected: &dyn de::Expected) -> Self {
-        Self::new(TypedErrorKind::OutOfRange, format_args!("there are {len}")).expecting(expected)
+        Self::new(TypedErrorKind::OutOfRange, format_args!("found {len}")).expecting(expected)
     }
 
     fn unknown_variant(variant: &str, expected: &'static [&'static str]) -> Self {
         Self::new(
             TypedErrorKind::UnknownVariant,
-            format_args!("there is the variant `{variant}`"),
+            format_args!("unknown variant `{variant}`"),
         )
         .expecting(format_args!("one of {}", expected.join(", ")))
     }
@@ -178,7 +182,7 @@ impl de::Error for TypedError {
     fn unknown_field(field: &str, expected: &'static [&'static str]) -> Self {
         Self::new(
             TypedErrorKind::UnknownField,
-            format_args!("there is the field `{field}`"),
+            format_args!("unknown field `{field}`"),
         )
         .expecting(format_args!("one of {}", expected.join(", ")))
     }

@@ -1,4 +1,4 @@
-//! Labels as the keys of maps, and back.
+//! Converts between labels and map keys.
 
 use serde::{
     de::{self, Deserializer, IntoDeserializer, Unexpected, Visitor},
@@ -9,7 +9,7 @@ use smol_str::SmolStr;
 use super::{TypedError, TypedErrorKind as Kind, refused::refused};
 use crate::Label;
 
-/// Reads a label as whatever the key is: a text, a number, a truth value, a variant.
+/// Deserializes a label as the key's type: a string, a number, a boolean or an enum variant.
 pub(super) struct KeyReader<'a> {
     label: &'a str,
 }
@@ -35,7 +35,7 @@ impl<'de> Deserializer<'de> for KeyReader<'_> {
     type Error = TypedError;
 
     parsed! {
-        deserialize_bool visit_bool "a truth value as key";
+        deserialize_bool visit_bool "a boolean as key";
         deserialize_i8 visit_i64 "an integer as key";
         deserialize_i16 visit_i64 "an integer as key";
         deserialize_i32 visit_i64 "an integer as key";
@@ -93,7 +93,7 @@ pub(super) fn label(text: &str) -> Result<Label, TypedError> {
 }
 
 fn no_key<T>() -> Result<T, TypedError> {
-    let detail = "a key of a map is a text, an integer, a truth value or a unit variant";
+    let detail = "a map key must be a string, an integer, a boolean or a unit variant";
     Err(TypedError::new(Kind::BadLabel, detail))
 }
 

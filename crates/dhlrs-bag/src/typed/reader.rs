@@ -1,4 +1,4 @@
-//! Nodes and values as serde reads them.
+//! Serde deserializers for nodes and values.
 
 use serde::de::{
     self, DeserializeSeed, Deserializer, EnumAccess, IntoDeserializer, MapAccess, SeqAccess,
@@ -12,10 +12,9 @@ use crate::{
     coding::{DECIMAL, TIMESTAMP, VALUE},
 };
 
-/// Reads a node: a bag by its children, a leaf by its value.
+/// Deserializes a node: a bag from its children, and a leaf from its value.
 ///
-/// serde goes one call deeper a level of the tree, of which there are at most
-/// [`DEPTH_MAX`](dhlrs_path::DEPTH_MAX).
+/// Serde recurses once per tree level, so at most [`DEPTH_MAX`](dhlrs_path::DEPTH_MAX) times.
 pub(super) struct NodeReader<'a> {
     node: BagNode<'a>,
 }
@@ -30,7 +29,7 @@ impl<'a> NodeReader<'a> {
         Self { node }
     }
 
-    // The reader of its value, or that it is a bag.
+    // Returns a reader for the node's value; `None` for a bag.
     fn value(&self) -> Option<ValueReader<'a>> {
         self.node.value().map(ValueReader::new)
     }
@@ -42,7 +41,7 @@ impl<'a> ValueReader<'a> {
     }
 }
 
-/// The methods for which a leaf needs to know the wanted type.
+/// Generates the methods that forward the requested type to a leaf's value reader.
 macro_rules! forward_to_value {
     ($($method:ident)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, TypedError> {
@@ -60,7 +59,7 @@ impl<'de> Deserializer<'de> for NodeReader<'_> {
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, TypedError> {
         match self.value() {
             Some(value) => value.deserialize_any(visitor),
-            // Types that serde buffers before it knows what they are come this way.
+            // serde takes this path when it does not yet know the target type, for example in untagged enums.
             None if is_sequence(&self.node) => visitor.visit_seq(Children::new(self.node)),
             None => visitor.visit_map(Children::new(self.node)),
         }
@@ -133,7 +132,7 @@ impl<'de> Deserializer<'de> for NodeReader<'_> {
         if let Some(value) = self.value() {
             return value.deserialize_enum(name, variants, visitor);
         }
-        // Replicas that choose different variants concurrently leave a child each, and agree on their order.
+        // Concurrent writes of different variants leave one child each. All replicas agree on their order.
         let is_variant = |child: BagNode<'_>| variants.contains(&child.label().as_str());
         match self.node.child_at(-1) {
             Some(node) if self.node.len() == 1 || self.node.children().all(is_variant) => {
@@ -158,7 +157,7 @@ impl<'de> Deserializer<'de> for NodeReader<'_> {
     }
 }
 
-/// Whether the labels are those that a sequence gets.
+/// Returns whether the bag's labels match the labels of a serialized sequence.
 fn is_sequence(bag: &BagNode<'_>) -> bool {
     match Shape::of(bag.attributes()) {
         Some(_) => marks::is_marked_list(*bag),
@@ -178,7 +177,7 @@ impl<'de> Deserializer<'de> for ValueReader<'_> {
             Value::Text(value) => visitor.visit_str(value),
             Value::Bytes(value) => visitor.visit_bytes(value.as_slice()),
             Value::Timestamp(_) | Value::Decimal(_) => match self.value.as_u64() {
-                // A large `u64` must also come back where serde buffers it, as in a tagged enum.
+                // A large `u64` must round-trip even if serde buffers the value, as in a tagged enum.
                 Some(number) if i64::try_from(number).is_err() => visitor.visit_u64(number),
                 _ => visitor.visit_string(self.value.to_string()),
             },
@@ -368,7 +367,7 @@ impl<'de> SeqAccess<'de> for Items<'_> {
     }
 }
 
-// A bag whose one child is the variant.
+// Reads an enum from a bag whose only child is the variant.
 struct Variant<'a> {
     node: BagNode<'a>,
 }
@@ -422,7 +421,7 @@ impl<'de> VariantAccess<'de> for NodeReader<'_> {
     }
 }
 
-// A value read as the enum of this crate.
+// Reads a value as this crate's `Value` enum.
 struct Own<'a> {
     value: &'a Value,
 }
@@ -478,7 +477,7 @@ impl<'de> VariantAccess<'de> for Own<'_> {
     }
 }
 
-// A decimal as it travels: mantissa, then scale.
+// The serialized form of a decimal: mantissa, then scale.
 struct Parts {
     mantissa: Option<i128>,
     scale: Option<u8>,

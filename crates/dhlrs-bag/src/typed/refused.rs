@@ -1,7 +1,7 @@
-//! What a serializer that takes few things says to the others.
+//! Rejects unsupported types in serializers that accept only a few.
 
-/// Writes the named methods and types of a `Serializer` whose result is `$ok`; each method answers
-/// with what `$refuse` gives.
+/// Generates the named methods and types of a `Serializer` whose result is `$ok`; each method returns the error from
+/// `$refuse`.
 macro_rules! refused {
     ($ok:ty, $refuse:ident: $($name:tt)*) => {
         $(refused! { @ $name $ok, $refuse })*

@@ -1,28 +1,26 @@
-//! What is inside this crate's own scalars, as serde hands it over.
+//! Extracts the content of this crate's scalar types from serde.
 
 use serde::ser::{Error as _, Impossible, Serialize, SerializeTuple, Serializer};
 
 use super::{TypedError, refused::refused};
 
-/// Takes the one integer of a Timestamp.
+/// A serializer that extracts the integer inside a Timestamp.
 pub(super) struct IntWriter;
 
-/// Takes mantissa and scale of a Decimal.
+/// A serializer that extracts the mantissa and the scale of a Decimal.
 #[derive(Default)]
 pub(super) struct DecimalWriter {
     parts: Vec<i128>,
 }
 
-/// Takes one integer of any width.
+/// A serializer that extracts one integer of any width.
 struct WideIntWriter;
 
 fn other<T>() -> Result<T, TypedError> {
-    Err(TypedError::custom(
-        "a scalar that is put together otherwise",
-    ))
+    Err(TypedError::custom("a scalar with an unexpected structure"))
 }
 
-/// What none of them takes, and `$more`.
+/// Rejects the types that none of these serializers accepts, and `$more`.
 macro_rules! refused_by_all {
     ($ok:ty: $($more:tt)*) => {
         type Ok = $ok;

@@ -1,4 +1,4 @@
-//! A value of a serde type as rows.
+//! Serializes a value of a serde type into rows.
 
 use dhlrs_path::{DEPTH_MAX, Path};
 use serde::ser::{self, Serialize, Serializer};
@@ -16,7 +16,7 @@ use crate::{
     marks::{self, Shape},
 };
 
-/// The rows of a value, behind one for the value itself. See [`Rows::is_marked`].
+/// Converts a value to rows: one for the value itself, then one for each descendant. See [`Rows::is_marked`].
 pub(super) fn rows<T: Serialize + ?Sized>(
     value: &T,
     is_marked: bool,
@@ -57,7 +57,7 @@ pub(super) fn content<T: Serialize + ?Sized>(value: &T) -> Result<Content, Typed
 #[derive(Debug)]
 struct Rows {
     rows: Vec<Row>,
-    // The labels that lead to what is being written; an error leaves them as they are.
+    // The labels of the path being written. An error leaves them unchanged.
     above: Vec<Label>,
     /// Whether attributes mark the sequences, and hold the keys that cannot be labels.
     is_marked: bool,
@@ -74,7 +74,7 @@ impl Rows {
         }
     }
 
-    // Adds a node to a bag and says where it is.
+    // Adds a node to a bag, and returns its index.
     fn push(&mut self, parent: usize, key: &str) -> Result<usize, TypedError> {
         let depth = self.rows.get(parent).map_or(0, |row| row.depth) + 1;
         if usize::from(depth) > DEPTH_MAX {
@@ -110,7 +110,8 @@ impl Rows {
         Ok(())
     }
 
-    // A bag of few scalars, just written, is a List.
+    // Collapses the bag just written into a List, if it contains only scalars and is within the
+    // item limit.
     fn fold(&mut self, at: usize) -> Result<(), TypedError> {
         let children = self.rows.get(at + 1..).unwrap_or_default();
         let depth = self.rows.get(at).map_or(0, |row| row.depth) + 1;
@@ -157,7 +158,7 @@ impl<'a> RowWriter<'a> {
             return self.put(unsigned);
         }
         let Ok(number) = number.try_into() else {
-            let detail = format_args!("{number} is beyond an integer of 64 bits");
+            let detail = format_args!("{number} does not fit a 64-bit integer");
             return Err(TypedError::new(Kind::OutOfRange, detail));
         };
         self.put(Value::Int(number))
@@ -182,7 +183,7 @@ impl<'a> RowWriter<'a> {
         })
     }
 
-    // A bag whose one child is the variant; what follows is written to that.
+    // Creates a bag whose only child is the variant. Subsequent content goes into that child.
     fn variant(self, variant: &'static str, may_fold: bool) -> Result<Children<'a>, TypedError> {
         self.rows.open(self.at);
         let at = self.rows.push(self.at, variant)?;

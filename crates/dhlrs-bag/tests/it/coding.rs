@@ -1,4 +1,4 @@
-//! What travels comes back equal, is as large as it said, and is checked when it arrives.
+//! Encoded types round-trip, report their size correctly, and are validated when decoded.
 
 use dhlrs_bag::{
     Attributes, AttributesWrite, Branch, Bytes, Change, Content, Decimal, Edit, GuardedEdit, Label,
@@ -114,7 +114,7 @@ fn nouns_survive_and_sizes_are_what_they_are_said_to_be() {
     survives(&bag.image().collect::<Vec<_>>());
 }
 
-/// What was written apart and merged is read back; an edit with as many is refused where it is ordered.
+/// Merging concurrent writes can exceed the attribute limit, so decoding accepts more. Edits are checked when ordered.
 #[test]
 fn more_attributes_than_an_edit_may_have_are_decoded() {
     let many = (0..300).map(|n| (name(&format!("a{n}")), Value::Int(n)));

@@ -262,7 +262,7 @@ fn a_header_of_another_order_is_told() {
         refuses_saying(
             &format!("{joined}{header}\nP2,Ola,4\n"),
             3,
-            "not as line 1 does",
+            "differs from line 1",
         );
     }
     has(
@@ -276,12 +276,12 @@ fn quotes_behind_spaces_are_told() {
     refuses_saying(
         "id,name\n1, \"Ana, Ola\"\n",
         2,
-        "spaces stand before a cell in quotes",
+        "there are spaces before a quoted cell",
     );
     refuses_saying(
         "id,name\n  \"1\",Ana\n",
         2,
-        "spaces stand before a cell in quotes",
+        "there are spaces before a quoted cell",
     );
     has("id,size\n 1 , 5\"\n", &["0: id= 1  size= 5\""]);
 }
@@ -297,7 +297,7 @@ fn rows_in_quotes_as_wholes_are_told() {
     refuses_saying("id,name\n\"1,Ana\"\n", 2, "`1,Ana` is the only cell");
     for separator in [",", ";"] {
         let text = "\"id,name\"\n\"1,\"\"Ana\"\"\"\n".replace(',', separator);
-        refuses_saying(&text, 2, "take these quotes away");
+        refuses_saying(&text, 2, "remove these quotes");
     }
     has("\"name, first\"\nAna\n", &["0: name, first=Ana"]);
     has("id,name\n\"1,Ana\",\n", &["0: id=1,Ana name="]);
@@ -387,7 +387,7 @@ fn tables_are_read_in_the_encoding_that_they_say() {
     assert_eq!((error.kind(), error.line()), (Kind::Syntax, Some(3)));
 }
 
-// What tables are made of, and what goes wrong in them.
+// Fragments of valid and malformed tables.
 const PIECES: [&[u8]; 16] = [
     b"a",
     b"12,5",

@@ -1,4 +1,4 @@
-//! What turns one tree into another, and what undoes it.
+//! Diff and undo: the ops that turn one tree into another, and back.
 
 use dhlrs_bag::{
     Attributes, BRANCH_NODES_MAX, Bag, Branch, ChangeKind, Edit, NodeId, Op, Row, Tree,

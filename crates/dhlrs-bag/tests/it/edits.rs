@@ -1,4 +1,4 @@
-//! What each edit does to the tree, what it tells, and when it is refused.
+//! Each kind of edit: its effect on the tree, the changes it reports, and when it is rejected.
 
 use dhlrs_bag::{
     Attributes, Bag, Branch, Change, ChangeKind, Content, Edit, EditErrorKind, GuardedEdit, List,
@@ -313,11 +313,11 @@ fn a_refused_move_names_the_path_that_is_in_the_way() {
     assert_eq!(says("a", "no.such.x"), "no.such: missing");
     assert_eq!(says("a", "#9.x"), "#9: missing");
     assert_eq!(says("no", "x"), "no: missing");
-    assert!(says("c.x", "a.x").starts_with("a: holds a value and is no bag"));
-    assert!(says("a", "").starts_with("the root: takes no value"));
-    assert!(says("", "a.b").starts_with("the root: takes no value"));
-    assert!(says("a", "c.#0").starts_with("c.#0: its last step must be a label"));
-    assert!(says("a", "c?x").starts_with("c?x: this names attributes"));
+    assert!(says("c.x", "a.x").starts_with("a: holds a value and is not a bag"));
+    assert!(says("a", "").starts_with("the root: cannot have a value"));
+    assert!(says("", "a.b").starts_with("the root: cannot have a value"));
+    assert!(says("a", "c.#0").starts_with("c.#0: the last step of the path must be a label"));
+    assert!(says("a", "c?x").starts_with("c?x: this path selects attributes"));
 }
 
 #[test]

@@ -134,7 +134,7 @@ fn a_document_in_utf_8_is_read_so_whatever_one_byte_encoding_it_declares() {
         )
     };
     assert_eq!(overruled(None), (Some("windows-1252"), true));
-    // What is given counts.
+    // An explicit encoding takes precedence.
     assert_eq!(overruled(TextEncoding::named("latin1")), (None, false));
     // Two bytes of another encoding for one character are often UTF-8, too.
     reads(
@@ -214,7 +214,7 @@ fn another_encoding_is_named_with_the_line_as_it_reads_then() {
     );
     let polish = b"Miasto;Ulica\n\xa3\xf3d\x9f;D\xb3uga\nGda\xf1sk;\xa3\xb9kowa\n";
     refuses(polish, None, 2, "in windows-1250 it reads `Łódź;Długa`");
-    refuses(b"a\n\x81", Some("shift_jis"), 2, "not Shift_JIS");
+    refuses(b"a\n\x81", Some("shift_jis"), 2, "not valid Shift_JIS");
     refuses(b"a\n\0\xff\0", None, 2, "zero bytes");
 }
 

@@ -64,7 +64,7 @@ fn flipped_bytes_never_panic() {
                 let mut broken = bytes.clone();
                 broken[at] ^= flip;
                 if let Ok(read) = (form.read)(&broken, &ReadLimits::default()) {
-                    // What is accepted is a whole tree, which can be written again.
+                    // Accepted input yields a valid tree that can be written again.
                     let again = (form.write)(&read);
                     let again = (form.read)(&again, &ReadLimits::default());
                     assert_eq!(again.unwrap(), read, "{} at {at} by {flip}", form.name);

@@ -1,4 +1,4 @@
-//! What comes in one piece is what comes node by node: documents, images, branches.
+//! Bulk loads of documents, images and branches produce the same tree as inserting node by node.
 
 use dhlrs_bag::{
     Bag, Branch, Content, Edit, EditErrorKind, ImageCounters, ImageErrorKind, ImageRow, NodeId,

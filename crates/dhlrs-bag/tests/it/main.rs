@@ -1,4 +1,4 @@
-//! What a bag promises, one module per behaviour.
+//! Integration tests of the bag, one module per behaviour.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 

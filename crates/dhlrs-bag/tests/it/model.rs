@@ -553,7 +553,7 @@ proptest! {
             let revision = bag.revision() + 1;
             let changes = bag.apply(&[op], revision);
             prop_assert_eq!(changes.is_empty(), bag.image().eq(image));
-            // What stands there is still a tree that each way leads through.
+            // The result is still a consistent tree for every kind of access.
             let restored = Bag::restore(bag.image_counters(), bag.image()).unwrap();
             prop_assert!(restored.image().eq(bag.image()));
             prop_assert_eq!(bag.root().walk().count() as u64, bag.len());

@@ -141,7 +141,7 @@ fn a_bag_that_only_holds_an_overlay_is_in_nobodys_way() {
     bag.edit(Edit::Merge { path, branch }).unwrap();
     assert_eq!(bag.get("k.total"), Some(&Value::Int(5)));
     assert_eq!(bag.get("k.note"), Some(&Value::Int(1)));
-    // What a resolver gave is guarded all the same, though such a bag stood there before it.
+    // A resolver's result is still protected, even though a similar bag was there before.
     show(&mut bag, "r.x", 1);
     show(&mut bag, "r", self::branch());
     refuses(
@@ -185,7 +185,7 @@ fn invalidating_forgets_the_overlay_and_takes_no_revision() {
     assert!(changes[0].invalidated);
     assert_eq!(changes[0].new, Shown::Scalar(Value::Null));
     assert_eq!((bag.get("r"), bag.revision()), (Some(&Value::Null), 1));
-    // Whoever caches hears of it although nothing shows.
+    // Caches are notified although nothing visible changes.
     assert_eq!(
         bag.edit(Edit::Invalidate { path: path("r") })
             .unwrap()
@@ -355,7 +355,7 @@ fn materialising_stores_one_overlay_and_leaves_those_beside_it_and_in_it() {
     show(&mut bag, "r.sum.total", 3);
     bag.edit(materialise("r.x")).unwrap();
     assert_eq!(stored(&bag), "rates rates.eur=1 r r.x=1 r.y r.y.z=2");
-    // What holds overlays and is none itself is stored with all of them.
+    // A node that contains overlays, but is not an overlay itself, is stored with all of them.
     show(&mut bag, "w.a", 1);
     show(&mut bag, "w.b.c", 2);
     bag.edit(materialise("w")).unwrap();

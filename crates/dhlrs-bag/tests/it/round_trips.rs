@@ -81,7 +81,7 @@ proptest! {
     }
 }
 
-/// What stands in an element: elements with text between them, or text alone.
+/// The content of an element: child elements with text between them, or only text.
 fn elements() -> impl Strategy<Value = String> {
     let text = || "[ab\n &<>]{0,4}".prop_map(|text| escaped(&text));
     text().prop_recursive(4, 32, 4, move |inner| {

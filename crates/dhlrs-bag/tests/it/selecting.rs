@@ -73,7 +73,7 @@ fn a_limit_of_nothing_gives_nothing() {
     let count = |limit| bag.root().select().limit(limit).count();
     assert_eq!([0, 1, 4, 5, 6].map(count), [0, 1, 4, 5, 5]);
     assert_eq!(bag.root().select().depth(0).count(), 0);
-    // What is filtered away does not count.
+    // Nodes that are filtered out do not count towards the limit.
     assert_eq!(bag.root().select().leaves().limit(3).count(), 3);
     assert_eq!(
         bag.root().select().leaves().limit(0).sum(&Column::Value),

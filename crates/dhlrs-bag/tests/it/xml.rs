@@ -223,7 +223,7 @@ fn spaces_between_elements_are_text_if_other_text_comes() {
         "{xml}"
     );
 
-    // With a line end they are layout, as far as anybody can tell.
+    // Whitespace that contains a line break is treated as layout.
     assert_eq!(read("<r><a/>\n<b/></r>").1, 0);
     assert_eq!(read("<r><a/>\n<b/>, hello</r>").1, 1);
     // An element that is too long for waiting.

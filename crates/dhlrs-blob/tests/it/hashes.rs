@@ -15,7 +15,7 @@ fn a_hash_prints_as_b3sum_prints_it_and_reads_back() {
 fn what_is_no_hash_is_refused_and_says_why() {
     let refuses = |text: &str, why: &str| {
         let error = text.parse::<BlobHash>().unwrap_err().to_string();
-        assert_eq!(error, format!("not a blob's hash: {why}"));
+        assert_eq!(error, format!("invalid blob hash: {why}"));
     };
     refuses("", "0 bytes, not 64 hex digits");
     refuses(&"a".repeat(63), "63 bytes, not 64 hex digits");

@@ -1,4 +1,4 @@
-//! What a test can do to a server of its own.
+//! Controlling a server that a test has started.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

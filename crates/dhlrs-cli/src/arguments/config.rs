@@ -1,4 +1,7 @@
-//! `serve --config`: a TOML file with the long names of the flags, read as if they stood on the command line.
+//! `serve --config`: converts a TOML file, whose keys are long option names, into command-line arguments.
+
+#[cfg(unix)]
+pub(crate) mod changes;
 
 use std::{ffi::OsString, fs, path::Path};
 
@@ -8,23 +11,32 @@ use toml::Value;
 use crate::arguments::mix_ups::{CLUSTER_FILE_HINT, RULES_FILE_HINT};
 use crate::error::{Failure, FailureKind};
 
-/// The most bytes a configuration file may have.
+/// The maximum size of a configuration file, in bytes.
 pub const CONFIG_BYTES_MAX: u64 = 1024 * 1024;
 
-/// The arguments that the file adds to those of `given`; what is given there already is left out.
+/// Returns the file's options as arguments, except for options that are already on the command line `given`.
 ///
 /// # Errors
 ///
-/// `BadConfig` with the key that is unknown or has a value of the wrong form, `File` when there is no such file.
+/// `BadConfig` if a key is unknown or its value has the wrong type. `File` if the file cannot be read.
 pub(crate) fn arguments(
     path: &Path,
     command: &Command,
     given: &ArgMatches,
 ) -> Result<Vec<OsString>, Failure> {
+    arguments_of(&read(path)?, path, command, given)
+}
+
+fn arguments_of(
+    table: &toml::Table,
+    path: &Path,
+    command: &Command,
+    given: &ArgMatches,
+) -> Result<Vec<OsString>, Failure> {
     let bad = |why: String| Failure::new(FailureKind::BadConfig, why).at(path.display());
-    let (table, mut added) = (read(path)?, Vec::new());
+    let mut added = Vec::new();
     if table.contains_key("nodes") || table.get("cluster").is_some_and(Value::is_table) {
-        let why = "this file describes a cluster in tables, as for `Cluster::from_config` in Rust, and not by options";
+        let why = "expected options, but this file has the cluster tables that `Cluster::from_config` reads in Rust";
         return Err(bad(why.to_owned()).hint(CLUSTER_FILE_HINT));
     }
     for (key, value) in table {
@@ -34,12 +46,11 @@ pub(crate) fn arguments(
             return Err(bad(format!("`{key}` is not an option"))
                 .hint(format!("known options: {}", known.join(", "))));
         };
-        let texts = texts(arg, &value).ok_or_else(|| {
+        let texts = texts(arg, value).ok_or_else(|| {
             bad(format!("`{key}` has a value of the wrong type"))
                 .hint(format!("`{key}` needs {}", form(arg)))
         })?;
-        let is_given = given.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine);
-        if !is_given {
+        if !is_on_command_line(arg, given) {
             added.extend(texts.into_iter().map(|text| match text {
                 Some(text) => OsString::from(format!("--{key}={text}")),
                 None => OsString::from(format!("--{key}")),
@@ -49,11 +60,15 @@ pub(crate) fn arguments(
     Ok(added)
 }
 
+fn is_on_command_line(arg: &Arg, given: &ArgMatches) -> bool {
+    given.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine)
+}
+
 fn read(path: &Path) -> Result<toml::Table, Failure> {
     let cannot = |why: String| {
         Failure::new(FailureKind::File, why)
             .at(path.display())
-            .hint("--config wants a TOML file with the long names of the flags: listen = [\"ws://127.0.0.1:7411\"]")
+            .hint("--config needs a TOML file with the long names of the flags: listen = [\"ws://127.0.0.1:7411\"]")
     };
     let size = fs::metadata(path)
         .map_err(|cause| cannot(format!("cannot be read: {cause}")))?
@@ -76,20 +91,20 @@ fn read(path: &Path) -> Result<toml::Table, Failure> {
                 Some("json" | "yaml" | "yml" | "csv") => {
                     "--config reads only TOML, with lines OPTION = VALUE; `dhlrs import` reads data into a store"
                 }
-                _ => "correct this line; each line is OPTION = VALUE, texts in double quotes",
+                _ => "correct this line; each line must be OPTION = VALUE, with strings in double quotes",
             })
             .caused_by(cause)
     })
 }
 
-// A file cannot name another file like itself, nor ask for help.
+// A configuration file cannot include another one, ask for help, or set `--json`.
 fn flags(command: &Command) -> impl Iterator<Item = &Arg> {
     command
         .get_arguments()
         .filter(|arg| !matches!(arg.get_long(), None | Some("config" | "help" | "json")))
 }
 
-// One text for each time that the flag is given, `None` for a flag without a value.
+// Returns one item for each occurrence of the option. The item is `None` for a flag without a value.
 fn texts(arg: &Arg, value: &Value) -> Option<Vec<Option<String>>> {
     match (arg.get_action(), value) {
         (ArgAction::SetTrue, Value::Boolean(on)) => Some(if *on { vec![None] } else { Vec::new() }),
@@ -112,7 +127,7 @@ fn text(value: &Value) -> Option<String> {
 fn form(arg: &Arg) -> &'static str {
     match arg.get_action() {
         ArgAction::SetTrue => "true or false",
-        ArgAction::Append => "a text, or a list of texts",
-        _ => "a text",
+        ArgAction::Append => "a string, or a list of strings",
+        _ => "a string",
     }
 }

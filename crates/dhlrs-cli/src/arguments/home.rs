@@ -1,4 +1,4 @@
-//! `~` and `$HOME` in paths. No shell expands them in a configuration file, or behind `=`.
+//! Expands `~` and `$HOME` in paths where no shell has done so, as in a configuration file or after `=`.
 
 use std::{
     env,
@@ -10,7 +10,7 @@ use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
 use crate::output::notes::remark;
 
-/// Puts the home directory in the place of a leading `~` or `$HOME`, in each option that names a file or a directory.
+/// Replaces a leading `~` or `$HOME` with the home directory in every path option.
 pub(crate) fn expand(args: &mut ServeArgs, json: bool) -> Result<(), Failure> {
     for function in &mut args.function {
         let mut program = PathBuf::from(&function.target);
@@ -39,7 +39,7 @@ pub(crate) fn expand(args: &mut ServeArgs, json: bool) -> Result<(), Failure> {
         .try_for_each(|path| expand_one(path, json))
 }
 
-/// If a failure names a word of the command line that no shell has expanded, says so in the place of its hint.
+/// If the failure mentions an argument with an unexpanded `~` or `$HOME`, replaces its hint with the expanded path.
 pub(crate) fn explain(failure: Failure, words: &[OsString]) -> Failure {
     let message = failure.to_string();
     let values = words
@@ -72,7 +72,7 @@ pub(crate) fn explain(failure: Failure, words: &[OsString]) -> Failure {
     }
 }
 
-/// The home directory. `None`: it is not known.
+/// Returns the home directory, or `None` if it is unknown.
 pub(crate) fn directory() -> Option<PathBuf> {
     env::home_dir().filter(|home| !home.as_os_str().is_empty())
 }
@@ -81,11 +81,11 @@ fn expand_one(path: &mut PathBuf, json: bool) -> Result<(), Failure> {
     let Some(rest) = below_home(path) else {
         return Ok(());
     };
-    // Earlier versions made a directory with this name, and it has the data.
+    // Earlier versions created a directory with this literal name, and stored the data in it.
     if path.exists() {
         let shown = path.display();
         let message = format!(
-            "{shown} is taken as ./{shown}, which exists, and not as a path in the home directory"
+            "{shown} is interpreted as ./{shown}, which exists, and not as a path in the home directory"
         );
         let hint = format!("move it to the home directory, or write ./{shown}");
         remark("tilde", &message, &hint, json);
@@ -95,7 +95,7 @@ fn expand_one(path: &mut PathBuf, json: bool) -> Result<(), Failure> {
     let home = directory().ok_or_else(|| {
         Failure::new(FailureKind::File, "the home directory is not known")
             .at(path.display())
-            .hint("set $HOME, or write the path out")
+            .hint("set $HOME, or write the full path")
     })?;
     *path = home.join(rest);
     Ok(())

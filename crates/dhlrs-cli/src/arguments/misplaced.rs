@@ -1,4 +1,4 @@
-//! Hints for arguments in the wrong place: one too many, or two in the wrong order.
+//! Hints for extra arguments, and for arguments in the wrong order.
 
 use std::{ffi::OsString, path::Path};
 
@@ -7,7 +7,7 @@ use clap::Command;
 use crate::error::{Failure, FailureKind};
 use crate::values::target::PathTarget;
 
-/// The hint for a command line that was refused; `None` if its arguments are in their places.
+/// Returns the hint for a rejected command line, or `None` if no argument is misplaced.
 pub(crate) fn hint(command: &Command, words: &[OsString]) -> Option<String> {
     let words: Vec<&str> = words
         .iter()
@@ -30,7 +30,7 @@ pub(crate) fn hint(command: &Command, words: &[OsString]) -> Option<String> {
         }
         ("export", [address, file]) => {
             format!(
-                "--output names the file: dhlrs export {} --output {}",
+                "--output specifies the file: dhlrs export {} --output {}",
                 quoted(address),
                 quoted(file)
             )
@@ -42,13 +42,13 @@ pub(crate) fn hint(command: &Command, words: &[OsString]) -> Option<String> {
         }
         ("serve", [word]) if word.ends_with(".toml") => {
             format!(
-                "--config names a file of options: dhlrs serve --config {}",
+                "--config specifies a file of options: dhlrs serve --config {}",
                 quoted(word)
             )
         }
         ("serve", [word]) => {
             format!(
-                "--data names the directory, --store a store: dhlrs serve --data {}",
+                "--data specifies the directory, and --store specifies a store: dhlrs serve --data {}",
                 quoted(word)
             )
         }
@@ -56,7 +56,7 @@ pub(crate) fn hint(command: &Command, words: &[OsString]) -> Option<String> {
     })
 }
 
-/// Refuses `FILE ADDRESS` where the name of the file is an address too, as `data/in/stock.csv` is.
+/// Rejects the swapped order `FILE ADDRESS` if the file name is also a valid address, such as `data/in/stock.csv`.
 pub(crate) fn check_order(name: &str, target: &PathTarget, file: &Path) -> Result<(), Failure> {
     let (Some(node), Some(second)) = (&target.store.node, file.to_str()) else {
         return Ok(());
@@ -66,11 +66,11 @@ pub(crate) fn check_order(name: &str, target: &PathTarget, file: &Path) -> Resul
     if file.exists() || !Path::new(first).is_file() || !are_swapped(first, second) {
         return Ok(());
     }
-    let message = format!("{second}: there is no such file, and {first} is one");
+    let message = format!("{second}: there is no such file, but {first} is a file");
     Err(Failure::new(FailureKind::File, message).hint(order(name, first, second)))
 }
 
-/// The words that are neither options nor their values. `None`: an option is unknown.
+/// Returns the positional arguments, or `None` if an option is unknown.
 fn positionals<'a>(command: &Command, words: &[&'a str]) -> Option<Vec<&'a str>> {
     let (mut found, mut words) = (Vec::new(), words.iter().copied());
     while let Some(word) = words.next() {
@@ -106,13 +106,13 @@ fn are_swapped(first: &str, second: &str) -> bool {
 
 fn order(name: &str, file: &str, address: &str) -> String {
     format!(
-        "the address comes first: dhlrs {name} {} {}",
+        "the address must come first: dhlrs {name} {} {}",
         quoted(address),
         quoted(file)
     )
 }
 
-/// A word as a shell takes it.
+/// Quotes a word for the shell if necessary.
 pub(crate) fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '.' | '/' | '-' | '_');
     match !word.is_empty() && !word.starts_with("//") && word.chars().all(is_plain) {

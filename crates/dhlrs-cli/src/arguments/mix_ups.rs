@@ -1,11 +1,11 @@
-//! Notes on arguments that are valid, and were likely meant as something else.
+//! Notes about arguments that are valid but probably a mistake.
 
 use std::path::Path;
 
 use crate::command::{Command, ServeArgs};
 use crate::output::notes::remark;
 
-/// The endings that mark a word as the name of a file.
+/// The extensions that identify an argument as a file name.
 const FILE_ENDINGS: [&str; 12] = [
     "cfg", "conf", "csv", "db", "ini", "json", "rules", "toml", "txt", "xml", "yaml", "yml",
 ];
@@ -30,7 +30,7 @@ fn of_node(args: &ServeArgs, json: bool) {
         .map(|forward| forward.address.to_string())
     {
         if let Some((_, option @ ("exact" | "keep"))) = address.rsplit_once([',', '?']) {
-            let message = format!("in {address}, `{option}` is a part of the path");
+            let message = format!("in {address}, `{option}` is interpreted as part of the path");
             let hint = format!("for the option, write --forward '{option},STORE/PATTERN=ADDRESS'");
             remark("option_in_path", &message, &hint, json);
         }
@@ -54,7 +54,7 @@ fn of_node(args: &ServeArgs, json: bool) {
         .as_deref()
         .filter(|data| is_named_like_file(data) && !data.exists())
     {
-        let message = format!("--data makes {} as a folder", data.display());
+        let message = format!("--data creates {} as a directory", data.display());
         remark(
             "file_as_name",
             &message,
@@ -79,7 +79,8 @@ fn store_name(word: &str, json: bool) {
 
 fn name(word: &str, named: &str, hint: &str, json: bool) {
     if is_named_like_file(Path::new(word)) {
-        let message = format!("`{word}` is taken as the name of a {named}, and no file is read");
+        let message =
+            format!("`{word}` is interpreted as the name of a {named}, and no file is read");
         remark("file_as_name", &message, hint, json);
     }
     unexpanded(Path::new(word), named, json);
@@ -95,8 +96,14 @@ fn is_named_like_file(path: &Path) -> bool {
 
 fn unexpanded(path: &Path, named: &str, json: bool) {
     if let Some(step) = dhlrs_storage::unexpanded_step(path) {
-        let message =
-            format!("`{step}` is taken as the name of a {named}, because no shell has expanded it");
-        remark("unexpanded", &message, "write it out", json);
+        let message = format!(
+            "`{step}` is interpreted as the name of a {named}, because no shell has expanded it"
+        );
+        remark(
+            "unexpanded",
+            &message,
+            "write the actual name instead",
+            json,
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! Hints for commands and options that other programs have: the equivalent in `dhlrs`.
+//! Suggests the `dhlrs` equivalents of other programs' commands and options.
 
 use clap::error::{ContextKind, ContextValue, Error};
 
@@ -60,7 +60,7 @@ const COMMANDS: [(&[&str], &str); 15] = [
     ),
     (
         &["mkdir", "touch"],
-        "`dhlrs set` makes the missing bags above a value: dhlrs set '//main/orders.o1.status' paid",
+        "`dhlrs set` creates the missing bags above a value: dhlrs set '//main/orders.o1.status' paid",
     ),
     (
         &["load"],
@@ -90,7 +90,7 @@ const PLACES: [&str; 10] = [
     "-p",
 ];
 
-const VIA_HINT: &str = "--via names the node to talk to: --via ws://127.0.0.1:7411";
+const VIA_HINT: &str = "--via specifies the node to talk to: --via ws://127.0.0.1:7411";
 
 /// Names of options in other programs, and the hint for them.
 const OPTIONS: [(&[&str], &str); 4] = [
@@ -100,7 +100,7 @@ const OPTIONS: [(&[&str], &str); 4] = [
     ),
     (
         &["--charset", "--codepage"],
-        "--encoding names the encoding of a file: dhlrs import '//main/stock' stock.csv --encoding windows-1252",
+        "--encoding specifies the encoding of a file: dhlrs import '//main/stock' stock.csv --encoding windows-1252",
     ),
     (
         &["--force", "-f"],
@@ -112,7 +112,7 @@ const OPTIONS: [(&[&str], &str); 4] = [
     ),
 ];
 
-/// The hint for an unknown command or option; `None` if there is none. `serves`: the command is `serve`.
+/// Returns the hint for an unknown command or option, if any. `serves` is true if the command is `serve`.
 pub(crate) fn suggestion(error: &Error, serves: bool) -> Option<&'static str> {
     let word = |kind| match error.get(kind) {
         Some(ContextValue::String(word)) => Some(word.as_str()),

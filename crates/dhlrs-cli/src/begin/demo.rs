@@ -1,5 +1,5 @@
-//! `demo`: the main job in one command. A base camp and two teams that never meet, real records, a crash, a courier,
-//! and figures that come from replies.
+//! `demo`: an end-to-end replication scenario. A base camp and two teams that never connect to each other replicate
+//! records, first despite a crash, and then through a courier node. All printed figures are measured.
 
 mod camp;
 mod clients;
@@ -40,18 +40,19 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::process::signals::Stop;
 
-/// What the teams write while the base hears them.
+/// The bag that the teams write to while they are connected to the base camp.
 const CALLS: &str = "calls";
 const GLANCE_MS: u64 = 5;
-/// The limit of each step, and of each request in it. It only ends a demo that hangs: a step takes seconds.
+/// The timeout of each step and each request. The timeout only guards against hangs: a step normally takes seconds.
 const PATIENCE: Duration = Duration::from_secs(300);
-/// The most visits of the courier. The writes need 4, and each Mark up to 9 more. The base writes at most 4 Marks meanwhile:
-/// for the events that it had, for those of each team, and to settle the last of these.
+/// The maximum number of courier visits. Delivering the writes takes 4 visits, and each compaction point (`Mark`) takes
+/// up to 9 more. The base camp writes at most 4 compaction points: one for its existing events, one per team, and a
+/// final one that completes the previous compaction.
 const VISITS_MAX: usize = 4 + 4 * 9;
-/// So much of a state hash is told.
+/// The number of hex digits printed for a state hash.
 const STATE_DIGITS: usize = 16;
 
-/// Tells the story; the last word is `ok`, or an error that says what is missing.
+/// Runs the demo. The output ends with `ok`, or with an error that describes the missing data.
 pub(crate) async fn demo(args: DemoArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     let stop = Stop::new()?;
     let http = args.http;
@@ -217,7 +218,7 @@ async fn tell(records: &Records, camp: &mut Camp, mut story: Story<'_>) -> Resul
     story.ends(&figures)
 }
 
-/// Base and teams start, and each has its client.
+/// Starts the nodes of the base camp and both teams, and connects a client to each node.
 async fn set_up(
     camp: &mut Camp,
     figures: &mut Figures,
@@ -251,7 +252,7 @@ async fn set_up(
     Ok([base, north, south])
 }
 
-/// The base lets a team write, and the team hears of it.
+/// Grants a team write access, and waits until the grant has reached the team.
 async fn grant(base: &Client, team: &Client, key: PublicKey) -> Result<(), Failure> {
     base.store
         .grant(key, Capability::default())
@@ -271,7 +272,7 @@ async fn client(camp: &mut Camp, role: Role) -> Result<Client, Failure> {
     camp.during("connecting", connecting).await
 }
 
-/// Both teams write, and the process of the one in the north is killed. Gives what became of the writes of each.
+/// Kills the north team's process while both teams are writing. Returns the outcomes of each team's writes.
 async fn survive(
     camp: &mut Camp,
     [north, south]: [&Client; 2],
@@ -319,10 +320,10 @@ async fn survive(
     Ok(([in_the_north, in_the_south], crash))
 }
 
-/// Sends the courier round until all copies are equal, and returns their state at that moment.
+/// Syncs the courier with each node in turn until all replicas have converged, and returns their state at that moment.
 ///
-/// The base may write a Mark at any time, also afterwards. Each author acknowledges a Mark with an event, so the state hashes
-/// then differ again, while the trees stay equal.
+/// The base camp may write a compaction point even after this function returns. Each writer acknowledges a compaction
+/// point with a new event, so the state hashes may diverge again although the trees stay equal.
 async fn carry(
     camp: &mut Camp,
     hosts: [&Client; 3],
@@ -336,11 +337,11 @@ async fn carry(
         }
     }
     Err(check_failed(format!(
-        "the copies still differ after {VISITS_MAX} visits of the courier"
+        "the replicas still differ after {VISITS_MAX} visits of the courier"
     )))
 }
 
-/// The courier's process starts, meets a host until both have the same, and stops.
+/// Starts the courier's process, syncs its replica with one other node, and stops the process.
 async fn visit(
     camp: &mut Camp,
     host: &Client,
@@ -373,7 +374,7 @@ async fn visit(
     )
 }
 
-/// Compares each copy with the writes that were made. Returns the number of acknowledged writes that are missing.
+/// Checks each replica against the attempted writes. Returns the number of acknowledged writes that are missing.
 async fn compare(
     clients: [&Client; 3],
     tried: &[Tried],
@@ -389,7 +390,7 @@ async fn compare(
     Ok(missing)
 }
 
-// Long enough to be told from another one.
+// Abbreviates the state hash, keeping enough digits to distinguish different states.
 fn state(status: &FeedsStatus) -> String {
     let mut digits = hex(status);
     digits.truncate(STATE_DIGITS);

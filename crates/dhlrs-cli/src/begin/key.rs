@@ -1,4 +1,4 @@
-//! `key`: the key of this user.
+//! `key`: prints the user's public key.
 
 use dhlrs_identity::{Ed25519Signer, Signer};
 

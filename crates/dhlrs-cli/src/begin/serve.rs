@@ -1,4 +1,4 @@
-//! `serve`: a node with its stores, until it is told to stop.
+//! `serve`: runs a node and its stores until a signal stops it.
 
 mod capacity;
 pub(crate) mod cluster;
@@ -31,20 +31,21 @@ use crate::output::Output;
 use crate::output::notes::{note, remark};
 use crate::process::second_signal;
 use crate::process::signals::Stop;
+use crate::process::systemd;
 use crate::render::principals::trusted_text;
 use crate::values::binding::Allowed;
 
 const DEFAULT_PROCESS: &str = "main";
 
 pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    // Asked for first, so that a signal that comes early is not lost.
+    // Registered first, so that an early signal is not lost.
     let stop = Stop::new()?;
     second_signal::ends_the_process()?;
     if let Some(dir) = args.data.as_deref().filter(|dir| dir.is_file()) {
         return Err(
-            Failure::new(FailureKind::File, "that is a file, not a directory")
+            Failure::new(FailureKind::File, "the path is a file, not a directory")
                 .at(dir.display())
-                .hint("--data wants a directory, which is made if it is not there"),
+                .hint("--data needs a directory, which is created if it is missing"),
         );
     }
     if let Some(dir) = args
@@ -55,18 +56,18 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         return Err(
             Failure::new(FailureKind::File, "the directory has no restored data")
                 .at(dir.display())
-                .hint("--restored is for a --data directory that was put back from a backup"),
+                .hint("--restored is for a --data directory that was restored from a backup"),
         );
     }
     if let Some(dir) = args.data.as_deref().filter(|dir| is_of_others(dir)) {
         let message = format!(
-            "{} has other files in it, and no data of dhlrs yet",
+            "{} contains other files, and no dhlrs data yet",
             dir.display()
         );
         remark(
             "foreign_directory",
             &message,
-            "a node puts FORMAT, LOCK, identity and stores beside them",
+            "the node creates FORMAT, LOCK, identity and stores next to those files",
             json,
         );
     }
@@ -77,17 +78,17 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     {
         return Err(Failure::new(
             FailureKind::Node(dhlrs::NodeErrorKind::Corrupt),
-            "it belongs to a member of a cluster: start it with `dhlrs serve --cluster NAME`",
+            "the directory belongs to a member of a cluster: start the member with `dhlrs serve --cluster NAME`",
         )
         .at(dir.display())
-        .hint("its place is DATA/NAME/1; a backup needs `dhlrs cluster recover` first"));
+        .hint("the directory must be located at DATA/NAME/1; a backup needs `dhlrs cluster recover` first"));
     }
     let root_key = args.root_key.as_deref().map(root_key).transpose()?;
     if root_key.is_some() && args.data.is_none() {
         let message = "--root-key needs --data: without the data of the first start, a second start would fork the \
                        control log";
         return Err(Failure::new(FailureKind::BadInput, message)
-            .hint("name a directory with --data DIR, which is made if it is not there"));
+            .hint("specify a directory with --data DIR, which is created if it is missing"));
     }
     let root = root_key.as_ref().map(Identity::key);
     let files = Reloading::open(&args)?;
@@ -102,7 +103,9 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         .report_commit(version::commit())
         .await;
     if args.data.is_none() {
-        note("everything is kept in memory and ends with this process; --data DIR keeps it");
+        note(
+            "everything is kept in memory and is lost when this process exits; --data DIR stores the data on disk",
+        );
     }
     let has_joined = args
         .data
@@ -114,7 +117,7 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
             let control = match node.store(&store.name).await?.control().await {
                 Ok(control) => Some(control.standing),
                 Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => None,
-                // On a full disk the store only serves reads, and does not name its root.
+                // On a full disk, the store only serves reads and does not report its root key.
                 Err(cause) if cause.refusal() == Some(RefusalKind::Unavailable) => {
                     is_root = true;
                     continue;
@@ -123,8 +126,8 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
             };
             let is_own = root.is_some() && root == control.map(|control| control.root);
             is_root |= is_own;
-            // This node grants itself what it needs, as soon as it has heard its neighbours.
-            // The hint does not fit a node whose rights come from an access file.
+            // The root-key node grants itself write access once it has heard from its peers.
+            // The hint does not apply to a node whose rights come from an access file.
             if !(is_own || has_joined || args.access.is_some() && control.is_none()) {
                 say_who_writes(&store.name, &node.key(), control);
             }
@@ -143,9 +146,10 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         out.line(&ready_line(node.name(), &node.key(), &url, json))?;
     }
     out.flush()?;
+    systemd::notify_ready("serving");
     let reloading = files.follow((&node).into());
 
-    // Requests that are under way get their answers while the node stops.
+    // In-flight requests are still answered while the node shuts down.
     let running = async {
         stop.asked_or_let_go(args.until_stdin_ends).await;
         node.shutdown().await;
@@ -176,11 +180,11 @@ fn say_who_may_connect(args: &ServeArgs, node: &dhlrs::NodeHandle, urls: &[Strin
             match principal.kind() {
                 PrincipalKind::Own => {}
                 PrincipalKind::Loopback => note(&format!(
-                    "{} takes every program on this machine as an admin, unless its key is listed or removed: put no proxy or tunnel before it, or add --require-auth",
+                    "{} treats every program on this machine as an admin, unless its key is listed or removed: do not put a proxy or tunnel in front of it, or add --require-auth",
                     principal.name()
                 )),
                 _ => note(&format!(
-                    "trusted without a line: {}",
+                    "trusted without a line in the access file: {}",
                     trusted_text(&principal)
                 )),
             }
@@ -204,21 +208,21 @@ fn say_who_writes(store: &str, key: &PublicKey, control: Option<ControlStanding>
     }
 }
 
-// A mistyped name must not make another root.
+// A mistyped file name must not create a new root key.
 fn root_key(file: &Path) -> Result<Identity, Failure> {
     if !file.exists() {
         return Err(Failure::new(FailureKind::File, "there is no such key file")
             .at(file.display())
             .hint(format!(
-                "`dhlrs key --identity {}` makes one",
+                "`dhlrs key --identity {}` creates one",
                 file.display()
             )));
     }
     Identity::load_or_create(file).map_err(|cause| {
-        // What helps with a node's own key, to make another one, would cost the store its root.
+        // The usual hint is to create a new key, but a store's root key cannot be replaced.
         Failure::new(
             FailureKind::Identity,
-            "the root key cannot be used: others may read the file, or it contains no key",
+            "the root key cannot be used: other users can read the file, or it contains no key",
         )
         .at(file.display())
         .hint("`chmod 600` the file, or restore it from a copy; no other key can replace the root key")
@@ -230,7 +234,7 @@ fn is_empty(dir: &std::path::Path) -> bool {
     std::fs::read_dir(dir).map_or(true, |mut files| files.next().is_none())
 }
 
-// Whether something is there that neither a node nor a new file system puts there.
+// Whether the directory is not yet a data directory, and contains unrelated files.
 fn is_of_others(dir: &Path) -> bool {
     const EXPECTED: [&str; 5] = [LOCK, IDENTITY, STORES, "lost+found", "FORMAT.tmp"];
     let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
@@ -242,7 +246,7 @@ fn is_of_others(dir: &Path) -> bool {
             .any(|own| !EXPECTED.iter().any(|name| own == name))
 }
 
-// The first listener at which `--allow` keeps nobody out, if there is an `--allow`.
+// If `--allow` is set, returns the first loopback listener, which `--allow` does not restrict.
 fn open_listener(urls: &[String], allows: bool) -> Option<&str> {
     let is_local = |url: &&String| url.parse().is_ok_and(|url| is_on_loopback(&url));
     urls.iter()
@@ -251,7 +255,7 @@ fn open_listener(urls: &[String], allows: bool) -> Option<&str> {
         .map(String::as_str)
 }
 
-/// Redeems the invitation, if there is one.
+/// Returns the node's name, after redeeming the invitation of `--join` if there is one.
 async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeName, Failure> {
     let joined = match (&args.data, &args.join) {
         (Some(dir), Some(invitation)) => {
@@ -263,7 +267,7 @@ async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeNam
                     .await
                     .map_err(|failure| match failure.kind().exit() {
                         Exit::Unreachable => failure
-                            .hint("run the command again when the inviting node can be reached; `dhlrs invite --url` names another address"),
+                            .hint("run the command again when the inviting node can be reached; `dhlrs invite --url` specifies another address"),
                         _ => failure,
                     })?,
             )
@@ -280,7 +284,7 @@ async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeNam
         remark(
             "other_name",
             &format!(
-                "the inviting node knows this one as {joined}, and sends no requests to {given}"
+                "the inviting node knows this node as {joined}, and sends no requests to {given}"
             ),
             "leave out --name",
             json,
@@ -324,7 +328,7 @@ fn builder(
     extended(builder, args, files, &name, listen)
 }
 
-/// Adds the options that a node has with and without a cluster.
+/// Applies the options that standalone nodes and cluster members share.
 fn extended(
     mut builder: NodeBuilder,
     args: &ServeArgs,

@@ -1,4 +1,4 @@
-//! `status`: the report of a node.
+//! `status`: prints the status of a node.
 
 use crate::client::{Client, reports};
 use crate::error::{Exit, Failure};

@@ -1,4 +1,4 @@
-//! `wait`: until a node answers, or an address has a wanted state.
+//! `wait`: blocks until a node responds, or an address reaches the expected state.
 
 use dhlrs::{Follower, Watch, WatchEvent};
 use dhlrs_bag::formats::text_to_json;
@@ -13,10 +13,10 @@ use crate::command::WaitArgs;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::render::NodeView;
 
-/// The first pause between two reads. It doubles after each further one.
+/// The initial delay between reads. It doubles after each read.
 const PAUSE_MS_MIN: u64 = 10;
 const PAUSE_MS_MAX: u64 = 500;
-/// Characters of a value that a message quotes.
+/// The maximum number of characters of a value quoted in a message.
 const QUOTED_CHARS_MAX: usize = 80;
 
 /// The result of one read.
@@ -28,12 +28,12 @@ enum Found {
 }
 
 pub(crate) async fn wait(client: &Client, args: &WaitArgs) -> Result<Exit, Failure> {
-    // The node has answered already: the client is connected.
+    // The client is connected, so the node has already responded.
     let Some(target) = &args.target else {
         return Ok(Exit::Done);
     };
     let address = client.address(target);
-    let mut obstacle = "no answer has come".to_owned();
+    let mut obstacle = "no answer was received".to_owned();
     let waiting = until_wanted(client, &address, args, &mut obstacle);
     if let Ok(result) = timeout(client.time_left(), waiting).await {
         return result;
@@ -45,7 +45,7 @@ pub(crate) async fn wait(client: &Client, args: &WaitArgs) -> Result<Exit, Failu
     )
 }
 
-/// Reads until the address has the wanted state. `obstacle` describes the last read.
+/// Reads until the address reaches the expected state. `obstacle` describes the last result, for the timeout message.
 async fn until_wanted(
     client: &Client,
     address: &Address,
@@ -66,9 +66,9 @@ async fn until_wanted(
                         .await
                     {
                         Ok(false) => watch = after_change(client, address, watch).await,
-                        // A resolved value changes only when it is read, so it is polled.
+                        // A resolver computes a new value only on a read, so poll the value instead of watching it.
                         Ok(true) => watch = None,
-                        // The next read reports a lasting error.
+                        // If the error persists, the next read reports it.
                         Err(error) => {
                             is_release = error.refusal() == Some(RefusalKind::Unsupported)
                         }
@@ -84,7 +84,7 @@ async fn until_wanted(
     }
 }
 
-/// Waits until the value may differ from the last read. Returns the watch for the next call. `None`: there is none.
+/// Waits until the value may have changed since the last read. Returns the watch to reuse in the next call, if one is open.
 async fn after_change(client: &Client, address: &Address, watch: Option<Watch>) -> Option<Watch> {
     let store = client.node().remote(address.store());
     let Some(mut watch) = watch else {

@@ -1,4 +1,4 @@
-//! The transports of brokers, and the file that logs in there.
+//! Broker transports and the credentials file.
 
 use std::fs;
 use std::path::Path;
@@ -12,10 +12,10 @@ use crate::error::{Failure, FailureKind};
 #[cfg(any(feature = "nats", feature = "redis", feature = "kafka"))]
 use crate::client::tls_failure;
 
-/// The most bytes of a file of credentials.
+/// The maximum size of a credentials file.
 const CREDENTIALS_BYTES_MAX: u64 = 256 << 10;
 
-/// Serves the URLs of the brokers that this build has, with TLS and without.
+/// Registers the broker transports enabled in this build, with and without TLS.
 #[cfg_attr(
     not(any(feature = "nats", feature = "redis", feature = "kafka")),
     expect(unused_variables, reason = "there are no brokers in this build")
@@ -25,7 +25,7 @@ pub(crate) fn register(
     credentials: &Credentials,
     tls_ca: Option<&Path>,
 ) -> Result<NodeBuilder, Failure> {
-    /// Registers the transport of a broker for its scheme, with `+tls` and without.
+    /// Registers a broker's transport for both URL schemes, such as `nats` and `nats+tls`.
     #[cfg(any(feature = "nats", feature = "redis", feature = "kafka"))]
     macro_rules! serve {
         ($builder:ident, $scheme:literal, $transport:ty) => {{
@@ -48,18 +48,18 @@ pub(crate) fn register(
     Ok(builder)
 }
 
-/// Reads the file of `--credentials`. Without a file there are none.
+/// Reads the `--credentials` file. Returns empty credentials if no file is given.
 pub(crate) fn credentials(file: Option<&Path>) -> Result<Credentials, Failure> {
     file.map_or_else(|| Ok(Credentials::new()), read_credentials)
 }
 
 /// Reads a TOML file with a table for each server.
 fn read_credentials(file: &Path) -> Result<Credentials, Failure> {
-    const HINT: &str = "write a table for each server: [\"nats://HOST:4222\"], below it user = \"…\" and password = \"…\"";
+    const HINT: &str = "write a table for each server: [\"nats://HOST:4222\"], followed by user = \"…\" and password = \"…\"";
     let failure = |kind, why: String| Failure::new(kind, why).at(file.display());
     let unreadable = |cause: std::io::Error| {
         failure(FailureKind::File, format!("cannot be read: {cause}"))
-            .hint("--credentials wants a TOML file with a table for each server")
+            .hint("--credentials needs a TOML file with a table for each server")
     };
     let size = fs::metadata(file).map_err(unreadable)?.len();
     if size > CREDENTIALS_BYTES_MAX {
@@ -67,11 +67,11 @@ fn read_credentials(file: &Path) -> Result<Credentials, Failure> {
         return Err(failure(FailureKind::BadConfig, why).hint(HINT));
     }
     if let Readers::Others { mode } = OsVfs::new().readers(file).map_err(unreadable)? {
-        let why = format!("others may read these secrets (mode {mode:o})");
+        let why = format!("other users can read these secrets (mode {mode:o})");
         return Err(failure(FailureKind::File, why).hint(format!("chmod 600 {}", file.display())));
     }
     let text = fs::read_to_string(file).map_err(unreadable)?;
-    // Neither a message nor its cause may show a part of the file.
+    // The file contains secrets, so neither the error nor its source may quote the file's content.
     let table: toml::Table = text.parse().map_err(|cause: toml::de::Error| {
         let before = cause.span().and_then(|span| text.get(..span.start));
         let line = before.unwrap_or_default().matches('\n').count() + 1;
@@ -82,13 +82,13 @@ fn read_credentials(file: &Path) -> Result<Credentials, Failure> {
         let bad = |why: String| failure(FailureKind::BadConfig, why).hint(HINT);
         let url: TransportUrl = server.parse().map_err(|cause| bad(format!("{cause}")))?;
         let properties = properties.as_table();
-        let properties = properties.ok_or_else(|| bad(format!("`{server}` is not a table")))?;
+        let properties = properties.ok_or_else(|| bad(format!("`{server}` must be a table")))?;
         for (name, value) in properties {
             let value = match value {
                 toml::Value::String(text) => text.clone(),
                 toml::Value::Integer(number) => number.to_string(),
                 toml::Value::Boolean(on) => on.to_string(),
-                _ => return Err(bad(format!("`{name}` of {server} is not a text"))),
+                _ => return Err(bad(format!("`{name}` of {server} must be a string"))),
             };
             credentials
                 .set(&url, name, &value)

@@ -1,4 +1,4 @@
-//! The file that holds a user's key: made at the first use, readable by its owner alone.
+//! The user's key file. It is created on first use, and is readable only by its owner.
 
 use std::{
     env,
@@ -16,16 +16,16 @@ use crate::output::notes::note;
 
 const SECRET_HEX_DIGITS: usize = 64;
 
-/// What names a user's key file where `--identity` does not.
+/// The environment variable that specifies the key file if `--identity` is not given.
 pub const IDENTITY_VARIABLE: &str = "DHLRS_IDENTITY";
 
-/// The key of this user: in the file that `--identity` or `$DHLRS_IDENTITY` names, else in
-/// `~/.config/dhlrs/identity`. What is not there is made; the directories above it only at the last place, because at
-/// the others they may be a typing error.
+/// Loads the user's key from `--identity`, `$DHLRS_IDENTITY` or `~/.config/dhlrs/identity`, creating the file if necessary.
+/// Parent directories are created only for the default path: in a user-supplied path, a missing directory may be a typo.
 ///
 /// # Errors
 ///
-/// Those of [`load_or_make`]; `Identity` when the directory of a named file is not there, or `$HOME` is not set.
+/// Returns the errors of [`load_or_make`]. Also fails with `Identity` if the directory of a user-supplied path does not
+/// exist, or `$HOME` is not set.
 pub fn of_user(named: Option<&Path>, json: bool) -> Result<SecretKey, Failure> {
     let variable = env::var_os(IDENTITY_VARIABLE).filter(|path| !path.is_empty());
     let named = named.map(Path::to_owned).or(variable.map(PathBuf::from));
@@ -36,27 +36,28 @@ pub fn of_user(named: Option<&Path>, json: bool) -> Result<SecretKey, Failure> {
     let folder = folder_of(&path);
     if named.is_some() && !folder.exists() {
         return Err(failure(&path, format!("there is no directory {}", folder.display()))
-            .hint("check the path for a typing error, or make the directory; the key file is made at the first use"));
+            .hint("check the path for a typing error, or create the directory; the key file is created on first use"));
     }
     let is_new = !path.exists();
     let key = load_or_make(&path)?;
     if is_new && !json {
         if named.is_some() {
-            note(&format!("a new key was made: {}", path.display()));
+            note(&format!("a new key was generated: {}", path.display()));
         }
         say_who_reads(&path);
     }
     Ok(key)
 }
 
-/// `$XDG_CONFIG_HOME/dhlrs/identity`, or `~/.config/dhlrs/identity` where that is not set or the key is there already.
+/// Returns `$XDG_CONFIG_HOME/dhlrs/identity`. Falls back to `~/.config/dhlrs/identity` if the variable is unset, or if only the
+/// fallback file exists.
 ///
 /// # Errors
 ///
-/// When neither `$XDG_CONFIG_HOME` nor `$HOME` is set.
+/// Fails if neither `$XDG_CONFIG_HOME` nor `$HOME` is set.
 pub fn default_path() -> Result<PathBuf, Failure> {
     const FILE: &str = "dhlrs/identity";
-    // As its specification says, a relative path counts as none.
+    // The XDG specification says to ignore relative paths.
     let named = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from);
     let named = named.filter(|dir| dir.is_absolute());
     let named = named.map(|dir| dir.join(FILE));
@@ -66,19 +67,19 @@ pub fn default_path() -> Result<PathBuf, Failure> {
         (Some(path), _) | (None, Some(path)) => Ok(path),
         (None, None) => Err(Failure::new(
             FailureKind::Identity,
-            "the home directory is not known, so there is no place for this user's key",
+            "the home directory is not known, so this user's key file has no default location",
         )
-        .hint("name a file with --identity or $DHLRS_IDENTITY")),
+        .hint("specify a file with --identity or $DHLRS_IDENTITY")),
     }
 }
 
-/// The key in `path`; if there is no such file, a new one is made and written.
+/// Loads the key from `path`, or generates and saves one if the file does not exist.
 ///
-/// Two processes that make the same file at once end with the same key.
+/// Two processes that create the file concurrently end up with the same key.
 ///
 /// # Errors
 ///
-/// `Identity` when the file is no key file, others may read it, or it cannot be written.
+/// `Identity` if the file is not a key file, is readable by other users, or cannot be written.
 pub fn load_or_make(path: &Path) -> Result<SecretKey, Failure> {
     if let Some(key) = load(path)? {
         return Ok(key);
@@ -88,18 +89,18 @@ pub fn load_or_make(path: &Path) -> Result<SecretKey, Failure> {
             .source()
             .map_or_else(|| error.to_string(), ToString::to_string);
         failure(path, format!("cannot be written: {cause}"))
-            .hint("check that this user may write there, or name another file with --identity FILE")
+            .hint("check that this user may write there, or specify another file with --identity FILE")
             .caused_by(error)
     })?;
-    load(path)?.ok_or_else(|| failure(path, "the file was removed while it was being made"))
+    load(path)?.ok_or_else(|| failure(path, "the file was removed while it was being created"))
 }
 
 fn load(path: &Path) -> Result<Option<SecretKey>, Failure> {
     let file = SecretFile::load(&OsVfs::new(), path).map_err(|cause| {
         let hint = if path.is_dir() {
-            "that is a directory; name a file in it, which is made if it is missing"
+            "the path is a directory; specify a file in it, which is created if it is missing"
         } else {
-            "check that this user may read it, or name another file with --identity FILE"
+            "check that this user may read the file, or specify another file with --identity FILE"
         };
         let failure = failure(path, format!("cannot be read: {cause}")).hint(hint);
         failure.caused_by(cause)
@@ -108,7 +109,7 @@ fn load(path: &Path) -> Result<Option<SecretKey>, Failure> {
     let text = String::from_utf8_lossy(&file.bytes);
     let bytes = parse_hex(text.trim_end()).ok_or_else(|| no_key_file(path))?;
     if let Readers::Others { mode } = file.readers {
-        let what = format!("others may read it (mode {mode:o})");
+        let what = format!("other users can read the file (mode {mode:o})");
         return Err(failure(path, what).hint(format!(
             "chmod 600 {}; if somebody may have read the key, remove the file to get a new key",
             path.display()
@@ -117,7 +118,7 @@ fn load(path: &Path) -> Result<Option<SecretKey>, Failure> {
     Ok(Some(SecretKey::from_bytes(bytes)))
 }
 
-/// Says so once, when the key is made, if the file system cannot keep it from others.
+/// Warns when a key is created on a file system that cannot restrict read access.
 fn say_who_reads(path: &Path) {
     let made = SecretFile::load(&OsVfs::new(), path);
     if made.is_ok_and(|made| made.is_some_and(|made| made.readers == Readers::Unknown)) {
@@ -150,7 +151,7 @@ fn no_key_file(path: &Path) -> Failure {
         path,
         format!("not a key file: expected {SECRET_HEX_DIGITS} hex digits"),
     )
-    .hint("--identity takes a key file, or an unused name for a new key; restore a damaged key file from a copy")
+    .hint("--identity takes a key file, or an unused file name for a new key; restore a damaged key file from a copy")
 }
 
 fn failure(path: &Path, why: impl Into<String>) -> Failure {

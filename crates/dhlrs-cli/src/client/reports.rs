@@ -1,4 +1,4 @@
-//! The status of the nodes that a client reaches.
+//! Fetches the status of reachable nodes.
 
 use dhlrs_path::NodeName;
 use dhlrs_wire::{NodeReport, RefusalKind, Status};
@@ -7,10 +7,10 @@ use tokio::time::timeout;
 use crate::client::Client;
 use crate::error::{Failure, FailureKind};
 
-/// Nodes that are asked at once.
+/// The maximum number of concurrent status requests.
 pub(crate) const ASKED_MAX: usize = 64;
 
-/// The nodes that this one reaches, in the order of their names.
+/// Returns the other reachable nodes, sorted by name.
 pub(crate) fn others(here: &Status) -> Vec<NodeName> {
     let others = here.routes.iter().map(|route| route.node.clone());
     let mut others: Vec<_> = others.filter(|node| *node != here.node).collect();
@@ -18,12 +18,12 @@ pub(crate) fn others(here: &Status) -> Vec<NodeName> {
     others
 }
 
-/// The status of a node, within `--timeout`.
+/// Fetches the status of a node, waiting at most `--timeout`.
 pub(crate) async fn status_of(client: &Client, node: NodeName) -> Result<Status, Failure> {
     in_time(client, &node, client.node().status_of(Some(&node))).await
 }
 
-/// The status of a node with its phases and problems, within `--timeout`.
+/// Fetches a node's status, including the state of its components and its problems. Waits at most `--timeout`.
 pub(crate) async fn report_of(
     client: &Client,
     node: NodeName,

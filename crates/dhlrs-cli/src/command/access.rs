@@ -22,62 +22,65 @@ pub struct AccessArgs {
 /// Actions on the access file.
 #[derive(Debug, clap::Subcommand)]
 pub enum AccessAction {
-    /// Prints the lines that the node uses now, with its open invitations
+    /// Prints the access rights currently in effect, including unused invitations
     List {
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Says what a key or a token may do at an address, and why
+    /// Explains which rights a key or a token has for the data at an address, and why
     Check {
-        /// A key, the name of a key or an access token, jwt:SUBJECT, or loopback, anonymous, allowed, dialled or own
+        /// The caller: a key, the name of a key or access token, jwt:SUBJECT, or a built-in caller (loopback,
+        /// anonymous, allowed, dialled, own)
         name: String,
         /// A store or a bag node: //STORE/PATH
         address: PathTarget,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Adds a line
+    /// Gives a key read, write or admin access, by adding a line to the access file
     Add {
-        /// A key, perhaps with the name of its node, or the name of a listed key
+        /// A public key, as KEY or KEY=NAME; for a key that is already in the access file, NAME is enough
         #[arg(value_name = "KEY[=NAME]|NAME")]
         holder: Holder,
-        /// Each right includes those before it
+        /// The right to give; write includes read, and admin includes both
         #[arg(value_parser = ["read", "write", "admin"])]
         right: String,
-        /// STORE or STORE/PATH; without any, all stores. The word `nodes` extends them to other nodes
-        #[arg(value_name = "PLACE")]
+        /// Where the right applies: STORE or STORE/PATH; by default all stores. Add the word `nodes` to include stores on other
+        /// nodes
+        #[arg(value_name = "SCOPE")]
         places: Vec<String>,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Removes a key or an invitation, or only some of its places
+    /// Removes a key or an invitation from the access file, or removes its access to some stores or paths
     Rm {
-        /// A key, or its name
+        /// A public key, or the key's name in the access file
         #[arg(value_name = "KEY|NAME")]
         holder: Holder,
-        /// STORE or STORE/PATH; without any, all lines of the key go
-        #[arg(value_name = "PLACE")]
+        /// The scopes to remove: STORE or STORE/PATH; by default the key is removed entirely
+        #[arg(value_name = "SCOPE")]
         places: Vec<PermitPlace>,
-        /// Also ends the grants of the key for good; with places, only in their stores
+        /// Also permanently revokes the key's write grants in stores that have a root key; if scopes are given, only in
+        /// the scopes' stores
         #[arg(long)]
         revoke: bool,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Gives the lines of this member to the other members of its cluster
+    /// Copies the access rights configured on this node to the other members of its cluster
     Push {
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: ClientArgs,
     },
 }
 
 impl AccessAction {
-    /// The connection.
+    /// The connection options.
     #[must_use]
     pub const fn client(&self) -> &ClientArgs {
         let (Self::List { client }
@@ -93,28 +96,28 @@ impl AccessAction {
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("places").args(["read", "write"]).required(true).multiple(true))]
 pub struct InviteArgs {
-    /// The name of the new node: MACHINE/PROCESS, or MACHINE for MACHINE/main
+    /// The name of the new node: MACHINE/PROCESS, or MACHINE as shorthand for MACHINE/main
     #[arg(value_parser = holder_name)]
     pub name: NodeName,
-    /// Lets the node read this place (repeatable)
+    /// Gives the new node read access to this store or path (repeatable)
     #[arg(long, value_name = "STORE[/PATH]", value_parser = PermitPlace::parse_strictly)]
     pub read: Vec<PermitPlace>,
-    /// Lets the node read and write this place (repeatable)
+    /// Gives the new node read and write access to this store or path (repeatable)
     #[arg(long, value_name = "STORE[/PATH]", value_parser = PermitPlace::parse_strictly)]
     pub write: Vec<PermitPlace>,
-    /// Extends the places to the nodes that the inviting node reaches
+    /// Extends --read and --write to stores on all nodes reachable through the inviting node
     #[arg(long)]
     pub nodes: bool,
-    /// Ends the invitation after this time, unless it was used: 30m, 7d
+    /// Expires the invitation if it is not used within this time, e.g. 30m, 7d
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = parse_duration, allow_hyphen_values = true)]
     pub expires: Duration,
-    /// The URL at which the new node reaches this one (repeatable); by default its listeners
+    /// The URL that the new node should connect to (repeatable); by default this node's listen URLs
     #[arg(long, value_name = "URL")]
     pub url: Vec<TransportUrl>,
-    /// Invites a browser: prints a link to the application at this address
+    /// Invites a browser: prints an invitation link to the web application at this URL
     #[arg(long, value_name = "URL", conflicts_with = "url", value_parser = app_url)]
     pub app: Option<String>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -125,23 +128,25 @@ pub struct AddStoreArgs {
     /// The action
     #[arg(value_parser = ["add"])]
     pub action: String,
-    /// The store, as for `serve --store`
-    #[arg(value_name = "NAME[=replicated[,root=KEY]]")]
+    /// The store, in the syntax of `serve --store`; the supported options are root=KEY, attachments=all and retain=all
+    #[arg(value_name = "NAME[=replicated[,OPTION...]]")]
     pub store: StoreOption,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
 
 fn app_url(text: &str) -> Result<String, &'static str> {
     let url = url::Url::parse(text)
-        .map_err(|_| "that is no address such as https://base.example:7480/app/")?;
+        .map_err(|_| "expected a URL such as https://base.example:7480/app/")?;
     let is_here = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
     if url.scheme() != "https" && !(url.scheme() == "http" && is_here) {
-        return Err("a browser keeps a copy only for https://, or for http://localhost");
+        return Err("a browser can keep a replica only on https://, or on http://localhost");
     }
     match url.fragment() {
-        Some(_) => Err("the invitation takes the place behind `#`: leave that part out"),
+        Some(_) => {
+            Err("the URL must not contain `#`, because the invitation is appended as the fragment")
+        }
         None => Ok(url.into()),
     }
 }

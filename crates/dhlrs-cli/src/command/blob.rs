@@ -1,4 +1,4 @@
-//! The commands about attachments.
+//! The arguments of `attach`, `fetch` and `attachments`.
 
 use std::path::PathBuf;
 
@@ -8,16 +8,16 @@ use crate::values::target::{PathTarget, StoreTarget};
 /// Arguments of `attach`.
 #[derive(Debug, clap::Args)]
 pub struct AttachArgs {
-    /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; the bag node is made if it is missing
+    /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; the bag node is created if it does not exist
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The file
+    /// The file to upload
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// Sets the media type of the file: image/jpeg; by default that of the end of its name
+    /// Sets the media type, e.g. image/jpeg; by default it is derived from the file extension
     #[arg(long, value_name = "TYPE")]
     pub mime: Option<String>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -28,10 +28,13 @@ pub struct FetchArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The file to write; it appears when it is complete; - is stdout
+    /// The output file, or - for stdout; the file appears only when the download is complete
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// The connection.
+    /// Selects one of several conflicting attachments by its hash, as printed by `dhlrs conflicts`
+    #[arg(long, value_name = "HASH")]
+    pub blob: Option<dhlrs::BlobHash>,
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -45,10 +48,10 @@ pub struct AttachmentsArgs {
     /// MACHINE/PROCESS/STORE or '//STORE'
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
-    /// With prune: lists the files, and deletes none
+    /// With prune: lists the files without deleting them
     #[arg(long)]
     pub dry_run: bool,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -56,8 +59,8 @@ pub struct AttachmentsArgs {
 /// Actions on the attachments of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum AttachmentsAction {
-    /// Deletes the files that no bag node, concurrent value, draft or record names
+    /// Deletes files that are not referenced by any bag node, concurrent value, draft or report
     Prune,
-    /// Lists the bag nodes whose file the node of the store lacks
+    /// Lists the bag nodes whose attachment is missing on the node that hosts the store
     Missing,
 }

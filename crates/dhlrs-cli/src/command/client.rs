@@ -1,4 +1,4 @@
-//! How a command reaches a node.
+//! The options for connecting to a node.
 
 use std::{env, path::PathBuf, time::Duration};
 
@@ -28,27 +28,27 @@ fn default_url() -> String {
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Connection")]
 pub struct ClientArgs {
-    /// Connects to this node, which passes requests on to others; $DHLRS_URL sets the default
+    /// Connects to the node at this URL, which routes requests to other nodes; $DHLRS_URL sets the default
     ///
-    /// For a cluster, name several members, with commas or by repeating the option.
+    /// For a cluster, list several members: separate their URLs with commas, or repeat the option.
     #[arg(long, value_name = "URL", default_values_t = [default_url()])]
     pub via: Vec<String>,
-    /// Waits this long for an answer: 500ms, 5s, 2m
+    /// How long to wait for a response, e.g. 500ms, 5s, 2m
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = parse_duration, allow_hyphen_values = true)]
     pub timeout: Duration,
-    /// First waits until the replica has all events of this token; see `dhlrs token`
+    /// Delays the command until the replica has received all changes covered by this token from `dhlrs token`
     #[arg(long, value_name = "TOKEN", value_parser = parse_token)]
     pub after: Option<Token>,
     /// Uses this identity file instead of $DHLRS_IDENTITY or $XDG_CONFIG_HOME/dhlrs/identity
     #[arg(long, value_name = "FILE")]
     pub identity: Option<PathBuf>,
-    /// Trusts the certificate authorities in this PEM file for wss:// and brokers, and no others
+    /// Trusts only the certificate authorities in this PEM file, for wss:// and brokers
     #[arg(long, value_name = "FILE")]
     pub tls_ca: Option<PathBuf>,
-    /// Logs in at the broker of --via with the secrets in this TOML file
+    /// Reads the credentials for the broker in --via from this TOML file
     #[arg(long, value_name = "FILE")]
     pub credentials: Option<PathBuf>,
-    /// Refuses a link to another machine that would not be encrypted
+    /// Refuses unencrypted links to other machines
     #[arg(long)]
     pub require_encryption: bool,
 }

@@ -1,4 +1,4 @@
-//! The options of a cluster's member, and the command `cluster`.
+//! The cluster options of `serve`, and the arguments of `cluster`.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -9,38 +9,42 @@ use crate::values::duration::parse_duration;
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Cluster")]
 pub struct MemberArgs {
-    /// Joins or founds the cluster with this name, whose strong store is NAME/any/NAME
+    /// Joins or creates the cluster with this name; the cluster's strongly consistent store has the address
+    /// NAME/any/NAME
     ///
-    /// Start the same command three times. The data is in DIR/NAME/N, where DIR is that of --data, $DHLRS_DATA or .dhlrs.
-    /// The member listens at the first --listen, at $DHLRS_LISTEN, or at the first free address of the peers. Beyond one
-    /// machine, all members need the same secret of at least 32 characters in $DHLRS_SECRET.
+    /// Run the same command three times to start three members. Each member keeps its data in DIR/NAME/N, where DIR is
+    /// --data, $DHLRS_DATA or .dhlrs. A member listens on the first --listen URL; the default is $DHLRS_LISTEN, or else
+    /// the first free address in the peer list. If the cluster spans several machines, set $DHLRS_SECRET to the same
+    /// secret (at least 32 characters) on all members.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["name", "restored", "root_key"])]
     pub cluster: Option<String>,
-    /// Looks for members there (repeatable); by default $DHLRS_PEERS, or 127.0.0.1:7421 to 7436
+    /// Looks for other members at this address (repeatable); by default $DHLRS_PEERS, or ports 7421 to 7436 of 127.0.0.1
     ///
-    /// A peer is HOST:PORT, a URL, a DNS name with SRV or address records, or LABEL.local for the LAN.
+    /// PEER is HOST:PORT, a URL, a DNS name with SRV or address records, or LABEL.local for LAN discovery.
     #[arg(long, value_name = "PEER", requires = "cluster", value_delimiter = ',')]
     pub peer: Vec<String>,
-    /// Wants so many voters, from 1 to 7; by default $DHLRS_SIZE, or 3
+    /// The target number of voting members, from 1 to 7; by default $DHLRS_SIZE, or 3
     #[arg(long, value_name = "N", requires = "cluster")]
     pub size: Option<usize>,
-    /// Has so many strong stores, from 1 to 16, as the programs of the cluster have
+    /// The number of shards (strong stores), from 1 to 16; all members of the cluster must use the same number
     #[arg(long, value_name = "N", requires = "cluster")]
     pub shards: Option<usize>,
-    /// Passes on the locks of a process that is silent for this long; by default 10s
+    /// Releases the locks of a process that has been unresponsive for this long; by default 10s
     ///
-    /// The default grows with --election-timeout.
+    /// A longer --election-timeout also raises the default session timeout.
     #[arg(long, value_name = "DURATION", requires = "cluster", value_parser = parse_duration, allow_hyphen_values = true)]
     pub session_timeout: Option<Duration>,
-    /// Scales all timers of the cluster, for slow disks and far members; by default 600ms
+    /// The Raft election timeout, which scales all cluster timers; raise it for slow disks or distant members; by default 600ms
     ///
-    /// Take five times the slowest round trip or sync, at all members. A failover takes up to three times this time.
+    /// On all members, set this timeout to five times the slowest network round trip or disk sync. A failover takes up
+    /// to three election timeouts.
     #[arg(long, value_name = "DURATION", requires = "cluster", value_parser = parse_duration, allow_hyphen_values = true)]
     pub election_timeout: Option<Duration>,
-    /// Waits up to this long after SIGTERM until another member has this one's vote; by default 3s
+    /// How long to wait after SIGTERM for another member to take over as a voter; by default 3s
     #[arg(long, value_name = "DURATION", requires = "cluster", value_parser = parse_duration, allow_hyphen_values = true)]
     pub drain_timeout: Option<Duration>,
-    /// Only copies, so that no majority depends on this member: for a laptop or a far site
+    /// Joins as a permanent learner, which replicates the data but does not count towards the quorum; for laptops and remote
+    /// sites
     #[arg(long, requires = "cluster")]
     pub never_vote: bool,
 }
@@ -58,24 +62,24 @@ pub struct ClusterArgs {
 pub enum ClusterAction {
     /// Lists the members with their address, role, state, version and lag
     Members {
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Lets a member hand over its lead and its vote, and waits until it can be stopped
-    #[command(mut_arg("timeout", |timeout| timeout.default_value("60s").help("Waits this long in all: 500ms, 5s, 2m")))]
+    /// Transfers a member's leadership and vote to other members, and waits until the member can be stopped safely
+    #[command(mut_arg("timeout", |timeout| timeout.default_value("60s").help("How long to wait in total, e.g. 500ms, 5s, 2m")))]
     Drain {
-        /// The name of the member, its machine, its process, or its address
+        /// The member's full name, machine name, process name or address
         #[arg(value_name = "MEMBER")]
         member: String,
-        /// Lets the member vote and lead again, as a restart does
+        /// Cancels the drain, so that the member can vote and lead again; restarting the member also cancels the drain
         #[arg(long)]
         undo: bool,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Makes a stopped member the only voter of a new cluster with its data
+    /// Creates a new cluster from a stopped member's data, with that member as the only voter
     Recover {
         /// The directory of the member, such as .dhlrs/shop/1
         #[arg(value_name = "DIR")]
@@ -84,7 +88,7 @@ pub enum ClusterAction {
 }
 
 impl ClusterAction {
-    /// The connection. `None`: the action needs no node.
+    /// The connection options. `None`: the action does not connect to a node.
     #[must_use]
     pub const fn client(&self) -> Option<&ClientArgs> {
         match self {

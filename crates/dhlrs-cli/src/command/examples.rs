@@ -9,24 +9,25 @@ Examples:
   dhlrs watch '//main/orders'
 
 Exit codes:
-  0    the command is done
-  1    the address is missing, or a check failed
-  2    an argument, a file or a value cannot be used
-  3    the node refused, or `serve` cannot start
-  4    no node answered, or a read timed out
-  5    a write was sent, and its outcome is unknown
-  130  Ctrl-C ended the command
+  0    success
+  1    nothing exists at the address, or a check failed
+  2    invalid argument, file or value
+  3    the node refused the request, or `serve` cannot start
+  4    no node responded, or a read timed out
+  5    a write was sent, but its outcome is unknown
+  130  interrupted by Ctrl-C
 
-Without --via, commands connect to the node that $DHLRS_URL names, else to one on this machine.
---via, --timeout, --identity and --tls-ca can also stand before the command.
+Without --via, commands connect to $DHLRS_URL or, if it is unset, to a node on this machine.
+--via, --timeout, --identity and --tls-ca can also be given before the command name.
 
-Terms (docs/reference/glossary.md has all of them):
-  bag          an ordered list of bag nodes with unique labels; the inside of a branch
-  bag node     one element of the tree: a label, a value or a bag, attributes
+Terms (see docs/reference/glossary.md for more):
+  node         a running dhlrs process; it hosts stores, each of which is one tree
+  bag          an ordered list of bag nodes with unique labels, similar to a JSON object
+  bag node     one element of the tree: it has a label, attributes, and a value or a nested bag
   resolver     computes a bag node's value when it is read
-  materialise  to store a resolved value as ordinary bag nodes, which can be written
-  revision     the number that a store gives to each write that changes something
-  incarnation  one continuous history of a store; revisions of two incarnations do not compare";
+  materialise  to store a resolver's result as ordinary, writable bag nodes
+  revision     the sequence number that a store assigns to each write that changes something
+  incarnation  one continuous history of a store; revisions are comparable only within it";
 
 pub(super) const DEMO: &str = "\
 Examples:
@@ -46,8 +47,8 @@ Examples:
   dhlrs serve --config node.toml
   dhlrs serve --listen wss://127.0.0.1:0 --tls-cert cert.pem --tls-key key.pem
 
-To make a certificate, run this command with the names and addresses of your node. Other nodes and
-commands trust the certificate with --tls-ca cert.pem:
+Other nodes and clients can trust a self-signed certificate with --tls-ca cert.pem. To create one,
+run this command with your node's host names and IP addresses:
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 \\
     -keyout key.pem -out cert.pem -subj '/CN=localhost' \\
     -addext 'subjectAltName=DNS:localhost,IP:127.0.0.1' -addext 'basicConstraints=critical,CA:FALSE'";
@@ -90,11 +91,12 @@ pub(super) const BAG: &str = "\
 Examples:
   dhlrs bag --json-lines
 
-It reads lines such as {\"op\":\"set\",\"path\":\"a.b\",\"value\":1}.";
+Each input line is a request such as {\"op\":\"set\",\"path\":\"a.b\",\"value\":1}.";
 
 pub(super) const QUERY: &str = "\
-With any option, each match is a record, and is printed whole. Expressions are those of rules.
-A name is a field, $label the record's label, and field(\"unit price\") any other path in it.
+With an option such as --where or --sort, each match is treated as a record and printed in full.
+Expressions use the syntax of the rule language. A bare name refers to a field, and $label to the
+record's label. For any other path within the record, write e.g. field(\"unit price\").
 
 Examples:
   dhlrs query '//main/**.name'
@@ -103,10 +105,10 @@ Examples:
   dhlrs query '//main/orders.*' --where 'total > $least' --arg least=100 --count";
 
 pub(super) const SET: &str = "\
-Dots separate the steps of a path. Write a dot that belongs to a label as \\. :
+Dots separate the steps of a path. Escape a dot inside a label with a backslash:
   dhlrs set '//main/users.ana@example\\.org.name' Ana
 
-A value that is written to a bag replaces everything in it; --keep-branch refuses such a write.
+Writing a value to a bag replaces everything in the bag. --keep-branch refuses such a write.
 
 Examples:
   dhlrs set '//main/orders.o1.status' paid
@@ -152,13 +154,12 @@ Examples:
   dhlrs watch '//main' --from 1 --json
   dhlrs watch '//main/orders.o1.status.**'
 
-With an address, watch prints the changes of the bag node and of all below it. If a bag around the
-bag node is added, removed or moved as a whole, watch prints one line for that bag, without the
-values in it.
+Given an address, watch prints changes to that bag node and everything below it. If an ancestor bag
+is added, removed or moved as a whole, watch prints one line for the ancestor, without its values.
 
-With a pattern, watch prints a line for each matching bag node, also in a bag that is added, removed
-or moved as a whole. If these lines exceed 4 MiB in one revision, about 12,000 short values, it
-prints one line for the bag instead. The pattern ADDRESS.** matches a bag node and all below it.";
+Given a pattern, watch prints a line for each matching bag node, even when a whole bag is added,
+removed or moved. If the lines for one revision would exceed 4 MiB (about 12,000 short values),
+watch prints one line for the bag instead. ADDRESS.** matches a bag node and everything below it.";
 
 pub(super) const IMPORT: &str = "\
 Examples:
@@ -172,32 +173,34 @@ Examples:
   dhlrs import '//copy' tree.json --typed
   dhlrs import '//main/in' - --format json
 
-Tables: the header shows whether , ; | or tabs separate the columns. Rows without any text are left
-out.
+Tables: the column separator (comma, semicolon, | or tab) is detected from the header. Empty rows
+are skipped.
 
-Types: values of JSON, YAML and TOML keep their types. The cells of tables become text, unless
---types names another type. So do the texts and attributes of XML, except in XML of
-`export --typed`, which contains the types.";
+Types: JSON, YAML and TOML values keep their types. Table cells become strings, unless --types
+specifies another type. XML text and attributes also become strings, unless the file was written by
+`export --typed`.";
 
 pub(super) const TRANSACTION: &str = r#"Each line of stdin is a step, a JSON object with these fields:
 
   op     set, remove, add or check
-  path   the bag node, from ADDRESS on
+  path   the path of the bag node, relative to ADDRESS
   value  for set, any JSON; for add, a number
-  if     missing, present, or a revision since which nothing at or below the bag node has changed
+  if     a precondition: missing, present, or a revision (compare-and-swap: nothing at or below
+         the path may have changed since that revision)
 
   {"op":"set","path":"orders.o1","value":{"items":2},"if":"missing"}
   {"op":"add","path":"stock","value":-2}
 
-Revisions are judged before all steps, and adds are applied last.
+Revision preconditions are checked before any step is applied. `add` steps are applied last.
 
 Examples:
   dhlrs transaction '//main'
   dhlrs transaction '//main/shop' --reason 'order 17'"#;
 
 pub(super) const SYNC: &str = "\
-The peers are the copies at the nodes that are connected to the node of STORE. The exit code is 0
-when all are equal, and 4 if no peer is connected or nothing moves within --timeout.
+The peers are the replicas on nodes connected to the node that hosts STORE. The exit code is 0 once
+all peers are in sync. The exit code is 4 if no peer is connected, or if there is no progress for
+--timeout.
 
 Examples:
   dhlrs sync '//field'
@@ -212,17 +215,18 @@ Examples:
   dhlrs export '//main/wells' --format csv --output wells.csv
   dhlrs export '//main' --typed --output main.json
 
-Without --typed, export gives a document back as it was imported, and names any difference.
+Without --typed, export writes a plain document, and reports any data that the format cannot
+preserve.
 
-JSON: a bag becomes a list if its labels are 0, 1, 2, … and at least one child is not a scalar, else
-an object.
+JSON: a bag becomes a list if its labels are 0, 1, 2, … and at least one child is not a scalar.
+A bag that was written as a JSON list also becomes a list. Other bags become objects.
 
-CSV: each child is a row, and each field a column; nested fields have dots in their names. A text
-that begins with =, +, - or @ gets an apostrophe, so that no spreadsheet takes it for a formula.
-A negative number gets none.
+CSV: each child is a row, and each field is a column; nested fields get dotted column names. A
+string that starts with =, +, - or @ is prefixed with an apostrophe, so that spreadsheets do not
+evaluate it as a formula. Negative numbers are not prefixed.
 
-XML: a bag node a_2 that follows a bag node a becomes a second element a. The attribute _tag of a
-bag node is the name of its element.";
+XML: a bag node labelled a_2 that follows one labelled a becomes a second <a> element. If a bag
+node has a _tag attribute, its value is used as the element name.";
 
 pub(super) const KEY: &str = "\
 Examples:
@@ -235,8 +239,8 @@ Examples:
   dhlrs status --via ws://10.0.0.7:7411 --json";
 
 pub(super) const WAIT: &str = "\
-The command prints nothing, and ends with exit code 4 after --timeout. It reads the address after
-changes, so it can miss a short-lived value; `dhlrs watch` shows every change.
+The command prints nothing on success, and exits with 4 on timeout. It rereads the address after
+changes, so it can miss a short-lived value. Use `dhlrs watch` to see every change.
 
 Examples:
   dhlrs wait
@@ -245,7 +249,8 @@ Examples:
   dhlrs wait '//alarms/Dry.w7' --missing";
 
 pub(super) const FEEDS: &str = "\
-Replicas that have reduced the same events print the same state.
+A feed is one writer's event log. Replicas that have applied the same events print the same state
+hash. The output calls applied events `reduced`.
 
 Examples:
   dhlrs feeds '//field'
@@ -253,9 +258,9 @@ Examples:
   dhlrs feeds 'base/main/field' --json";
 
 pub(super) const GRANT: &str = "\
-Connect directly to the node that was started with --root-key, from the same machine or with a key
-that its --admin names. A second grant for a key replaces the first. A grant for PATH does not cover
-bag nodes that were made elsewhere and moved below PATH.
+Connect directly to the node that was started with --root-key, either from the same machine or with
+a key listed in its --admin option. A new grant for a key replaces the previous grant. A grant for
+PATH does not cover bag nodes that were created elsewhere and then moved below PATH.
 
 Examples:
   dhlrs grant '//field' 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c
@@ -263,33 +268,38 @@ Examples:
   dhlrs grant '//field' 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c --ops create,write";
 
 pub(super) const REVOKE: &str = "\
-The key can never get another grant. Changes that the root key's node has received stay. The others
-become drafts at the node that wrote them. The node can still read: `dhlrs access rm NAME --revoke`
-ends both.
+A revoked key can never be granted write access again. The key's writes are kept if the root-key
+node has already received them; its other writes are rolled back, and saved as drafts on the revoked
+node. The revoked node can still read. To remove both read and write access, use
+`dhlrs access rm NAME --revoke`.
 
 Examples:
   dhlrs revoke '//field' 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c";
 
 pub(super) const EVICT: &str = "\
-`dhlrs control show` prints the nodes for which compaction waits. An evicted node can write again
-when it is back. Its changes that the root key's node had not received become drafts there.
+`dhlrs control show` lists the nodes that compaction is waiting for. An evicted node can write
+again after it reconnects. Changes that it had not yet delivered to the root-key node are rolled
+back, and saved as drafts on the evicted node.
 
 Examples:
   dhlrs evict '//field' 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c";
 
 pub(super) const CONTROL: &str = "\
-Run adopt at a node that has the root key and was started with --restored. Until then, this node
-writes no record to the control log. With adopt, you confirm that no other node has a later record,
-so let this node connect to other nodes first. If a later record turns up afterwards, no grant,
-revocation or compaction is possible any more.
+The control log records a store's grants, revocations and compaction points. If the root-key node
+is started with --restored, it writes no control records until you run `control adopt` on it. By
+adopting, you confirm that no other node has a newer control record, so let the node connect to its
+peers first. If a newer record turns up later, the control log has forked: grants, revocations and
+compaction stop until you run `control adopt` again. Replicas that have applied the conflicting
+records need a new invitation.
 
 Examples:
   dhlrs control show '//field'
   dhlrs control adopt '//field'";
 
 pub(super) const LOG: &str = "\
-Each line has STAMP, TIME, AUTHOR, SEQ, KIND, PATH and the written value, separated by tabs.
-`dhlrs get --at STAMP` shows the tree as it was after that event.
+Each line contains STAMP, TIME, AUTHOR, SEQ, KIND, PATH and the written value, separated by tabs.
+STAMP is the event's hybrid logical timestamp. `dhlrs get --at STAMP` shows the tree as it was
+after that event.
 
 Examples:
   dhlrs log '//field/orders.o1' --limit 20
@@ -298,14 +308,15 @@ Examples:
   dhlrs log '//field/orders' --json";
 
 pub(super) const DRAFTS: &str = "\
-A draft is an acknowledged write that no replica shows, because its feed now ends before it. Causes:
-- A machine was cloned while it ran.
-- A backup of a node was put back.
-- The root key has evicted the node or revoked its grant.
+A draft is an acknowledged write that no longer has any effect, because the store has discarded the
+part of the writer's event log that contains the write. This can happen when:
+- A virtual machine was cloned while its node was running, so two nodes wrote to one event log.
+- A node was restored from a backup.
+- The root-key node evicted the node or revoked its grant.
 
-A node writes its drafts again by itself, unless a later write has changed the same thing. apply
-writes all drafts again, also over later writes; with --newer, it leaves those drafts out. The exit
-code is 1 if a draft was left out.
+A node reapplies its drafts automatically, unless a later write has changed the same data. `apply`
+reapplies all drafts, even if they overwrite later writes; with --newer, it skips the drafts that
+would do so. The exit code is 1 if a draft was skipped.
 
 Examples:
   dhlrs drafts list '//field'
@@ -319,15 +330,16 @@ Examples:
   dhlrs emit '//field' till.count -";
 
 pub(super) const RECORD: &str = "\
-A record consists of events of a replicated store. The latest value of a field counts, and all notes
-are kept.
+A report is stored as events in a replicated store, outside the tree. For each field, the latest
+write wins, and all notes are kept.
 
 Examples:
   dhlrs record create '//field' r1 damage
   dhlrs record set '//field' r1 storeys 2
   dhlrs record note '//field' r1 'roof is gone'
   dhlrs record show '//field'
-  dhlrs record show '//field' r1 --json";
+  dhlrs record show '//field' r1 --json
+  dhlrs record export '//field' | dhlrs import '//field/reports' -";
 
 pub(super) const RULES: &str = "\
 Examples:
@@ -339,22 +351,24 @@ Examples:
   dhlrs rules status '//alarms'";
 
 pub(super) const ATTACH: &str = "\
-The node at --via keeps the file, in its --data directory. The bag node gets the attributes blob
-(the hash), size, mime and file. A replicated store passes on these attributes, but not the file.
-After a lost connection or Ctrl-C, run the command again: it sends only the missing pieces.
+The --via node stores the file in its --data directory. The bag node gets the attributes blob (the
+hash), size, mime and file. A replicated store replicates these attributes, but not the file
+itself. To resume after a lost connection or Ctrl-C, run the command again: it uploads only the
+missing chunks.
 
 Examples:
   dhlrs attach '//field/w1.photo' photo.jpg
   dhlrs attach '//field/w1.plan' plan.bin --mime application/pdf --json";
 
 pub(super) const ATTACHMENTS: &str = "\
-missing prints PATH, tab, HASH, tab, BYTES for each file. `dhlrs fetch` gets one of them, and
-`dhlrs serve --store NAME=replicated,attachments=all` gets all.
+`missing` prints PATH, tab, HASH, tab, BYTES for each file. Use `dhlrs fetch` to download one file,
+or `dhlrs serve --store NAME=replicated,attachments=all` to download them all.
 
-prune prints HASH, tab, BYTES for each file. It deletes files only at the store's node; other
-replicas keep theirs. A file that only the history names is deleted too, and so is one of a record
-that was compacted. Prune a replica only when `dhlrs feeds` shows its peers as in sync, above all
-after a restore: a change that has not arrived yet keeps no file.
+`prune` prints HASH, tab, BYTES for each file. It deletes files only on the node that hosts STORE;
+other replicas keep their copies. It also deletes files that are referenced only by the history or
+by a compacted report. Prune a replica only when `dhlrs feeds` shows that its peers are in sync,
+especially after a restore. Otherwise you may delete a file needed by a change that has not arrived
+yet.
 
 Examples:
   dhlrs attachments missing '//field'
@@ -362,9 +376,10 @@ Examples:
   dhlrs attachments prune '//field'";
 
 pub(super) const FETCH: &str = "\
-If the node at --via has no copy, it gets one from any node that it reaches, also through other
-nodes, and checks every piece. FILE appears when it is complete. After a lost connection or Ctrl-C,
-run the command again: the node continues from the pieces that it has.
+If the --via node does not have the file, the node downloads the file from any node that it can
+reach, directly or indirectly, and verifies every chunk. FILE appears only when it is complete. To
+resume after a lost connection or Ctrl-C, run the command again: the node keeps the chunks it has
+downloaded.
 
 Examples:
   dhlrs fetch '//field/w1.photo' photo.jpg
@@ -376,8 +391,9 @@ Examples:
   dhlrs checkpoint '//field'";
 
 pub(super) const CLUSTER: &str = "\
-Before `recover`, stop all members. Then start this one, and the others with empty directories.
-Writes that this member lacks are lost. A cluster that still has its majority needs no recovery.
+Stop all members before you run `recover`. Afterwards, start the recovered member, and start the
+other members with empty data directories. Writes that the recovered member had not received are
+lost. A cluster that still has a quorum does not need recovery.
 
 Examples:
   dhlrs cluster members --via ws://127.0.0.1:7421
@@ -385,14 +401,13 @@ Examples:
   dhlrs cluster recover .dhlrs/shop/1";
 
 pub(super) const VERIFY: &str = "\
-The command prints a line for each store: STORE, tab, `in order` or `DAMAGED`, tab, the numbers of
-its files and bytes. Then come a line for each damaged file, and one for the end of a log that --cut
-can remove.
+The command prints one line per store: STORE, tab, `in order` or `DAMAGED`, tab, its file and byte
+counts. Further lines list each damaged file, and any log tail that --cut can remove.
 
 Exit codes:
-  0  all stores are in order
-  1  something is damaged, or DIR is no data directory
-  3  a node is running there
+  0  all stores are intact
+  1  damage was found, or DIR is not a data directory
+  3  a running node is using DIR
 
 Examples:
   dhlrs verify ./data
@@ -404,7 +419,8 @@ Examples:
   dhlrs completions bash";
 
 pub(super) const ADD: &str = "\
-`dhlrs set` restarts a counter. The adds that its replica had not seen count on top.
+`dhlrs set` resets a counter. Increments from other replicas that had not arrived before the reset
+are added to the new value when they arrive.
 
 Examples:
   dhlrs add '//field/visits' 1
@@ -412,31 +428,31 @@ Examples:
   dhlrs add '//shop/till' 12.50";
 
 pub(super) const APPEND: &str = "\
-The label is a UUID of version 7, which sorts by time.
+The label is a version 7 UUID, so labels sort by creation time.
 
 Examples:
   dhlrs append '//field/notes' 'pump is loud'
   dhlrs append '//field/samples' '{\"well\":\"w7\",\"ph\":6.8}'";
 
 pub(super) const CONFLICTS: &str = "\
-It prints a line for each value, the oldest first: PATH, KIND, TIME, AUTHOR and VALUE, with tabs.
+The command prints one tab-separated line per value, oldest first: PATH, KIND, TIME, AUTHOR, VALUE.
 
 Kinds:
-  concurrent  different values that no policy has merged; a set replaces them all
-  hidden      children hide this value; remove the children, or set the bag node again
-  label       another child keeps the label; rename or remove one of them
-  removed     a concurrent write has kept a part of this bag; remove it again, or save it whole
+  concurrent  different values were written, and no policy merged them; `set` replaces them all
+  hidden      the bag node's children hide its value; remove them, or set the value again
+  label       two children claim the same label; rename or remove one of them
+  removed     a concurrent write kept part of a removed bag; remove it again, or rewrite it in full
 
 Examples:
   dhlrs conflicts '//field'
   dhlrs conflicts '//field/wells.w7' --json";
 
 pub(super) const POLICY: &str = "\
-After concurrent writes in a replicated store:
-  last      the latest value shows; this is the default
-  max, min  the greatest or the least shows, and a set that does not beat it has no effect
-  first     the earliest shows, and a set has no effect until the value is removed
-  all       all values show as a list, with their number in the attribute `conflict`
+A policy decides the result of concurrent writes in a replicated store:
+  last      last-writer-wins; this is the default
+  max, min  the largest or smallest value wins; setting a value that would lose has no effect
+  first     the earliest write wins; `set` has no effect until the value is removed
+  all       all values are returned as a list; the attribute `conflict` contains their count
 
 Examples:
   dhlrs policy set '//field/wells.*.peak' max
@@ -444,47 +460,51 @@ Examples:
   dhlrs policy rm '//field/wells.*.peak'";
 
 pub(super) const RADIO: &str = "\
-Reticulum's daemon rnsd drives the radios; `pip install rns` brings it. Nodes with the same mesh name then find each other:
-serve --listen 'rns://127.0.0.1:4242?mesh=NAME&budget=5kB/h' --allow KEY. That needs a build with --features reticulum.
+The radios are driven by rnsd, the Reticulum daemon; install it with `pip install rns`. dhlrs must
+be built with --features reticulum. Nodes that use the same mesh name discover each other:
+`dhlrs serve --listen 'rns://127.0.0.1:4242?mesh=NAME&budget=5kB/h' --allow KEY`.
 
 Examples:
   dhlrs radio config
   dhlrs radio config --port 4243";
 
 pub(super) const MESHLOG: &str = "\
-The records of the mesh show below ADDRESS. A value that you set at records.RECORD.fields.FIELD there
-travels to the mesh. Every node of the mesh can read these fields and write below ADDRESS.
-The command runs until it is stopped. It needs a build with --features meshlog.
+Records from the meshlogd mesh appear below ADDRESS. Values that you write to
+ADDRESS.records.RECORD.fields.FIELD are sent to the mesh. Every node in the mesh can read these
+fields and write below ADDRESS. The command runs until it is stopped. It requires a build with
+--features meshlog.
 
 Examples:
   dhlrs meshlog '//field/mesh' --rns 127.0.0.1:4242 --data bridge";
 
 pub(super) const TOKEN: &str = "\
-Take a token before you move to another replica, and pass it to commands there with --after TOKEN.
-They then see your own writes, and no older state than before.
+A replica token identifies the changes that a replica has received so far. Get a token before you
+switch to another replica, and pass it to later commands with --after TOKEN. Those commands then
+see your own writes, and never an older state (read-your-writes and monotonic reads).
 
 Examples:
   dhlrs token '//field'";
 
 pub(super) const MIRROR: &str = "\
-`dhlrs serve --store NAME=mirror:MACHINE/PROCESS/STORE` makes a mirror.
+To create a mirror, use `dhlrs serve --store NAME=mirror:MACHINE/PROCESS/STORE`.
 
 Examples:
   dhlrs mirror '//orders'
   dhlrs mirror '//orders' --json";
 
 pub(super) const INVITE: &str = "\
-The node needs `serve --access FILE`. The new one starts with `serve --data DIR --join INVITATION`.
-Pass the invitation on like a password: its first user gets the rights.
+The inviting node must run with `serve --access FILE`. Start the new node with
+`serve --data DIR --join INVITATION`. Treat the invitation like a password: the first node to use
+it gets the rights.
 
 Examples:
   dhlrs invite shop3 --read prices --write sales-3
   dhlrs invite van --write field --expires 7d --url wss://base.example.org:7412";
 
 pub(super) const ACCESS: &str = "\
-The command edits the file of `serve --access`. Connect directly to that node: at a listener on
-loopback, or with a key that has the right `admin`. A member of a cluster also edits the files of
-the other members.
+The command edits the node's access file (`serve --access`). Connect directly to that node, either
+through a loopback listener or with a key that has the `admin` right. In a cluster, the edit is
+also applied to the access files of the other members.
 
 Examples:
   dhlrs access list
@@ -496,23 +516,23 @@ Examples:
   dhlrs access push";
 
 pub(super) const FORWARD: &str = "\
-The repair of a forward removes nothing at its target, unless the forward is exact. Connect directly to
-the node that sends: at a listener on loopback, or with a key that has the right `admin`.
+A repair removes nothing from the target, unless the forward uses `exact,`. Connect directly to the
+source node, either through a loopback listener or with a key that has the `admin` right.
 
 Examples:
   dhlrs forward repair '//orders'
   dhlrs forward dismiss '//orders' --to archive/main/old/2026";
 
 pub(super) const STORE: &str = "\
-With --data, the node opens the store again at its next start. Connect directly to it: at a listener
-on loopback, or with a key that has the right `admin`.
+If the node runs with --data, it reopens the store after a restart. Connect directly to the node,
+either through a loopback listener or with a key that has the `admin` right.
 
 Examples:
   dhlrs store add notes
-  dhlrs store add sales-3=replicated";
+  dhlrs store add sales-3=replicated,attachments=all";
 
 pub(super) const EXPIRE: &str = "\
-Only owned and strong stores have deadlines. A later `set` without --ttl ends one.
+Only owned and strong stores support TTLs. A later `set` without --ttl clears the TTL.
 
 Examples:
   dhlrs expire '//main/orders.o1' 2h
@@ -520,21 +540,25 @@ Examples:
   dhlrs expire '//main/orders.o1' never";
 
 pub(super) const LOCK: &str = "\
-It ends with the exit code of COMMAND. If the lock cannot be renewed, COMMAND is ended before the lock expires.
-COMMAND gets $DHLRS_LOCK_TOKEN, which rises from holder to holder, and $DHLRS_LOCK for --if-locked.
+`lock` exits with the exit code of COMMAND. If the lock cannot be renewed, COMMAND is terminated
+before the lock expires. COMMAND receives two environment variables: $DHLRS_LOCK_TOKEN, a fencing
+token that increases with each new holder, and $DHLRS_LOCK, the value for --if-locked.
 
 Examples:
   dhlrs lock '//main/locks.report' --no-wait -- date";
 
 pub(super) const BACKUP: &str = "\
-TARGET becomes a data directory with the node's key. Start a node on it only in place of the original.
+The backup is itself a data directory, and includes the node's key. Start a node from it only as a
+replacement for the original node.
 
 Examples:
   dhlrs backup data backups/monday";
 
 pub(super) const RESTORE: &str = "\
-It writes the difference, so newer data in the branch is removed. `serve --keep-history 7d` keeps old states.
+The command makes the branch equal to its earlier state, so data added to the branch since then is
+removed. To keep earlier states available, run the node with e.g. `--keep-history 7d`.
 
 Examples:
-  dhlrs restore '//main/orders' --from data --dry-run
+  dhlrs restore '//main/orders' --from data --at 10m --dry-run
+  dhlrs restore '//main/orders' --from data --at 2h --to old_orders
   dhlrs restore '//main/orders' --from backups/monday";

@@ -9,7 +9,7 @@ use crate::error::{Failure, FailureKind};
 use crate::values::duration::parse_duration;
 use crate::values::target::PathTarget;
 
-/// `None`: never. The alias keeps clap from reading it as an optional value.
+/// A TTL. `None`: never expires. The alias keeps clap from treating the value as optional.
 type Lifetime = Option<Duration>;
 
 /// Arguments of `expire`.
@@ -19,10 +19,10 @@ pub struct ExpireArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The new time to live: 30s, 2h, 7d, never; without it, prints the time that is left
+    /// The new TTL, e.g. 30s, 2h, 7d or never; if omitted, the remaining TTL is printed
     #[arg(value_name = "DURATION", value_parser = parse_lifetime)]
     pub ttl: Option<Lifetime>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -31,30 +31,40 @@ pub struct ExpireArgs {
 #[derive(Debug, clap::Args)]
 #[non_exhaustive]
 pub struct LockArgs {
-    /// The lock: a path without other data, in an owned or a strong store
+    /// The address of the lock: a path used for no other data, in an owned (single-node) or strong (cluster) store
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// Ends with 3 if another holder has the lock
+    /// Exits with 3 instead of waiting if the lock is already held
     #[arg(long)]
     pub no_wait: bool,
-    /// The time for which the lock outlives a holder that has died; at least 1s
+    /// Exits with 3 if the lock is still held after this time; by default the command waits indefinitely
+    #[arg(long, value_name = "DURATION", value_parser = parse_wait, conflicts_with = "no_wait")]
+    pub wait: Option<Duration>,
+    /// The lock's TTL: if the holder dies, the lock is released after this time; at least 1s
     #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = parse_duration)]
     pub ttl: Duration,
     /// The program and its arguments
     #[arg(value_name = "COMMAND", last = true, required = true)]
     pub command: Vec<OsString>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
 
-/// The condition of a write on a lock.
+/// The option that makes a write conditional on holding a lock.
 #[derive(Debug, clap::Args)]
 #[non_exhaustive]
 pub struct LockedArgs {
-    /// Writes only while a lock of this store is held: give "$DHLRS_LOCK" of `dhlrs lock`
+    /// Writes only if HOLDER still holds its lock in this store; pass "$DHLRS_LOCK", which `dhlrs lock` sets
     #[arg(long, value_name = "HOLDER", value_parser = parse_holder)]
     pub if_locked: Option<Path<'static>>,
+}
+
+fn parse_wait(text: &str) -> Result<Duration, Failure> {
+    match text {
+        "0" | "0ms" | "0s" => Ok(Duration::ZERO),
+        _ => parse_duration(text),
+    }
 }
 
 fn parse_lifetime(text: &str) -> Result<Lifetime, Failure> {
@@ -62,12 +72,12 @@ fn parse_lifetime(text: &str) -> Result<Lifetime, Failure> {
 }
 
 fn parse_holder(text: &str) -> Result<Path<'static>, Failure> {
-    // The path of the lock itself would hold for every holder.
+    // Require a holder's path. With only the lock's path, the precondition would be true whoever held the lock.
     text.parse()
         .ok()
         .filter(|_| text.contains(".holder-"))
         .ok_or_else(|| {
-            Failure::new(FailureKind::Usage, "not the holder of a lock")
-                .hint("the command of `dhlrs lock` gets it in $DHLRS_LOCK; put the text of `sh -c` in single quotes")
+            Failure::new(FailureKind::Usage, "invalid lock holder")
+                .hint("`dhlrs lock` passes the holder to its command in $DHLRS_LOCK; put the text of `sh -c` in single quotes")
         })
 }

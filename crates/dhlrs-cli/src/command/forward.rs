@@ -8,15 +8,16 @@ use crate::values::target::StoreTarget;
 pub struct ForwardArgs {
     /// The action
     pub action: ForwardAction,
-    /// The store that sends: MACHINE/PROCESS/STORE or '//STORE'
+    /// The source store: MACHINE/PROCESS/STORE or '//STORE'
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
-    /// Chooses the forward or publication by its target, as in the line `backlog` of `status`
+    /// Selects a forward or publication by its target, as shown in the `backlog` line of `dhlrs status`
     ///
-    /// By default, the command takes all that have a gap, or the only one of the store.
+    /// By default, the command selects every forward and publication that has a gap (dropped changes). If the store has
+    /// just one forward or publication, that one is always selected.
     #[arg(long, value_name = "TARGET")]
     pub to: Option<String>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -24,8 +25,8 @@ pub struct ForwardArgs {
 /// The action of `forward`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum ForwardAction {
-    /// Sends the present values, and waits while the target takes them
+    /// Sends the current values again, and waits for the target to receive them
     Repair,
-    /// Accepts the gap, and sends nothing
+    /// Accepts the loss of the dropped changes, and sends nothing
     Dismiss,
 }

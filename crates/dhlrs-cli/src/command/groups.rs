@@ -5,7 +5,7 @@ use clap::{Command, CommandFactory};
 use super::Cli;
 
 const GROUPS: [(&str, &[&str]); 8] = [
-    ("Begin", &["demo", "serve", "wait", "status", "key"]),
+    ("Get started", &["demo", "serve", "wait", "status", "key"]),
     (
         "Read",
         &[
@@ -54,7 +54,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
         &["invite", "access", "store", "forward"],
     ),
     ("Rules and mirrors", &["rules", "mirror"]),
-    // With all that no other group names.
+    // The last group also lists every command that is not assigned to a group.
     (
         "Data directories, scripts and shells",
         &[
@@ -68,7 +68,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ),
 ];
 
-/// The command line, with its commands in groups.
+/// Builds the clap command, with subcommands grouped under headings in `--help`.
 #[must_use]
 pub fn grouped() -> Command {
     let command = Cli::command();

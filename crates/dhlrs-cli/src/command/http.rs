@@ -1,44 +1,47 @@
-//! The options of `serve` for HTTP.
+//! The HTTP options of `serve`.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use crate::error::{Failure, FailureKind};
 
-/// Arguments of `serve` that concern HTTP.
+/// The HTTP arguments of `serve`.
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "HTTP")]
 pub struct HttpArgs {
-    /// Serves the stores, metrics and a live page over HTTP at this address: 127.0.0.1:7480
+    /// Serves the HTTP API, metrics and the web inspector at this address, e.g. 127.0.0.1:7480
     ///
-    /// On loopback, every program of this machine may call. Any other address needs --http-tokens or --http-jwt, and --tls-cert with
-    /// --tls-key or else --http-plain.
+    /// By default, a loopback address is open to every program on this machine. Any other address requires
+    /// authentication (--http-tokens or --http-jwt). It also requires either TLS (--tls-cert and --tls-key) or
+    /// --http-plain.
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_http_address)]
     pub http: Option<SocketAddr>,
-    /// Accepts only HTTP requests with a token of this file, which has mode 0600
+    /// Requires HTTP requests to carry an access token listed in this file; keep the file private, e.g. mode 0600
     ///
-    /// Each line is `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]...`. Without places, a token holds for all stores of this node.
-    /// The word `nodes` extends it to the nodes that this one reaches.
+    /// Each line is `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]...`. If a line lists no stores, the token is
+    /// valid for all stores on this node. The word `nodes` extends the token's rights to the nodes reachable through
+    /// this node.
     #[arg(long, value_name = "FILE", requires = "http")]
     pub http_tokens: Option<PathBuf>,
-    /// Accepts the JWTs of the issuer in this file, which has mode 0600
+    /// Accepts JWTs from the issuer configured in this file; keep the file private, e.g. mode 0600
     ///
-    /// Its lines are `issuer ISSUER`, `audience AUDIENCE`, `secret SECRET` or `jwks URL|FILE`, and rights such as
-    /// `write main/users.{sub}`. Each caller then needs a JWT, or a token of --http-tokens.
+    /// The file contains the lines `issuer ISSUER`, `audience AUDIENCE`, and either `secret SECRET` or `jwks URL|FILE`.
+    /// Further lines give rights, such as `write main/users.{sub}`. With this option, every caller needs a JWT or a
+    /// token from --http-tokens.
     #[arg(long, value_name = "FILE", requires = "http")]
     pub http_jwt: Option<PathBuf>,
-    /// Accepts HTTP requests from the pages of this origin (repeatable)
+    /// Allows cross-origin (CORS) requests from this origin (repeatable)
     #[arg(long, value_name = "ORIGIN", requires = "http", value_parser = parse_origin)]
     pub http_origin: Vec<String>,
-    /// Serves HTTP without TLS, for a proxy that adds it
+    /// Serves plain HTTP, for use behind a proxy that terminates TLS
     #[arg(long, requires = "http")]
     pub http_plain: bool,
-    /// Limits the event streams, of which one token gets nine tenths
+    /// Limits the number of open event streams; a single token can use up to 90 % of the limit
     ///
-    /// By default it is 60 % of the limit of open files, between 320 and 100,000.
+    /// The default is 60 % of the open-file limit, but at least 320 and at most 100,000.
     #[arg(long, value_name = "N", requires = "http", value_parser = clap::value_parser!(u32).range(1..))]
     pub streams_max: Option<u32>,
-    /// Serves the files of this folder under /app/, without a token
+    /// Serves the static files in this directory under /app/, without authentication
     #[arg(long, value_name = "DIR", requires = "http")]
     pub http_files: Option<PathBuf>,
 }
@@ -54,7 +57,7 @@ pub(super) fn parse_http_address(text: &str) -> Result<SocketAddr, Failure> {
         .parse();
     let on_loopback = port.map(|port| (Ipv4Addr::LOCALHOST, port).into());
     on_loopback.or_else(|_| address.parse()).map_err(|_| {
-        Failure::new(FailureKind::Usage, "that is no IP address with a port")
+        Failure::new(FailureKind::Usage, "expected an IP address with a port")
             .hint("write 127.0.0.1:7480 for this machine, or 0.0.0.0:7480 for all of its addresses")
     })
 }
@@ -69,11 +72,11 @@ fn parse_origin(text: &str) -> Result<String, Failure> {
     }) else {
         return Err(Failure::new(
             FailureKind::Usage,
-            "an origin is SCHEME://HOST[:PORT], without a path or a wildcard",
+            "an origin must be SCHEME://HOST[:PORT], without a path or a wildcard",
         )
-        .hint("name each origin: --http-origin https://app.example.org"));
+        .hint("specify each origin: --http-origin https://app.example.org"));
     };
-    // Browsers leave the default port out.
+    // Browsers omit the default port from the `Origin` header.
     let default = if scheme == "https" { ":443" } else { ":80" };
     Ok(format!(
         "{scheme}://{}",

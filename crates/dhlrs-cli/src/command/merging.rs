@@ -1,4 +1,4 @@
-//! The commands for data that several replicas write at once.
+//! The commands for data that several replicas write concurrently.
 
 use std::time::Duration;
 
@@ -15,22 +15,22 @@ use crate::values::target::{PathTarget, PatternTarget};
 /// Arguments of `add`.
 #[derive(Debug, clap::Args)]
 pub struct AddArgs {
-    /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; a missing bag node counts as 0
+    /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; a missing bag node is treated as 0
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// An int or a decimal: 1, -3, 1.5
+    /// The amount to add: an integer or a decimal, e.g. 1, -3, 1.5
     #[arg(value_name = "NUMBER", allow_negative_numbers = true, value_parser = parse_amount)]
     pub amount: Value,
-    /// Adds a note to the change, which `dhlrs watch --json` shows
+    /// Records a reason with the change; `dhlrs watch --json` shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
-    /// Removes the bag node after this time: 30s, 2h, 7d
+    /// Sets a TTL, after which the bag node is removed, e.g. 30s, 2h, 7d
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub ttl: Option<Duration>,
-    /// The condition on a lock.
+    /// The `--if-locked` precondition.
     #[command(flatten)]
     pub locked: super::LockedArgs,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -41,25 +41,25 @@ pub struct AppendArgs {
     /// The bag: MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// A value as for `set`, or a JSON object; - reads it from stdin
+    /// A value in the syntax of `set`, or a JSON object; - reads it from stdin
     #[arg(value_name = "VALUE", allow_negative_numbers = true)]
     pub value: String,
     /// Stores the value as this type
     #[arg(long = "type", value_name = "TYPE", value_enum)]
     pub value_type: Option<ValueType>,
-    /// Inserts into a list: first, last, at:N, before:LABEL, after:LABEL
+    /// Inserts into a list at this position: first, last, at:N, before:LABEL, after:LABEL
     #[arg(long, value_name = "P", value_parser = parse_position)]
     pub position: Option<dhlrs_bag::Position>,
-    /// Adds a note to the change, which `dhlrs watch --json` shows
+    /// Records a reason with the change; `dhlrs watch --json` shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
-    /// Removes the bag node after this time: 30s, 2h, 7d
+    /// Sets a TTL, after which the bag node is removed, e.g. 30s, 2h, 7d
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub ttl: Option<Duration>,
-    /// The condition on a lock.
+    /// The `--if-locked` precondition.
     #[command(flatten)]
     pub locked: super::LockedArgs,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -72,36 +72,36 @@ pub struct PolicyArgs {
     pub action: PolicyAction,
 }
 
-/// Actions on the bindings of merge policies.
+/// Actions on merge policies.
 #[derive(Debug, clap::Subcommand)]
 pub enum PolicyAction {
-    /// Binds a policy to the paths that match a pattern, and prints the revision
+    /// Sets the merge policy for the paths that match a pattern, and prints the revision
     Set {
         /// MACHINE/PROCESS/STORE/PATTERN or '//STORE/PATTERN'
         #[arg(value_name = "PATTERN")]
         target: PatternTarget,
-        /// last, max, min, first, all, or the name of a function of your program
+        /// The policy: last, max, min, first, all, or the name of a custom merge function that the node has registered
         #[arg(value_name = "NAME", value_parser = parse_policy)]
         name: PolicyName,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Removes the binding of exactly this pattern, and prints the revision
+    /// Removes the policy that was set for exactly this pattern, and prints the revision
     Rm {
         /// MACHINE/PROCESS/STORE/PATTERN or '//STORE/PATTERN'
         #[arg(value_name = "PATTERN")]
         target: PatternTarget,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Prints the bindings: PATTERN, tab, NAME; the first one that matches a path counts
+    /// Lists the policies: PATTERN, tab, NAME; the first pattern that matches a path applies
     List(StoreArgs),
 }
 
 impl PolicyAction {
-    /// The connection.
+    /// The connection options.
     #[must_use]
     pub const fn client(&self) -> &ClientArgs {
         match self {
@@ -121,7 +121,7 @@ fn parse_amount(text: &str) -> Result<Value, Failure> {
     amount.ok_or_else(|| {
         Failure::new(
             FailureKind::BadValue,
-            "not an int of 64 bits, nor a decimal of up to 28 digits",
+            "expected a 64-bit int, or a decimal of up to 28 digits",
         )
         .hint("write a number such as 1, -3 or 1.5")
     })
@@ -130,6 +130,6 @@ fn parse_amount(text: &str) -> Result<Value, Failure> {
 fn parse_policy(text: &str) -> Result<PolicyName, Failure> {
     text.parse().map_err(|cause: dhlrs::policy::PolicyError| {
         Failure::new(FailureKind::Usage, cause.to_string())
-            .hint("the built-in policies are last, max, min, first and all; `dhlrs add` counts")
+            .hint("the built-in policies are last, max, min, first and all; for a counter, use `dhlrs add`")
     })
 }

@@ -8,16 +8,16 @@ use crate::values::target::PathTarget;
 /// Arguments of `meshlog`.
 #[derive(Debug, clap::Args)]
 pub struct MeshlogArgs {
-    /// The bag below which the mesh shows: MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
+    /// The bag under which the mesh's records appear: MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The TCPServerInterface of rnsd
+    /// The address of rnsd's TCPServerInterface
     #[arg(long, value_name = "HOST:PORT")]
     pub rns: String,
-    /// The directory for the key of the bridge and for events.jsonl
+    /// The directory in which the bridge keeps its key and events.jsonl
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }

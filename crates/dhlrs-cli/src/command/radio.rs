@@ -3,7 +3,7 @@
 /// Arguments of `radio`.
 #[derive(Debug, clap::Args)]
 pub struct RadioArgs {
-    /// What to do
+    /// The action
     #[arg(value_enum)]
     pub action: RadioAction,
     /// The port of rnsd on this machine, as in rns://127.0.0.1:PORT

@@ -1,4 +1,4 @@
-//! The commands that change nothing.
+//! The arguments of the read-only commands.
 
 use std::{ffi::OsString, path::PathBuf, str::FromStr, time::Duration};
 
@@ -16,7 +16,7 @@ use crate::values::target::{ListTarget, PathTarget, PatternTarget, WatchTarget};
 /// Arguments of `status`.
 #[derive(Debug, clap::Args)]
 pub struct LookArgs {
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -26,18 +26,19 @@ pub struct LookArgs {
 pub struct GetArgs {
     /// Prints the value as one line of JSON, now and after each change; null if it is missing
     ///
-    /// Values in between may be skipped, the newest never. The command goes on after a lost connection.
+    /// Intermediate values may be skipped, but the latest value is always printed. The command reconnects after a lost
+    /// connection.
     #[arg(long, conflicts_with_all = ["stored", "at"])]
     pub follow: bool,
-    /// With --follow: runs a program for each value, which is its standard input; must come last
+    /// With --follow: runs a program for each value, passing the value on stdin; must be the last option
     ///
-    /// The program runs without a shell, one run at a time.
+    /// The program is started without a shell. Each run finishes before the next run starts.
     #[arg(long, requires = "follow", value_names = ["PROGRAM", "ARG"], num_args = 1.., allow_hyphen_values = true)]
     pub exec: Vec<OsString>,
     /// Prints this value if the bag node or the attribute is missing, and exits with 0
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
     pub default: Option<String>,
-    /// The address, the view, and the connection.
+    /// The address, the read options, and the connection options.
     #[command(flatten)]
     pub read: ReadArgs,
 }
@@ -48,7 +49,7 @@ pub struct ReadArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The view of the store, and the connection.
+    /// The read options and the connection options.
     #[command(flatten)]
     pub view: ViewArgs,
 }
@@ -59,21 +60,21 @@ pub struct ListArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; by default, or with '//', lists the stores
     #[arg(value_name = "ADDRESS")]
     pub target: Option<ListTarget>,
-    /// The view of the store, and the connection.
+    /// The read options and the connection options.
     #[command(flatten)]
     pub view: ViewArgs,
 }
 
-/// The view of a store that a command reads.
+/// The options that select which state a command reads: current or past, resolved or stored.
 #[derive(Debug, clap::Args)]
 pub struct ViewArgs {
-    /// Runs no resolver, and shows the stored value
+    /// Prints the stored value without running resolvers
     #[arg(long = "static")]
     pub stored: bool,
-    /// Shows a replicated store as it was at this time: RFC 3339, or a stamp of `dhlrs log`
+    /// Reads a replicated store as of this time: RFC 3339, an age (10m), or a timestamp from `dhlrs log`
     #[arg(long, value_name = "STAMP", value_parser = parse_moment)]
     pub at: Option<Stamp>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -81,13 +82,13 @@ pub struct ViewArgs {
 /// Arguments of `query`.
 #[derive(Debug, clap::Args)]
 pub struct QueryArgs {
-    /// An address whose path is a pattern: * is one step, ** any number of them
+    /// An address whose path is a pattern: * matches one path step, ** any number of steps
     #[arg(value_name = "ADDRESS-PATTERN")]
     pub target: PatternTarget,
-    /// The choice of records.
+    /// The options that filter, sort and page the records.
     #[command(flatten)]
     pub search: super::SearchArgs,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -95,22 +96,22 @@ pub struct QueryArgs {
 /// Arguments of `watch`.
 #[derive(Debug, clap::Args)]
 pub struct WatchArgs {
-    /// A bag node with everything below it, or a pattern
+    /// The bag node to watch, including everything below it, or a pattern
     #[arg(value_name = "ADDRESS-OR-PATTERN")]
     pub target: WatchTarget,
-    /// Begins with this revision: N or INCARNATION/N; by default with the next change
+    /// Starts at this revision: N or INCARNATION/N; by default at the next change
     #[arg(long, value_name = "REV", value_parser = parse_revision)]
     pub from: Option<RevisionFrom>,
     /// Prints only changes of these kinds
     #[arg(long = "kind", value_name = "KIND,KIND", value_delimiter = ',', value_parser = parse_kind)]
     pub kinds: Vec<ChangeKind>,
-    /// Ends after N lines
+    /// Exits after printing N lines
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub count: Option<u64>,
-    /// Ends after this time; the exit code is 1 if --count lines have not come by then
+    /// Exits after this time; the exit code is 1 if fewer than --count lines were printed
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration, allow_hyphen_values = true)]
     pub limit: Option<Duration>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -121,44 +122,43 @@ pub struct ExportArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The form of the output
+    /// The output format
     #[arg(long, value_enum, default_value_t = ExportFormat::Json)]
     pub format: ExportFormat,
-    /// Keeps types, attributes and resolvers, so that an import makes an equal tree
+    /// Preserves types, attributes and resolvers, so that importing the file recreates the same tree
     #[arg(long)]
     pub typed: bool,
-    /// Writes records as a list if this field has their labels
+    /// Exports records as a list if each record's label equals this field's value; reverses `import --key`
     ///
-    /// This is the field that was the --key of the import. A bag becomes a list if the label of each child is also in this
-    /// field of the child. In a table, FIELD names the column of the labels.
+    /// A bag becomes a list if each child's label equals the value of its FIELD. In CSV, FIELD is the name of the label column.
     #[arg(long, value_name = "FIELD", conflicts_with = "typed")]
     pub key: Option<String>,
     /// With --format csv: the column separator, one character or tab; by default a comma
     #[arg(long, value_name = "CHAR", value_parser = parse_delimiter)]
     pub delimiter: Option<u8>,
-    /// With --format csv: writes 1250.5 as 1250,5, and by default separates columns by ;
+    /// With --format csv: writes 1250.5 as 1250,5, and changes the default separator to a semicolon
     #[arg(long)]
     pub decimal_comma: bool,
-    /// With --format csv: writes the attached files into DIR, and their names into the table
+    /// With --format csv: saves the attachments in DIR, and lists their file names in the table
     #[arg(long, value_name = "DIR")]
     pub attachments: Option<PathBuf>,
-    /// Writes to this file, which is called FILE.incomplete until it is complete
+    /// Writes to this file; it is named FILE.incomplete until the export has finished
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// Exports a replicated store as it was at this time: RFC 3339, or a stamp of `dhlrs log`
+    /// Exports a replicated store as of this time: RFC 3339, an age (10m), or a timestamp from `dhlrs log`
     #[arg(long, value_name = "STAMP", value_parser = parse_moment)]
     pub at: Option<Stamp>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
 
-/// The forms that `export` writes.
+/// The output formats of `export`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum ExportFormat {
     /// JSON
     Json,
-    /// XML, below a root element
+    /// XML, wrapped in a root element
     Xml,
     /// A table with a row for each child of the bag
     Csv,
@@ -170,16 +170,16 @@ fn parse_kind(text: &str) -> Result<ChangeKind, Failure> {
         .find(|kind| kind.as_str() == text)
         .ok_or_else(|| {
             let known: Vec<&str> = ChangeKind::ALL.iter().map(|kind| kind.as_str()).collect();
-            Failure::new(FailureKind::Usage, "not a kind of change")
+            Failure::new(FailureKind::Usage, "unknown kind of change")
                 .hint(format!("the kinds are {}", known.join(", ")))
         })
 }
 
-/// Reads `N` or `INCARNATION/N`.
+/// Parses `N` or `INCARNATION/N`.
 pub(super) fn parse_revision(text: &str) -> Result<RevisionFrom, Failure> {
     text.parse().map_err(|cause: <RevisionFrom as FromStr>::Err| {
         Failure::new(FailureKind::Usage, cause.to_string())
-            .hint("write N, or INCARNATION/N, where INCARNATION has 16 hex digits; `dhlrs status --json` shows the present values")
+            .hint("write N, or INCARNATION/N, where INCARNATION has 16 hex digits; `dhlrs status --json` shows the current values")
             .caused_by(cause)
     })
 }

@@ -1,4 +1,4 @@
-//! The commands about replicated stores.
+//! The arguments of the commands for replicated stores.
 
 use dhlrs_clock::Stamp;
 
@@ -12,7 +12,7 @@ pub struct FeedsArgs {
     /// The store and the connection.
     #[command(flatten)]
     pub store: StoreArgs,
-    /// Prints a line for each feed, instead of one for each node
+    /// Prints one line per feed (a writer's event log) instead of one line per node
     #[arg(long)]
     pub all: bool,
 }
@@ -20,7 +20,7 @@ pub struct FeedsArgs {
 /// Arguments of `sync`.
 #[derive(Debug, clap::Args)]
 pub struct SyncArgs {
-    /// Also waits until the copy that STORE names has every attached file
+    /// Also waits until the replica at STORE has every attachment
     #[arg(long)]
     pub attachments: bool,
     /// The store and the connection.
@@ -28,13 +28,13 @@ pub struct SyncArgs {
     pub store: StoreArgs,
 }
 
-/// Arguments of commands about a whole store.
+/// Arguments of commands that operate on a whole store.
 #[derive(Debug, clap::Args)]
 pub struct StoreArgs {
     /// MACHINE/PROCESS/STORE or '//STORE'
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -42,24 +42,24 @@ pub struct StoreArgs {
 /// Arguments of `log`.
 #[derive(Debug, clap::Args)]
 pub struct LogArgs {
-    /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; the bag node may be gone
+    /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; also works for a removed bag node
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
     /// Prints only the newest N events
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub limit: Option<u64>,
-    /// Prints only the concurrent writes of a value that still stand
+    /// Prints only the writes that currently compete for a value: concurrent writes that no later write has replaced
     ///
-    /// The latest comes first. For an attribute, write PATH?ATTR.
+    /// The latest write comes first. For an attribute, use PATH?ATTR.
     #[arg(long, conflicts_with_all = ["before", "limit"])]
     pub siblings: bool,
-    /// Adds the names of nodes, principals and reasons; on a terminal, this is the default
+    /// Also prints each write's node name, principal (user or key) and reason; this is the default on a terminal
     #[arg(long)]
     pub names: bool,
-    /// Prints only events before this time: RFC 3339, or a stamp that this command prints
+    /// Prints only events before this time: RFC 3339, an age (10m), or a timestamp from this command's output
     #[arg(long, value_name = "STAMP", value_parser = parse_moment)]
     pub before: Option<Stamp>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -73,10 +73,10 @@ pub struct DraftsArgs {
     /// MACHINE/PROCESS/STORE or '//STORE'
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
-    /// With apply: leaves out drafts that would undo a later write
+    /// With apply: skips drafts that would overwrite a later write
     #[arg(long)]
     pub newer: bool,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -86,7 +86,7 @@ pub struct DraftsArgs {
 pub enum DraftsAction {
     /// Prints the drafts
     List,
-    /// Writes the drafts again
+    /// Applies the drafts as new writes
     Apply,
     /// Deletes the drafts
     Drop,
@@ -98,13 +98,13 @@ pub struct EmitArgs {
     /// MACHINE/PROCESS/STORE or '//STORE'
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
-    /// The kind of the event, a name of your own: till.count
+    /// The event kind: a name that you choose, e.g. till.count
     #[arg(value_name = "KIND")]
     pub kind: String,
-    /// The content of the event; - reads it from stdin
+    /// The event payload; - reads it from stdin
     #[arg(value_name = "JSON", allow_negative_numbers = true)]
     pub payload: String,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -118,23 +118,26 @@ pub struct RecordArgs {
     /// MACHINE/PROCESS/STORE or '//STORE'
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
-    /// create: ID FORM; set: ID FIELD VALUE; note: ID TEXT; show: nothing, or ID
+    /// The action's arguments: `create` takes ID FORM, `set` ID FIELD VALUE, `note` ID TEXT; `show` and `export` take an optional
+    /// ID
     #[arg(value_name = "WORD", allow_negative_numbers = true)]
     pub words: Vec<String>,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
 
-/// Actions on records.
+/// Actions on reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum RecordAction {
-    /// Begins a record
+    /// Creates a report
     Create,
-    /// Fills in a field
+    /// Sets a field
     Set,
     /// Adds a note
     Note,
-    /// Prints one record, or all
+    /// Prints one report or all reports
     Show,
+    /// Prints one report or all reports as a JSON object that `import` can read
+    Export,
 }

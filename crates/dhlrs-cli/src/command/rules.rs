@@ -1,4 +1,4 @@
-//! The commands about stores that rules make.
+//! The arguments of `rules`.
 
 use std::path::PathBuf;
 
@@ -19,60 +19,64 @@ pub struct RulesArgs {
 /// Actions on rules.
 #[derive(Debug, clap::Subcommand)]
 pub enum RulesAction {
-    /// Prints the mistakes in a file of rules, and warnings; needs no node
+    /// Checks a rule file, and prints errors and warnings; does not need a running node
     Check {
-        /// The rules
+        /// The rule file
         #[arg(value_name = "FILE")]
         file: PathBuf,
-        /// The encoding of FILE, such as windows-1252; by default that of its byte order mark, else UTF-8
+        /// The encoding of FILE, e.g. windows-1252; by default UTF-8, unless the file has a byte order mark
         #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
         encoding: Option<TextEncoding>,
     },
-    /// Prints the conclusions and reactions that would follow from exported stores
+    /// Evaluates rules against exported stores, and prints the resulting conclusions (derived facts) and reactions
+    /// (writes and calls)
     ///
-    /// The command changes nothing, and needs no node.
+    /// This is a dry run: it changes nothing, and does not need a running node.
     Run {
-        /// The rules
+        /// The rule file
         #[arg(value_name = "FILE")]
         file: PathBuf,
-        /// The encoding of FILE, such as windows-1252; by default that of its byte order mark, else UTF-8
+        /// The encoding of FILE, e.g. windows-1252; by default UTF-8, unless the file has a byte order mark
         #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
         encoding: Option<TextEncoding>,
-        /// A store that the rules read, and a file with its `dhlrs export` (repeatable)
+        /// A store that the rules read, and the file that `dhlrs export` wrote for it (repeatable)
         #[arg(value_name = "STORE=JSON-FILE")]
         stores: Vec<String>,
     },
-    /// Replaces the rules of a store, and prints the differences in rules and conclusions, and the reactions that will repeat
+    /// Replaces a store's rules; prints how rules and conclusions change, and which reactions the new rules would
+    /// repeat
     Load {
         /// MACHINE/PROCESS/STORE or '//STORE'
         #[arg(value_name = "STORE")]
         target: StoreTarget,
-        /// The rules
+        /// The rule file
         #[arg(value_name = "FILE")]
         file: PathBuf,
-        /// The encoding of FILE, such as windows-1252; by default that of its byte order mark, else UTF-8
+        /// The encoding of FILE, e.g. windows-1252; by default UTF-8, unless the file has a byte order mark
         #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
         encoding: Option<TextEncoding>,
-        /// Prints the differences, and changes nothing
+        /// Prints the differences without loading the rules
         #[arg(long)]
         dry_run: bool,
-        /// Counts all present matches of the new rules as fired, so that none of them reacts
+        /// Does not trigger reactions for data that already matches the new rules
         #[arg(long, conflicts_with = "dry_run")]
         skip: bool,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: Box<ClientArgs>,
     },
-    /// Prints the rule and the facts behind a conclusion or a record, down to stored bag nodes
+    /// Explains a conclusion or a reaction: prints its rule and facts, traced back to stored bag nodes
     Why {
-        /// A conclusion, as '//alarms/Dry.w7', or a record, as '//alarms/fired.tell.KEY'
+        /// The address of a conclusion, e.g. '//alarms/Dry.w7', or of the record that a rule has fired, e.g.
+        /// '//alarms/fired.tell.KEY'
         #[arg(value_name = "ADDRESS")]
         target: PathTarget,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: Box<ClientArgs>,
     },
-    /// Prints how many matches pass each condition of a rule, and why one is not met
+    /// Explains why a rule does not match: prints how many candidate matches pass each condition, and why a condition
+    /// fails
     WhyNot {
         /// MACHINE/PROCESS/STORE or '//STORE'
         #[arg(value_name = "STORE")]
@@ -80,10 +84,10 @@ pub enum RulesAction {
         /// The name of the rule
         #[arg(value_name = "RULE")]
         rule: String,
-        /// Considers only facts with this value (repeatable): w.well=w7
+        /// Considers only facts with this field value, e.g. w.well=w7 (repeatable)
         #[arg(value_name = "VARIABLE.FIELD=VALUE")]
         fields: Vec<String>,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: Box<ClientArgs>,
     },
@@ -92,14 +96,14 @@ pub enum RulesAction {
         /// MACHINE/PROCESS/STORE or '//STORE'
         #[arg(value_name = "STORE")]
         target: StoreTarget,
-        /// The connection.
+        /// The connection options.
         #[command(flatten)]
         client: Box<ClientArgs>,
     },
 }
 
 impl RulesAction {
-    /// How to reach a node, for those that ask one.
+    /// The connection options. `None`: the action does not connect to a node.
     #[must_use]
     pub const fn client(&self) -> Option<&ClientArgs> {
         match self {

@@ -19,205 +19,214 @@ pub struct ServeArgs {
     /// The name of this node; by default HOSTNAME/main
     #[arg(long, value_name = "MACHINE/PROCESS", value_parser = parse_node_name)]
     pub name: Option<NodeName>,
-    /// Keeps the stores and the node's key in this directory; without it everything is in memory
+    /// Keeps the stores and the node's key in this directory; by default all data is kept only in memory
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
     /// Accepts connections at this URL (repeatable); by default ws://127.0.0.1:7411
     ///
-    /// The URL is ws://HOST:PORT, wss://HOST:PORT or tcp://HOST:PORT, where port 0 takes a free port. At a broker it is
-    /// nats://HOST/REALM/NAME, and likewise with redis:// and kafka://. In a Reticulum mesh it is rns://HOST:PORT of rnsd;
-    /// there ?mesh=NAME links to the nodes of that name in range, and ?budget=5kB/h bounds the bytes on the air.
+    /// Use ws://HOST:PORT, wss://HOST:PORT or tcp://HOST:PORT; port 0 picks a free port. To listen through a broker, use
+    /// nats://HOST/REALM/NAME, or the same form with redis:// or kafka://. For a Reticulum mesh, use rns://HOST:PORT with the
+    /// address of rnsd. On an rns:// URL, ?mesh=NAME connects to the nodes in range that use the same mesh name, and
+    /// ?budget=5kB/h limits the radio traffic.
     #[arg(long, value_name = "URL")]
     pub listen: Vec<String>,
     /// Connects to the node at this URL (repeatable)
     ///
-    /// With ?key=KEY at its end, only the node with that key is accepted.
+    /// Append ?key=KEY to the URL to connect only if the node has that public key.
     #[arg(long, value_name = "URL")]
     pub connect: Vec<String>,
-    /// Opens a store, and makes it if it is new (repeatable); by default main
+    /// Opens a store, creating it if necessary (repeatable); by default main
     ///
-    /// KIND is one of these:
-    /// - owned (default): only this node has the store.
-    /// - replicated: each node that opens the store under this name has a copy. Each copy
-    ///   takes writes, also offline, and connected copies become equal.
-    /// - rules:FILE: the store has the conclusions that the rules in FILE draw from the other
-    ///   stores of this node.
-    /// - mirror:MACHINE/PROCESS/STORE[/PATH]: a read-only copy, which follows that store and
-    ///   answers while it is away.
+    /// KIND is one of:
+    /// - owned (default): the store exists only on this node.
+    /// - replicated: each node that opens a store with this name has a replica. Every
+    ///   replica accepts writes, even offline, and connected replicas converge (a CRDT).
+    /// - rules:FILE: the store contains the conclusions that the rules in FILE derive from
+    ///   this node's other stores.
+    /// - mirror:MACHINE/PROCESS/STORE[/PATH]: a read-only copy that follows the given source
+    ///   store, and keeps serving reads while the source is unreachable.
     ///
-    /// An owned store has one of these options:
-    /// - memory: the store is kept in memory, also with --data.
-    /// - sync=DURATION: a write is acknowledged at once, and synced within this time. A power
-    ///   cut can lose the writes of that time.
+    /// Options for an owned store (at most one):
+    /// - memory: keeps the store in memory only, even with --data.
+    /// - sync=DURATION: acknowledges writes immediately, and syncs them to disk within this
+    ///   time. A power cut can lose the writes that are not yet synced.
     ///
-    /// A replicated store has these options:
-    /// - root=KEY: this key decides which nodes write, and old history is dropped.
-    /// - retain=all: this node keeps the whole history all the same.
-    /// - attachments=all: this node fetches every attached file, without being asked.
-    /// - topic=URL: copies that are never online together meet in this topic of a broker.
+    /// Options for a replicated store:
+    /// - root=KEY: this root key controls which nodes may write. Old history is compacted.
+    /// - retain=all: keeps the full history on this node despite compaction.
+    /// - attachments=all: downloads every attachment to this node, not only on demand.
+    /// - topic=URL: syncs through this broker topic, for replicas that are never online at
+    ///   the same time.
     ///
-    /// A store with rules has these options:
-    /// - reacts=NODE: the reactions happen at NODE only; `here` is this node, and //STORE
+    /// Options for a rule store:
+    /// - reacts=NODE: runs reactions only on NODE. `here` means this node, and //STORE means
     ///   the leader of that strong store.
-    /// - brake=N: a rule with more than N reactions a minute is halted.
+    /// - brake=N: a rate limit; halts any rule that exceeds N reactions per minute.
     ///
-    /// A mirror has these options:
-    /// - or=MACHINE/PROCESS/STORE: this store is asked when the ones before it fail.
-    /// - every=DURATION: the mirror waits so long after each answer.
+    /// Options for a mirror:
+    /// - or=MACHINE/PROCESS/STORE: a fallback source, used if the sources before it fail.
+    /// - every=DURATION: waits this long after each response before polling again.
     #[arg(long, value_name = "NAME[=KIND[,OPTION]]", verbatim_doc_comment)]
     pub store: Vec<StoreOption>,
-    /// Keeps an index on a field of the records in a bag, for queries (repeatable)
+    /// Indexes a field of the records in a bag, to speed up queries (repeatable)
     ///
-    /// It serves comparisons of the field with a value, and sorts by it. It is in memory, and is built at each start.
+    /// Queries use the index when they compare the field with a value, or sort by the field. The index is kept in memory, and is
+    /// rebuilt at each start.
     #[arg(long, value_name = "STORE/BAG.*:FIELD")]
     pub index: Vec<IndexOption>,
-    /// Sets the time between two comparisons of a replicated store with its peers
+    /// How often a replica compares its state with its peers (anti-entropy)
     ///
-    /// New changes are sent at once, without waiting for a comparison.
+    /// New changes are sent immediately, regardless of this interval.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration, allow_hyphen_values = true)]
     pub gossip_interval: Duration,
-    /// Limits the bytes a second that a replicated store sends to one peer: 2KiB, 1MiB
+    /// Limits the bytes per second that a replicated store sends to each peer, e.g. 2KiB, 1MiB
     ///
     /// By default, there is no limit.
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub gossip_rate: Option<u64>,
     /// Limits the number of feeds in a replicated store without a root key
     ///
-    /// Each process that writes to the store begins a feed.
+    /// A feed is one writer's event log. Each process that writes to the store starts a new feed.
     #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]
     pub authors_max: u32,
-    /// Decides which nodes write to replicated stores, with the root key in this file
+    /// Loads the root key from this file, so that this node controls write access to replicated stores
     ///
-    /// The node decides for the stores that have this key as their root key, and compacts their history. Replicated stores that it
-    /// makes without root= get this root key. Only one node at a time may use the key. The option needs --data.
+    /// The node manages grants and compacts history for all stores that have this root key. Replicated stores that it creates
+    /// without root= use this key. Only one node at a time may use a root key. Requires --data.
     #[arg(long, value_name = "FILE")]
     pub root_key: Option<PathBuf>,
-    /// Accepts grant, revoke and evict from this key on other machines (repeatable)
+    /// Allows this key to run the commands `grant`, `revoke` and `evict` from another machine (repeatable)
     ///
-    /// The key can also run `control adopt`. At a listener on loopback, programs need no --admin.
+    /// The key can also run `control adopt`. By default, clients of a loopback listener do not need --admin.
     #[arg(long, value_name = "KEY", requires = "root_key")]
     pub admin: Vec<PublicKey>,
-    /// Compacts history without waiting for nodes that were away for this long: 12h, 30d
+    /// Compacts history without waiting for nodes that have been offline for this long, e.g. 12h, 30d
     ///
-    /// This evicts each node that has not acknowledged the last compaction for this long. By default, compaction waits for ever.
+    /// If a node does not acknowledge the latest compaction point within this time, it is evicted as with `dhlrs
+    /// evict`. By default, compaction waits indefinitely.
     #[arg(long, value_name = "DURATION", requires = "root_key", value_parser = parse_duration, allow_hyphen_values = true)]
     pub evict_after: Option<Duration>,
-    /// Limits the size of an attachment: 500KiB, 20MiB; by default 4GiB, the maximum
+    /// Limits the size of one attachment, e.g. 500KiB, 20MiB; the default and maximum is 4GiB
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub blob_max: Option<u64>,
-    /// Limits the total size of a store's attachments; by default 16GiB, in memory 256MiB
+    /// Limits the total size of a store's attachments; by default 16GiB on disk, or 256MiB in memory
     ///
-    /// Each node has its own limit. Attachments that it has fetched from other nodes count, too.
+    /// The quota applies per node, and includes attachments fetched from other nodes.
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub blob_quota: Option<u64>,
-    /// Reads these options from a TOML file, under the same long names; the command line wins
+    /// Reads options from a TOML file whose keys are the long option names; the command line takes precedence
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Begins a new incarnation of each store, in a copy that `dhlrs backup` has not made
+    /// Declares that the data directory was restored from a copy not made by `dhlrs backup`
     ///
-    /// Use this option for one start only. It is also for the first start after the root key was moved to this machine. A
-    /// node with the root key then waits for `dhlrs control adopt`, which confirms the last record of the control log.
+    /// Each store starts a new incarnation (a new revision history). Use this option only for the first start after the
+    /// restore. Also use it for the first start after moving the root key to this machine. A node that holds the root
+    /// key then suspends grants, revocations and compaction until you run `dhlrs control adopt` to confirm that its
+    /// control log is up to date.
     #[arg(long, requires = "data")]
     pub restored: bool,
-    /// Keeps old logs, checkpoints and attachments for this time, for `dhlrs restore`: 12h, 7d
+    /// Retains old logs, checkpoints and attachments for this long, e.g. 12h, 30d; used by `restore`, `log` and `--at`
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub keep_history: Option<Duration>,
-    /// Lets this key connect (repeatable); with a name, reserves the name for this key
+    /// Allows this key to connect (repeatable); if a node name is given, only this key may use the name
     ///
     /// `--allow any` lets every key connect, read and write.
     #[arg(long, value_name = "KEY[=MACHINE/PROCESS]")]
     pub allow: Vec<Allowed>,
-    /// Gives each key the rights of its lines in this file, and reads it again when it changes
+    /// Reads the rights of each key from this access file, and reloads the file when it changes
     ///
-    /// Each line is `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`. A missing file is made. A node that this one
-    /// dials needs a line too, or --allow.
+    /// Each line is `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`. The file is created if it does not exist. Peers that
+    /// this node connects to must also be listed, in the file or with --allow.
     #[arg(long, value_name = "FILE")]
     pub access: Option<PathBuf>,
-    /// Gives no rights by address: every caller needs a known key or a token, also on loopback
+    /// Requires a known key or a token from every caller, even on loopback
     ///
-    /// If the file of --access is missing, your key becomes its first admin. A cluster needs $DHLRS_SECRET.
+    /// If the --access file does not exist yet, it is created with your key as the first admin. In a cluster, this option
+    /// requires $DHLRS_SECRET.
     #[arg(long)]
     pub require_auth: bool,
-    /// Limits the links of nodes and clients, of which one key gets nine tenths
+    /// Limits the number of links to nodes and clients; a single key can use up to 90 % of the limit
     ///
-    /// By default it is 30 % of the limit of open files, between 1,280 and 6,000.
+    /// The default is 30 % of the open-file limit, but at least 1,280 and at most 6,000.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub links_max: Option<u32>,
-    /// Joins the node at which `dhlrs invite` has printed this text
+    /// Joins another node, using an invitation from `dhlrs invite`
     ///
-    /// The data directory remembers the name, the URL and the stores, so later starts need only --data.
+    /// The node name, the URL and the stores are saved in the data directory, so later starts need only --data.
     #[arg(long, value_name = "INVITATION", requires = "data", conflicts_with_all = ["cluster", "root_key"])]
     pub join: Option<String>,
-    /// Refuses links between machines that would not be encrypted
+    /// Refuses unencrypted links between machines
     #[arg(long)]
     pub require_encryption: bool,
-    /// Reads the values of matching bag nodes from another address (repeatable)
+    /// Fetches the values of matching bag nodes from another address when they are read (repeatable)
     ///
-    /// The values are fetched when they are read, and cached for SECONDS. Without cache=, each read fetches them again.
+    /// A value is fetched when it is read, and is cached for SECONDS. Without cache=, every read fetches it again.
     #[arg(long, value_name = "STORE/PATTERN=ADDRESS[,cache=SECONDS]")]
     pub resolve: Vec<Resolve>,
-    /// Writes the changes of matching bag nodes to another address, too (repeatable)
+    /// Forwards changes of matching bag nodes to another address (repeatable)
     ///
-    /// With `exact,` in front, the forward makes the target equal at its beginning and after a gap, and so removes other bag
-    /// nodes there. With `keep,` in front, it sends no removals and expiries.
+    /// With the prefix `exact,`, the target is made identical to the source when the forward first starts and after a
+    /// gap (dropped changes). Bag nodes that exist only at the target are then removed. With the prefix `keep,`,
+    /// removals and expiries are not forwarded.
     #[arg(long, value_name = "[exact,|keep,]STORE/PATTERN=ADDRESS")]
     pub forward: Vec<Forward>,
-    /// Limits the changes that wait in each forward and publication: 500MiB; by default 4GiB
+    /// Limits the backlog of unsent changes per forward or publication, e.g. 500MiB; by default 4GiB
     ///
-    /// Beyond this size, or on a nearly full disk, the oldest changes are given up, and `dhlrs status` shows a gap.
+    /// If the backlog exceeds this size or the disk is nearly full, the oldest changes are dropped, and `dhlrs status` reports a
+    /// gap.
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub backlog_max: Option<u64>,
-    /// Publishes matching bag nodes in the topic of a broker, for any program (repeatable)
+    /// Publishes matching bag nodes to a broker topic, for other programs to consume (repeatable)
     ///
-    /// A record has the path of a bag node, and its value as JSON. If the pattern has a **, there is a record for each single
-    /// value, else one for each matching bag node with everything in it. The option needs --data or --cluster.
+    /// Each record contains the path of a bag node and its value as JSON. If the pattern contains **, each individual value is a
+    /// separate record. Otherwise a record contains a matching bag node with everything below it. Requires --data or --cluster.
     #[arg(long, value_name = "STORE/PATTERN=URL")]
     pub publish: Vec<TopicOption>,
-    /// Carries out the commands that programs write to the topic of a broker (repeatable)
+    /// Consumes write commands from a broker topic, and applies them to the store (repeatable)
     ///
-    /// A command is a record with the path of a matching bag node, and its new value as JSON. A record without a value removes
-    /// the bag node. The option needs --data or --cluster.
+    /// A command is a record that contains the path of a matching bag node and its new value as JSON. A record without a value
+    /// removes the bag node. Requires --data or --cluster.
     #[arg(long, value_name = "STORE/PATTERN=URL")]
     pub consume: Vec<TopicOption>,
-    /// Names a program or a URL that rules can call (repeatable)
+    /// Registers a program or a URL as a function that rules can call (repeatable)
     ///
-    /// A program gets JSON on its standard input, a URL gets it by POST. A call can be repeated, with the same `key`.
+    /// Each call is passed as JSON: to a program on stdin, and to a URL in a POST request. A call may be delivered more
+    /// than once. Retries carry the same `key`, so the function can detect duplicates.
     #[arg(long, value_name = "NAME=PROGRAM|URL")]
     pub function: Vec<FunctionOption>,
-    /// Sets how a function is called, as sms:timeout=20s,tries=3 (repeatable)
+    /// Sets the call options of a function, e.g. sms:timeout=20s,tries=3 (repeatable)
     ///
-    /// timeout=DURATION limits an attempt; the default is 5s. tries=N gives a call up after N attempts, and not after a day.
-    /// at-once=N limits the calls in flight. ordered begins a call only when the earlier ones have ended. kill-group ends the
-    /// whole process group of a program at the timeout.
+    /// `timeout=DURATION` limits each attempt; the default is 5s. `tries=N` gives up after N attempts instead of retrying for a
+    /// day. `at-once=N` limits the number of concurrent calls. `ordered` starts a call only after all earlier calls have
+    /// finished. `kill-group` kills the program's whole process group on timeout.
     #[arg(long, value_name = "NAME:OPTION,…")]
     pub function_options: Vec<FunctionSettings>,
-    /// Gives the program of a function one more argument, which no shell reads (repeatable)
+    /// Passes an extra argument to a function's program, without shell expansion (repeatable)
     #[arg(long, value_name = "NAME:ARGUMENT")]
     pub function_arg: Vec<FunctionArgument>,
-    /// Logs in at brokers and functions with the secrets in this TOML file
+    /// Reads the credentials for brokers and functions from this TOML file
     ///
-    /// The file has a table for each server.
+    /// The file contains one table per server.
     #[arg(long, value_name = "FILE")]
     pub credentials: Option<PathBuf>,
-    /// The certificate chain for wss:// listeners and --http, PEM
+    /// The PEM certificate chain for wss:// listeners and --http
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     pub tls_cert: Option<PathBuf>,
-    /// The private key for wss:// listeners and --http, PEM
+    /// The PEM private key for wss:// listeners and --http
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     pub tls_key: Option<PathBuf>,
-    /// Trusts the certificate authorities in this PEM file, and no others
+    /// Trusts only the certificate authorities in this PEM file, for wss:// and brokers
     ///
-    /// The option applies to wss:// connections and to brokers. Functions at https:// trust these authorities, and those of
-    /// the system too.
+    /// Calls to https:// functions trust the system's certificate authorities as well as those in this file.
     #[arg(long, value_name = "FILE")]
     pub tls_ca: Option<PathBuf>,
-    /// Stops when standard input ends, as it does with the process that has started this one
+    /// Stops when stdin is closed, for example because the parent process has exited
     #[arg(long, hide = true)]
     pub until_stdin_ends: bool,
-    /// HTTP.
+    /// The HTTP options.
     #[command(flatten)]
     pub web: super::HttpArgs,
-    /// The cluster.
+    /// The cluster options.
     #[command(flatten)]
     pub member: super::MemberArgs,
 }
@@ -226,7 +235,7 @@ fn parse_node_name(text: &str) -> Result<NodeName, Failure> {
     text.parse().map_err(|cause: dhlrs_path::ParsePathError| {
         let why = match cause.kind() {
             ParsePathErrorKind::Incomplete => {
-                "a node's name has two parts: MACHINE/PROCESS".to_owned()
+                "a node's name must have two parts: MACHINE/PROCESS".to_owned()
             }
             _ => cause.to_string(),
         };

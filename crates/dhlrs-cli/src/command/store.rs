@@ -4,7 +4,7 @@ use super::{Command, PolicyAction};
 use crate::values::target::{ListTarget, PathTarget, StoreTarget, WatchTarget};
 
 impl Command {
-    /// The bag node that the command reads or writes. `None`: its arguments name none, or a pattern.
+    /// The bag node that the command reads or writes. `None`: the command takes a pattern, or no path.
     #[must_use]
     pub fn path(&self) -> Option<&PathTarget> {
         Some(match self {
@@ -32,7 +32,7 @@ impl Command {
         })
     }
 
-    /// The store that the command reads or writes. `None`: its arguments name none.
+    /// The store that the command reads or writes. `None`: the command does not address a store.
     #[must_use]
     pub fn store(&self) -> Option<&StoreTarget> {
         Some(match self {
@@ -80,7 +80,7 @@ impl Command {
             Self::Attach(args) => &args.target.store,
             Self::Fetch(args) => &args.target.store,
             Self::Attachments(args) => &args.target,
-            // A rule store has no tokens; the stores that it reads have.
+            // Replica tokens apply to the stores that rules read, not to the rule store itself.
             Self::Rules(_)
             | Self::Status(_)
             | Self::Invite(_)

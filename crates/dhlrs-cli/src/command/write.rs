@@ -1,4 +1,4 @@
-//! The commands that change something.
+//! The arguments of the commands that write.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -21,9 +21,9 @@ pub struct SetArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; may end in ?attribute
     #[arg(value_name = "ADDRESS", required_unless_present = "stdin")]
     pub target: Option<PathTarget>,
-    /// The value: JSON if it is a scalar or a flat list, else text; - reads it from stdin
+    /// The value: parsed as JSON if it is a scalar or a flat list, otherwise stored as a string; - reads it from stdin
     ///
-    /// The scalars of JSON are null, true, false, numbers, and strings in double quotes.
+    /// JSON scalars are null, true, false, numbers, and strings in double quotes.
     #[arg(
         value_name = "VALUE",
         required_unless_present = "stdin",
@@ -32,76 +32,77 @@ pub struct SetArgs {
     pub value: Option<String>,
     /// Writes many values: reads ADDRESS, tab, VALUE from each line of stdin
     ///
-    /// The command prints REV, tab, ADDRESS for each line that was acknowledged. With --type json, each VALUE is a
-    /// document. With a long --timeout, such as 1h, the lines wait out a restart of the node.
+    /// The command prints REV, tab, ADDRESS for each acknowledged write. With --type json, each VALUE is a document. With a long
+    /// --timeout, such as 1h, the command waits for a restarting node and then continues.
     #[arg(long, conflicts_with_all = ["target", "value", "position", "overwrite", "if_rev", "if_unchanged_since", "if_missing", "if_present"])]
     pub stdin: bool,
-    /// With --stdin: lets N lines wait for acknowledgement, up to 1024; by default 64 to 512
+    /// With --stdin: allows N unacknowledged writes, up to 1024; by default the limit varies between 64 and 512
     #[arg(long, value_name = "N", requires = "stdin", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub in_flight: Option<u16>,
-    /// With --stdin: sends the lines that are ready as one write, so they share a revision
+    /// With --stdin: writes all input lines read so far as one transaction, with a single revision
     #[arg(long, requires = "stdin", conflicts_with_all = ["in_flight", "keep_branch"])]
     pub batch: bool,
     /// Stores the value as this type
     #[arg(long = "type", value_name = "TYPE", value_enum)]
     pub value_type: Option<ValueType>,
-    /// With --type json: takes several transactions if one cannot hold the document
+    /// With --type json: splits the document into several transactions if it is too large for one
     #[arg(long, requires = "value_type", conflicts_with_all = ["stdin", "ttl", "if_locked"])]
     pub parts: bool,
-    /// With --type json: writes only the differences, so other entries keep their labels, deadlines and attributes
+    /// With --type json: writes only the differences; unchanged entries keep their labels, TTLs and attributes
     #[arg(long, requires = "value_type", conflicts_with_all = ["stdin", "parts", "position", "overwrite"])]
     pub update: bool,
-    /// Places a new bag node: first, last, at:N, before:LABEL, after:LABEL; by default last
+    /// The position of a new bag node among its siblings: first, last, at:N, before:LABEL, after:LABEL; by default last
     #[arg(long, value_name = "P", value_parser = parse_position)]
     pub position: Option<Position>,
-    /// Turns values above ADDRESS into bags; without this option, the write is refused
+    /// If an ancestor of ADDRESS holds a value, replaces that value with a bag instead of refusing the write
     #[arg(long)]
     pub overwrite: bool,
-    /// In a replicated store: writes the value also if the replica shows it already
+    /// In a replicated store: writes the value even if the replica already has the same value
     ///
-    /// The write then wins over an earlier concurrent one. Without this option, such a set writes nothing.
+    /// The value gets a new timestamp, and so wins over older writes from other replicas that have not arrived yet.
+    /// Without this option, setting an unchanged value is a no-op.
     #[arg(long)]
     pub confirm: bool,
-    /// The revision since which the bag node is unchanged.
+    /// The compare-and-swap preconditions.
     #[command(flatten)]
     pub unchanged: UnchangedArgs,
-    /// The other conditions of the write.
+    /// The other preconditions.
     #[command(flatten)]
     pub condition: ConditionArgs,
-    /// Adds a note to the change, which `dhlrs watch --json` shows
+    /// Records a reason with the change; `dhlrs watch --json` shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
-    /// Removes the bag node after this time: 30s, 2h, 7d
+    /// Sets a TTL, after which the bag node is removed, e.g. 30s, 2h, 7d
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub ttl: Option<Duration>,
-    /// With --ttl: renews the entry until this command is stopped, and then removes it
+    /// With --ttl: keeps renewing the TTL until this command is stopped, and then removes the bag node
     #[arg(long, requires = "ttl", conflicts_with_all = ["stdin", "if_missing", "if_present", "if_rev", "if_unchanged_since", "if_locked"])]
     pub keep_alive: bool,
-    /// The condition on a lock.
+    /// The `--if-locked` precondition.
     #[command(flatten)]
     pub locked: super::LockedArgs,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
 
-/// The conditions that `set`, `rm`, `mv` and `rename` have in common.
+/// The compare-and-swap preconditions shared by `set`, `rm`, `mv` and `rename`.
 #[derive(Debug, clap::Args)]
 pub struct UnchangedArgs {
-    /// Changes the bag node only if it is unchanged since this revision: N or INCARNATION/N
+    /// Compare-and-swap: writes only if the bag node is unchanged since this revision (N or INCARNATION/N)
     ///
-    /// A bag changes when a child is added, removed, moved or renamed, but not when a child gets another value;
-    /// --if-unchanged-since sees that too.
+    /// For this check, a bag is considered changed when a child is added, removed, moved or renamed, but not when a
+    /// child's value changes. To detect value changes too, use --if-unchanged-since.
     #[arg(long, value_name = "REV", value_parser = parse_revision)]
     pub if_rev: Option<RevisionFrom>,
-    /// Changes the bag node only if nothing at or below it has changed since this revision
+    /// Compare-and-swap: writes only if nothing at or below the bag node has changed since this revision
     ///
-    /// REV is N or INCARNATION/N, as `dhlrs get --json` prints it in `revision`. The bag node must exist.
+    /// REV is N or INCARNATION/N; see the `revision` field of `dhlrs get --json`. The bag node must exist.
     #[arg(long, value_name = "REV", value_parser = parse_revision)]
     pub if_unchanged_since: Option<RevisionFrom>,
 }
 
-/// The other conditions of a `set`. At most one condition is given.
+/// The other preconditions of `set`. They are mutually exclusive.
 #[derive(Debug, clap::Args)]
 #[group(multiple = false)]
 pub struct ConditionArgs {
@@ -116,16 +117,16 @@ pub struct ConditionArgs {
     pub keep_branch: bool,
 }
 
-/// The condition of a write.
+/// The precondition of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Condition {
-    /// The bag node is not there.
+    /// The bag node does not exist.
     Missing,
-    /// The bag node is there.
+    /// The bag node exists.
     Present,
-    /// It has not changed after this revision.
+    /// The bag node has not changed since this revision.
     Revision(RevisionFrom),
-    /// It has no children.
+    /// The bag node has no children.
     NoBranch,
 }
 
@@ -134,7 +135,7 @@ impl SetArgs {
         self.ttl.map(|ttl| Ttl::new(ttl, self.keep_alive))
     }
 
-    /// The condition that was given.
+    /// The precondition given on the command line, if any.
     #[must_use]
     pub fn condition(&self) -> Option<Condition> {
         let ConditionArgs {
@@ -155,22 +156,22 @@ impl SetArgs {
 pub struct RemoveArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; may end in ?attribute
     ///
-    /// With --where, it is a pattern. Each match is removed unless it has changed meanwhile.
+    /// With --where, the path is a pattern. Each matching record is removed, unless it has changed since it was selected.
     #[arg(value_name = "ADDRESS")]
     pub target: WatchTarget,
-    /// The matches of a pattern.
+    /// The options that select records for removal.
     #[command(flatten)]
     pub choice: super::ChoiceArgs,
-    /// With --where: prints the paths of the matches, and removes nothing
+    /// With --where: prints the matching paths without removing them
     #[arg(long, requires = "filters")]
     pub dry_run: bool,
-    /// The revision since which the bag node is unchanged.
+    /// The compare-and-swap preconditions.
     #[command(flatten)]
     pub unchanged: UnchangedArgs,
-    /// The condition on a lock.
+    /// The `--if-locked` precondition.
     #[command(flatten)]
     pub locked: super::LockedArgs,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -181,7 +182,7 @@ pub struct EditArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -192,16 +193,16 @@ pub struct MoveArgs {
     /// The bag node to move
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The full new address of the bag node, in the same store; LIST.#N is a place in a list
+    /// The full new address of the bag node, in the same store; LIST.#N moves it to index N of a list
     #[arg(value_name = "NEW-ADDRESS")]
     pub to: PathTarget,
-    /// Places the bag node: first, last, at:N, before:LABEL, after:LABEL
+    /// The new position among its siblings: first, last, at:N, before:LABEL, after:LABEL
     #[arg(long, value_name = "P", value_parser = parse_position)]
     pub position: Option<Position>,
-    /// The revision since which the bag node is unchanged.
+    /// The compare-and-swap preconditions.
     #[command(flatten)]
     pub unchanged: UnchangedArgs,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -212,13 +213,13 @@ pub struct RenameArgs {
     /// The bag node to rename
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The new label; it needs no escapes
+    /// The new label; special characters do not need escaping
     #[arg(value_name = "LABEL", value_parser = parse_label)]
     pub label: Label,
-    /// The revision since which the bag node is unchanged.
+    /// The compare-and-swap preconditions.
     #[command(flatten)]
     pub unchanged: UnchangedArgs,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -226,16 +227,16 @@ pub struct RenameArgs {
 /// Arguments of `transaction`.
 #[derive(Debug, clap::Args)]
 pub struct TransactionArgs {
-    /// The store, or the bag node at which the paths of the steps begin
+    /// The store or bag node to change; all paths read from stdin are relative to this address
     #[arg(value_name = "ADDRESS", default_value = "//main")]
     pub target: PathTarget,
-    /// Adds a note to the changes, which `dhlrs watch --json` shows
+    /// Records a reason with the changes; `dhlrs watch --json` shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
-    /// The condition on a lock.
+    /// The `--if-locked` precondition.
     #[command(flatten)]
     pub locked: super::LockedArgs,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
@@ -243,24 +244,25 @@ pub struct TransactionArgs {
 /// Arguments of `import`.
 #[derive(Debug, clap::Args)]
 pub struct ImportArgs {
-    /// The bag to import into; its content is merged with the file
+    /// The bag to import into; the file is merged into its existing content
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
     /// The file; - reads stdin
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// The form of the file; by default found by the end of its name, else by its first bytes
+    /// The file format; by default detected from the file extension or, failing that, from the first bytes
     #[arg(long, value_enum)]
     pub format: Option<ImportFormat>,
-    /// Labels records by this field or column, and XML elements by this attribute
+    /// Uses this field, column or XML attribute as the label of each record
     ///
-    /// If a record has no field of this name, FIELD is a path within the record: state.id. By default, records get the labels
-    /// 0, 1, 2 and so on.
+    /// If a record has no field with this name, FIELD is read as a path within the record, e.g. state.id. By default, records are
+    /// labelled 0, 1, 2 and so on.
     #[arg(long, value_name = "FIELD")]
     pub key: Option<String>,
-    /// Makes the bag equal to the file: removes the bag nodes that the file does not have
+    /// Replaces the bag's content: also removes bag nodes that are not in the file
     ///
-    /// Only the difference is written, in one revision if it fits a transaction. Otherwise a note says so first.
+    /// Only the differences are written. They are applied atomically if they fit in one transaction. If several
+    /// transactions are needed, the command prints a note before it writes.
     #[arg(long)]
     pub replace: bool,
     /// With --replace: writes only if nothing at or below ADDRESS has changed since this revision
@@ -269,52 +271,52 @@ pub struct ImportArgs {
     /// Writes only the bag nodes that are missing, and keeps existing values
     #[arg(long, conflicts_with_all = ["replace", "if_unchanged_since"])]
     pub if_missing: bool,
-    /// Prints the changes, and writes nothing: KIND PATH OLD -> NEW
+    /// Prints the planned changes without writing them: KIND PATH OLD -> NEW
     #[arg(long)]
     pub dry_run: bool,
-    /// Adds a note to the changes, which `dhlrs watch --json` shows
+    /// Records a reason with the changes; `dhlrs watch --json` shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
-    /// The types of the columns of a table: level=float,at=timestamp, or auto; by default text
+    /// The column types of a table, e.g. level=float,at=timestamp, or auto; by default text
     ///
-    /// With auto, a column is int, float, bool or timestamp if all its cells are. `auto,zip=text` makes an exception. An empty
-    /// cell of a column with a type is null.
+    /// With auto, a column becomes int, float, bool or timestamp if all its cells parse as that type. To override one column,
+    /// write e.g. `auto,zip=text`. An empty cell in a typed column becomes null.
     #[arg(long, value_name = "COLUMN=TYPE,…", conflicts_with = "typed")]
     pub types: Vec<ColumnTypes>,
     /// With --types: reads 1.250,5 as 1250.5
     #[arg(long, requires = "types")]
     pub decimal_comma: bool,
-    /// The column separator of a table: one character, or tab; by default found in the header
+    /// The column separator of a table: one character, or tab; by default detected from the header
     #[arg(long, value_name = "CHAR", value_parser = parse_delimiter)]
     pub delimiter: Option<u8>,
-    /// The line of a table that names its columns; the lines above it are left out
+    /// The line number of a table's header; the lines above it are skipped
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub header_line: Option<u64>,
-    /// The encoding of the file, such as windows-1252 or utf-16le
+    /// The encoding of the file, e.g. windows-1252 or utf-16le
     ///
-    /// By default, this is the encoding that the file itself names, else UTF-8.
+    /// The default is the encoding that the file declares, or UTF-8 if it declares none.
     #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     pub encoding: Option<TextEncoding>,
-    /// Keeps the YAML tags of other programs, such as !include and !secret, and follows none
+    /// Preserves application-specific YAML tags, such as !include and !secret, without evaluating them
     ///
-    /// A scalar becomes a text that begins with its tag: "!secret wifi". A list or a mapping becomes the only child of a bag,
+    /// A tagged scalar becomes a string that starts with the tag: "!secret wifi". A tagged list or mapping is wrapped in a bag,
     /// with the tag as its label.
     #[arg(long, conflicts_with = "typed")]
     pub keep_tags: bool,
-    /// Reads a file of `dhlrs export --typed`
+    /// Reads a file written by `dhlrs export --typed`
     #[arg(long, conflicts_with = "key")]
     pub typed: bool,
-    /// The connection.
+    /// The connection options.
     #[command(flatten)]
     pub client: ClientArgs,
 }
 
-/// The forms that `import` reads.
+/// The input formats of `import`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum ImportFormat {
     /// JSON
     Json,
-    /// JSON Lines: a record on each line
+    /// JSON Lines: one record per line
     #[value(alias = "ndjson")]
     Jsonl,
     /// YAML 1.2
@@ -324,9 +326,9 @@ pub enum ImportFormat {
     Toml,
     /// CSV with a header
     Csv,
-    /// Columns separated by tabs, with a header
+    /// Tab-separated values with a header
     Tsv,
-    /// XML; the root element is the bag
+    /// XML; the root element corresponds to the target bag
     Xml,
 }
 
@@ -354,7 +356,7 @@ pub(super) fn parse_encoding(text: &str) -> Result<TextEncoding, Failure> {
 fn parse_label(text: &str) -> Result<Label, Failure> {
     Label::new(text).map_err(|cause| {
         Failure::new(FailureKind::Usage, cause.to_string())
-            .hint("a label has 1 to 255 bytes and no control characters; longer text is a value")
+            .hint("a label must have 1 to 255 bytes and no control characters; store longer text as a value")
             .caused_by(cause)
     })
 }

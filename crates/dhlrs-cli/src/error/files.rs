@@ -18,7 +18,7 @@ impl From<FileError> for Failure {
     }
 }
 
-/// `None`: the cause of the error decides.
+/// Converts a file error to a `Failure` based on its kind. Returns `None` if the error's source must be examined too.
 fn of_kind(error: &FileError) -> Option<Failure> {
     let (kind, hint) = match error.kind() {
         Kind::TooLargeToCompare => (
@@ -27,83 +27,106 @@ fn of_kind(error: &FileError) -> Option<Failure> {
         ),
         Kind::Unfit => (
             BadInput,
-            "the root of a store is a bag, and a path has at most 64 steps and 1,024 bytes: import to another address",
+            "the root of a store must be a bag, and a path is limited to 64 steps and 1,024 bytes: import to another address",
         ),
         Kind::BagOverValue => (
             BadInput,
-            "--replace makes the store equal to the file; --replace --dry-run shows the places",
+            "--replace makes the store equal to the file; --replace --dry-run shows the differences",
         ),
         Kind::ImportOverruled => (
             Refused(RefusalKind::Invalid),
-            "a merge policy keeps another value there: see `dhlrs policy list`, and --dry-run for all such values",
+            "a merge policy keeps a different value at that path: see `dhlrs policy list`, and --dry-run for all such values",
         ),
         Kind::Contended => (
             Refused(RefusalKind::PreconditionFailed),
-            "others keep changing this bag; try again when they pause",
+            "other writers keep changing this bag; try again when they pause",
         ),
-        Kind::NothingReplaced => (BadInput, "correct the file there, then import it again"),
+        Kind::NothingReplaced => (
+            BadInput,
+            "correct the file at that position, then import it again",
+        ),
         Kind::TableTooLarge => (
             Usage,
             "export the bag whose children are the records, or use --format json",
         ),
         Kind::Missing => (
             Missing,
-            "`dhlrs ls ADDRESS` of the bag above shows what is there",
+            "run `dhlrs ls ADDRESS` on the parent bag to list its children",
         ),
-        Kind::NotATable => (Usage, "export the bag above it"),
+        Kind::NotATable => (Usage, "export the parent bag"),
         Kind::InvalidAnswer => (Bug, OTHER_VERSION_HINT),
-        Kind::IncompleteBackup => (File, "use another one"),
+        Kind::IncompleteBackup => (File, "use another backup"),
         Kind::NoDataDirectory => (
             File,
-            "name the directory of `dhlrs serve --data`, or one that `dhlrs backup` has made",
+            "specify the directory of `dhlrs serve --data`, or one that `dhlrs backup` has made",
         ),
         Kind::SeveralMembers => (
             File,
             &*format!(
-                "name one, such as {}",
+                "specify one member's directory, such as {}",
                 error.choices().first().map_or("", String::as_str)
             ),
         ),
-        Kind::NoStore => (Missing, &*format!("it has: {}", error.choices().join(", "))),
-        Kind::NoRevision => (Missing, "name that one, or another directory"),
+        Kind::NoStore => (
+            Missing,
+            &*format!("available stores: {}", error.choices().join(", ")),
+        ),
+        Kind::NoRevision => (
+            Missing,
+            "specify the nearest revision, or another directory",
+        ),
         Kind::NoTimes => (
             Missing,
-            "name a revision with --at; --dry-run shows its state",
+            "specify a revision with --at; --dry-run shows its state",
         ),
         Kind::HistoryGone => (
             Missing,
-            "use an older backup; `serve --keep-history 7d` keeps all states of a week",
+            "if the path and --at are right, use an older backup; `serve --keep-history 7d` keeps all states of a week",
+        ),
+        Kind::NoSuchState => (
+            Missing,
+            "the log reaches back to the empty store: check the path, or give --at a later time or a revision",
         ),
         Kind::NoIdentity => (
             Node(NodeErrorKind::Corrupt),
-            "a replicated store needs the key of its node in the file `identity` there",
+            "a replicated store needs the key of its node in the file `identity` of that directory",
         ),
         Kind::UnreadableLog => (
             Node(NodeErrorKind::Corrupt),
-            "use the version of the node, or a later one",
+            "use the same dhlrs version as the node, or a later version",
         ),
-        Kind::TargetInside => (File, "name a place outside it, best on another disk"),
-        Kind::TargetNotEmpty => (File, "name a new one, so that no earlier backup is spoilt"),
+        Kind::TargetInside => (
+            File,
+            "choose a directory outside the data directory, preferably on another disk",
+        ),
+        Kind::TargetNotEmpty => (
+            File,
+            "choose a new directory, so that no earlier backup is overwritten",
+        ),
         Kind::NoFormatFile => (
             Missing,
-            "name the directory that `dhlrs serve --data DIR` writes to",
+            "specify the directory that `dhlrs serve --data DIR` writes to",
         ),
-        Kind::FollowsOthers => (Usage, "restore the branch there"),
-        Kind::PathByPosition => (Usage, "name the branch by its labels"),
+        Kind::FollowsOthers => (Usage, "restore the branch in the source store"),
+        Kind::RulesWouldReact => (
+            Usage,
+            "restore at the node that runs the reactions (it must run this version), or accept the reactions with --react",
+        ),
+        Kind::PathByPosition => (Usage, "write the path of the branch with labels only"),
         Kind::MissingThen => (
             Missing,
             "without --at, the last state with this branch is restored",
         ),
         Kind::HeldByProcesses => (
             Usage,
-            "they write it again by themselves; name a branch with your data",
+            "the processes recreate this data automatically; specify a branch with your data",
         ),
-        Kind::Unrestorable => (BadInput, "restore its children one by one"),
+        Kind::Unrestorable => (BadInput, "restore the children of the branch one by one"),
         Kind::RestoreOverruled => (
             CheckFailed,
-            "a merge policy keeps another value there: `dhlrs rm` it, and restore again",
+            "a merge policy keeps a different value at that path: remove the value with `dhlrs rm`, and restore again",
         ),
-        Kind::Bug => (Bug, "this is a defect of dhlrs; please report it"),
+        Kind::Bug => (Bug, "this is a bug in dhlrs; please report it"),
         _ => return None,
     };
     Some(Failure::new(kind, error.to_string()).hint(hint))
@@ -129,29 +152,29 @@ fn of_cause(error: &FileError) -> Failure {
     );
     match error.kind() {
         Kind::ImportWrite(_) if failure.kind().exit() >= Exit::Unreachable => failure.hint(
-            "run the import again when the node is there: bag nodes that are already imported are merged, not duplicated",
+            "run the import again when the node is reachable: bag nodes that are already imported are merged, not duplicated",
         ),
         Kind::RestoreWrite { from, .. } if !is_final => failure.hint(format!(
-            "run it again with --at {}: it writes only the difference",
+            "run the command again with --at {}: it writes only the difference",
             from.number
         )),
         _ => failure,
     }
 }
 
-/// What is wrong with a file, and what to do about it.
+/// Converts a file format error to a `Failure` with a hint.
 pub(crate) fn import_failure(cause: &FormatError) -> Failure {
     let hint = match (cause.setting(), cause.kind()) {
         (Some(ReadSetting::Encoding), _) => {
-            "save the file in UTF-8, or name its encoding: --encoding windows-1252, utf-16le, shift_jis, …"
+            "save the file in UTF-8, or specify its encoding: --encoding windows-1252, utf-16le, shift_jis, …"
         }
         (Some(ReadSetting::Separator), _) => "set the column separator: --delimiter ';'",
         (Some(ReadSetting::HeaderLine), FormatErrorKind::MissingKey) => {
-            "if a title stands above the header, name the line of the header with --header-line N; else choose another --key"
+            "if there is a title above the header, specify the header's line with --header-line N; otherwise choose another --key"
         }
         (Some(ReadSetting::HeaderLine), _) => {
-            "correct the file there: a cell with a separator in it needs quotes. If another line names the columns, add \
-             --header-line N; if the columns have another separator, add --delimiter"
+            "correct the file at that position: a cell with a separator in it needs quotes. If another line names the \
+             columns, add --header-line N; if the columns have another separator, add --delimiter"
         }
         (_, kind) => hint_for(kind),
     };
@@ -162,26 +185,26 @@ pub(crate) fn import_failure(cause: &FormatError) -> Failure {
 
 fn hint_for(kind: FormatErrorKind) -> &'static str {
     match kind {
-        FormatErrorKind::Io => "can the file be read to its end?",
+        FormatErrorKind::Io => "check that the whole file is readable",
         FormatErrorKind::Syntax => {
-            "correct the file there; if it has another format, add --format json, jsonl, yaml, toml, csv, tsv or xml"
+            "correct the file at that position; if it has another format, add --format json, jsonl, yaml, toml, csv, tsv or xml"
         }
         FormatErrorKind::MissingKey | FormatErrorKind::DuplicateKey => {
             "choose a --key that each record of a list has, with a different value in each; without --key, the labels are 0, 1, 2, …"
         }
         FormatErrorKind::DuplicateLabel => {
-            "the labels of a bag are unique: rename one of the two, or remove it from the file"
+            "the labels of a bag must be unique: rename one of the two, or remove it from the file"
         }
         FormatErrorKind::BadNumber => {
             "write the number as a string, or {\"$dec\":\"…\"} with --typed"
         }
-        FormatErrorKind::BadValue => "correct the file there, or --types",
+        FormatErrorKind::BadValue => "correct the file at that position, or change --types",
         FormatErrorKind::BadShape => {
-            "--typed reads what `dhlrs export --typed` wrote; without it any JSON is read"
+            "--typed reads the output of `dhlrs export --typed`; omit --typed to read plain JSON"
         }
         FormatErrorKind::BadLabel => {
             "each column needs a name, and each node a label, of 1 to 255 bytes without control characters"
         }
-        _ => "correct the file there",
+        _ => "correct the file at that position",
     }
 }

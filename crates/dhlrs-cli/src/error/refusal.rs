@@ -8,11 +8,21 @@ use crate::error::{Exit, Failure, FailureKind};
 
 /// The hint for a write whose outcome is unknown.
 pub(crate) const OUTCOME_UNKNOWN_HINT: &str =
-    "the write may or may not have been applied: read the address before you repeat the write";
+    "the write may or may not have been applied: read the address before you retry the write";
 
-/// The hint for an answer that this program does not understand.
+/// The hint for a node's response that this program does not understand.
 pub(crate) const OTHER_VERSION_HINT: &str =
     "the node may have another version: compare `dhlrs status` with `dhlrs version`";
+
+/// Converts an error from `log` or from a read with `--at`. The hint suggests a longer timeout, because a plain retry would queue
+/// behind the read that timed out.
+pub(crate) fn history_failure(error: Error) -> Failure {
+    if error.refusal() != Some(RefusalKind::Timeout) {
+        return error.into();
+    }
+    Failure::from(error)
+        .hint("a node can need minutes to replay a long history: run the command again with --timeout 10m")
+}
 
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
@@ -62,7 +72,7 @@ impl From<NodeError> for Failure {
             _ if is_refused_by_broker(&error) => failure.hint(
                 "check --credentials FILE, --tls-ca FILE, and the rights and settings that docs/guides/transports.md lists for the broker",
             ),
-            // This side has refused the certificate, before any key was sent.
+            // This process rejected the server's TLS certificate before sending its own key.
             _ if is_of_certificate(&error) => {
                 failure.hint(
                     "trust the node's certificate authority with --tls-ca FILE, or replace its certificate; \
@@ -90,7 +100,7 @@ fn is_of_certificate(error: &NodeError) -> bool {
     error.kind() == NodeErrorKind::Denied && is_of_transport
 }
 
-/// The exit code of a node that does not start, or reaches no other node.
+/// Returns the exit code when a node cannot start or cannot reach any peer.
 pub(crate) const fn node_exit(kind: NodeErrorKind) -> Exit {
     match kind {
         NodeErrorKind::BadUrl
@@ -109,11 +119,11 @@ pub(crate) const fn node_exit(kind: NodeErrorKind) -> Exit {
 const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
     Some(match kind {
         NodeErrorKind::PortTaken => {
-            "listen elsewhere with --listen: at a port, 0 takes a free one; at a broker, choose another NAME"
+            "listen elsewhere with --listen: port 0 picks a free port; at a broker, choose another NAME"
         }
         NodeErrorKind::Listen => "choose an address of this machine with --listen URL",
         NodeErrorKind::BadUrl => {
-            "write ws://HOST:PORT, tcp://HOST:PORT, nats://HOST/REALM/NAME or rns://HOST:PORT/ADDRESS, and ?key=KEY if you know the key; --listen wants an address of this machine"
+            "write ws://HOST:PORT, tcp://HOST:PORT, nats://HOST/REALM/NAME or rns://HOST:PORT/ADDRESS, and ?key=KEY if you know the key; --listen needs an address of this machine"
         }
         NodeErrorKind::UnknownScheme => {
             "write a URL such as ws://127.0.0.1:7411, as in a node's first `ready` line; HTTP is served by `serve --http HOST:PORT`"
@@ -121,37 +131,36 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
         NodeErrorKind::NotLoopbackWithoutAllow => {
             "add --allow KEY for each node and user that may connect; `dhlrs key` prints the key of a user"
         }
-        NodeErrorKind::Transport => "look at --tls-cert, --tls-key and --tls-ca",
+        NodeErrorKind::Transport => "check --tls-cert, --tls-key and --tls-ca",
         NodeErrorKind::Locked => {
             "stop that process; `serve` can also use another directory with --data"
         }
         NodeErrorKind::NotWritable => {
-            "give this user the right to write there; `serve` can also use another directory with --data"
+            "give this user write permission for the directory; `serve` can also use another directory with --data"
         }
-        NodeErrorKind::DiskFull => "make room on that disk, then start again",
+        NodeErrorKind::DiskFull => "free some space on that disk, then start again",
         NodeErrorKind::VersionTooNew => {
             "start the node with the newer version of dhlrs that wrote the directory"
         }
         NodeErrorKind::Corrupt => {
-            "`dhlrs verify DIR` shows the damage. If a power cut has left an unreadable end of a log, \
-             `dhlrs verify --cut DIR` removes it. Otherwise, restore the directory from a backup, every file of it, and \
-             start with --restored"
+            "`dhlrs verify DIR` shows the damage. If a power cut has left an unreadable end of a log, `dhlrs verify \
+             --cut DIR` removes it. Otherwise, restore the whole directory from a backup, and start with --restored"
         }
         NodeErrorKind::Storage => {
-            "look at the disk and at that path; `serve` can also use another directory with --data"
+            "check the disk and that path; `serve` can also use another directory with --data"
         }
         NodeErrorKind::Identity => {
-            "the identity file is in the --data directory; if you remove it, the node makes a new key, which other nodes must allow"
+            "the identity file is in the --data directory; if you remove it, the node generates a new key, which other nodes must allow"
         }
-        NodeErrorKind::Config => "look at --store, --resolve, --forward, --publish and --consume",
+        NodeErrorKind::Config => "check --store, --resolve, --forward, --publish and --consume",
         NodeErrorKind::Access => {
-            "each line of --access FILE is `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`"
+            "each line of --access FILE must be `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`"
         }
         NodeErrorKind::Invitation => {
-            "`dhlrs invite` at the inviting node prints a new one, and `dhlrs access list` shows its keys"
+            "`dhlrs invite` at the inviting node prints a new invitation, and `dhlrs access list` shows the keys listed there"
         }
         NodeErrorKind::Unreachable => {
-            "is a node running there? Start one with `dhlrs serve`, or name another with --via URL"
+            "is a node running there? Start one with `dhlrs serve`, or specify another with --via URL"
         }
         NodeErrorKind::Denied => {
             "run `dhlrs access add` at that node, or start it with `dhlrs serve --allow KEY` for all stores; `dhlrs key` prints your key"
@@ -160,13 +169,13 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
             "compare the key in the URL with the key in the node's `ready` line"
         }
         NodeErrorKind::WrongProtocol => {
-            "check that the URL is that of a dhlrs node, which prints it in its `ready` line"
+            "check that the URL belongs to a dhlrs node; a node prints its URL in its `ready` line"
         }
         _ => return None,
     })
 }
 
-/// The exit code of a refusal whose outcome is known.
+/// Returns the exit code for a refusal of a request that is known not to have been applied.
 pub(crate) const fn exit(kind: RefusalKind) -> Exit {
     match kind {
         RefusalKind::Missing => Exit::Missing,
@@ -187,21 +196,26 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
             "check that the node is running and connected; `dhlrs status` lists the reachable nodes"
         }
         RefusalKind::NoStore => {
-            "`dhlrs store add NAME` or `dhlrs serve --store NAME` makes a store"
+            "`dhlrs store add NAME` or `dhlrs serve --store NAME` creates a store"
+        }
+        RefusalKind::Timeout | RefusalKind::Unavailable
+            if message.contains("`dhlrs control adopt") =>
+        {
+            "waiting does not help: let the replicas connect, then run `dhlrs control adopt '//STORE'`"
         }
         RefusalKind::Timeout => "try again, or wait longer with --timeout",
         RefusalKind::Denied => {
-            "at that node, `dhlrs access list` shows the rights of each key, and `dhlrs access add` gives more; without --access, start it with --allow KEY"
+            "at that node, `dhlrs access list` shows the rights of each key, and `dhlrs access add` adds rights; without --access, start the node with --allow KEY"
         }
         RefusalKind::TooLarge => {
-            "send less at once: a value has at most 256 KiB, and `dhlrs serve --blob-max` sets the limit for an attachment"
+            "send less at once: a value is limited to 256 KiB, and `dhlrs serve --blob-max` sets the limit for an attachment"
         }
-        RefusalKind::PreconditionFailed => "read it again, then decide",
-        RefusalKind::Missing => "`dhlrs ls` shows what is there",
-        RefusalKind::Exists => "remove what is there, or choose another path",
+        RefusalKind::PreconditionFailed => "read the current value, then decide whether to retry",
+        RefusalKind::Missing => "`dhlrs ls` lists the existing bag nodes",
+        RefusalKind::Exists => "remove the existing bag node, or choose another path",
         RefusalKind::Cycle => "a bag cannot be moved into itself",
         RefusalKind::ThroughScalar => "--overwrite turns the value above ADDRESS into a bag",
-        RefusalKind::BadPosition => "`dhlrs ls` shows the labels that are there",
+        RefusalKind::BadPosition => "`dhlrs ls` lists the existing labels",
         RefusalKind::ResolverGuard => {
             "a resolver computes this value: write to the address that it reads, or remove the resolver"
         }
@@ -216,39 +230,39 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
         }
         RefusalKind::SnapshotExpired => "read again",
         RefusalKind::Compacted { .. } => {
-            "begin with the oldest revision that the store keeps, or leave out --from; with --at, name a later time"
+            "begin with the oldest revision that the store keeps, or leave out --from; with --at, specify a later time, or ask a node with --keep-history"
         }
-        RefusalKind::Invalid => "correct the request; `dhlrs COMMAND --help` shows its form",
+        RefusalKind::Invalid => "correct the request; `dhlrs COMMAND --help` shows the syntax",
         RefusalKind::HopLimit | RefusalKind::Loop => {
-            "check --connect and --forward of the nodes on the way: they form a loop"
+            "check --connect and --forward of the nodes along the route: they form a loop"
         }
         RefusalKind::StoreFull => {
             "`dhlrs status` lists the problem. For a replicated store, start the node with a larger --authors-max, or write at a \
              node that has written to it before"
         }
         RefusalKind::NoBlob => {
-            "connect this node to one that has the file (`dhlrs serve --connect URL`), or fetch it later, at a node that is \
-             connected to one; `dhlrs status` shows the reachable nodes"
+            "connect this node to a node that has the file (`dhlrs serve --connect URL`), or fetch it later, at a node that \
+             is connected to such a node; `dhlrs status` shows the reachable nodes"
         }
         RefusalKind::BlobsFull => {
             "`dhlrs attachments prune '//STORE' --dry-run` lists the unused files; or start the node with a larger --blob-quota"
         }
         RefusalKind::NotGranted if cause == Some(RefusalCause::ReadOnlyCopy) => {
-            "write at the node that has invited this one, or run `dhlrs access add NAME write STORE` there"
+            "write at the node that invited this node, or run `dhlrs access add NAME write STORE` there"
         }
         RefusalKind::NotGranted => {
             "`dhlrs control show '//STORE'` lists the grants; the node with the root key can grant more"
         }
-        RefusalKind::ClockAhead { .. } => "set this machine's clock right, or wait",
+        RefusalKind::ClockAhead { .. } => "correct this machine's clock, or wait",
         RefusalKind::Unsupported if cause == Some(RefusalCause::CannotDecode) => {
-            "that node has an older version of dhlrs: restart it with this one, on the same data directory"
+            "that node has an older version of dhlrs: restart it with this version, on the same data directory"
         }
         RefusalKind::Unsupported if cause == Some(RefusalCause::NoRoot) => {
             "no grant is needed here. For a store with grants, run `dhlrs key --identity root.key`, then \
              `dhlrs serve --data DIR --root-key root.key --store NEW=replicated`"
         }
         RefusalKind::Unsupported => {
-            "only replicated stores support this: `dhlrs export` the store, and import it into a new one of \
+            "only replicated stores support this: `dhlrs export` the store, and import it into a new store created with \
              `--store NAME=replicated`. If it is replicated already, a node has an older version of dhlrs: update that node"
         }
         _ => return None,
@@ -258,12 +272,12 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
 pub(crate) fn unexpected_reply() -> Failure {
     Failure::new(
         FailureKind::Bug,
-        "the answer of the node does not fit the request",
+        "the answer of the node does not match the request",
     )
     .hint(OTHER_VERSION_HINT)
 }
 
-/// Whether a URL names a broker, whichever features this build has.
+/// Whether the URL has a broker scheme, regardless of the features enabled in this build.
 pub(crate) fn is_broker(url: &TransportUrl) -> bool {
     let scheme = url.scheme();
     ["nats", "redis", "kafka"].contains(&scheme.strip_suffix("+tls").unwrap_or(scheme))
@@ -272,3 +286,16 @@ pub(crate) fn is_broker(url: &TransportUrl) -> bool {
 /// The hint for a label with a special character that is not escaped.
 pub(crate) const ESCAPE_HINT: &str =
     "write \\ before a dot, slash, # or other special character that belongs to a label";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_timeout_of_a_history_asks_for_minutes() {
+        for (kind, asks) in [(RefusalKind::Timeout, true), (RefusalKind::Denied, false)] {
+            let failure = history_failure(Refusal::new(kind, "").into());
+            assert_eq!(failure.hint_text().unwrap().contains("--timeout 10m"), asks);
+        }
+    }
+}

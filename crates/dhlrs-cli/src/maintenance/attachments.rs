@@ -1,4 +1,4 @@
-//! `attachments`: lists the files that a replica lacks, or deletes unused ones.
+//! `attachments`: lists the attached files that a replica lacks, or deletes unreferenced files.
 
 use dhlrs::BlobId;
 use serde_json::json;

@@ -11,7 +11,7 @@ use crate::maintenance::verify::SPOOL_HINT;
 use crate::output::Output;
 use crate::output::notes::remark;
 use crate::output::progress::{follow_bytes, progress_bar};
-use crate::render::counted;
+use crate::render::{counted, word};
 
 const NAMES_SHOWN_MAX: usize = 8;
 
@@ -28,6 +28,9 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         revisions,
         damaged_attachments,
         damaged_spool_files,
+        missing_attachments,
+        unsearched,
+        has_access_file,
         mut left_out,
         ..
     } = report.map_err(|cause| not_made(cause, target))?;
@@ -35,8 +38,21 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         .into_iter()
         .map(|(store, revision)| (store, revision.number.into()))
         .collect();
+    let missing = Vec::from_iter(
+        missing_attachments
+            .iter()
+            .flat_map(|(store, paths)| paths.iter().map(move |path| format!("//{store}/{path}"))),
+    );
     if json {
-        out.line(&json!({ "backup": target.to_string_lossy(), "stores": stores, "bytes": bytes, "revisions": revisions }).to_string())?;
+        let object = json!({
+            "backup": target.to_string_lossy(),
+            "stores": stores,
+            "bytes": bytes,
+            "revisions": revisions,
+            "access_file": has_access_file,
+            "missing_attachments": missing,
+        });
+        out.line(&object.to_string())?;
     } else {
         out.line(&format!(
             "{} and {} copied to {}",
@@ -48,6 +64,7 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
             out.line(&format!("{store} up to revision {revision}"))
         })?;
     }
+    remark_missing(&missing, &unsearched, json);
     if !left_out.is_empty() {
         left_out.truncate(NAMES_SHOWN_MAX);
         let message = format!(
@@ -60,7 +77,7 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         true => (
             damaged_attachments,
             "damaged attachment",
-            "the rest of it is whole; attach these files again",
+            "the rest of the backup is intact; attach these files again",
         ),
         false => (damaged_spool_files, "damaged spool file", SPOOL_HINT),
     };
@@ -78,22 +95,51 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
     .hint(hint))
 }
 
+fn remark_missing(addresses: &[String], unsearched: &[FileError], json: bool) {
+    if !addresses.is_empty() {
+        let shown = Vec::from_iter(
+            addresses
+                .iter()
+                .take(NAMES_SHOWN_MAX)
+                .map(|address| word(address)),
+        );
+        let more = if addresses.len() > shown.len() {
+            ", and others that --json lists"
+        } else {
+            ""
+        };
+        let message = format!(
+            "the node and its backup lack {}: {}{more}",
+            counted(addresses.len() as u64, "attachment"),
+            shown.join(", ")
+        );
+        let hint =
+            "a replica fetches all files after `dhlrs store add NAME=replicated,attachments=all`";
+        remark("attachments_missing", &message, hint, json);
+    }
+    for cause in unsearched {
+        let message = format!("the backup may lack attachments: {cause}");
+        let hint = "`dhlrs attachments missing STORE` asks the running node";
+        remark("attachments_unknown", &message, hint, json);
+    }
+}
+
 fn not_made(cause: FileError, target: &Path) -> Failure {
     let FileErrorKind::Copy(kind) = cause.kind() else {
         return cause.into();
     };
     let remedy = match kind {
-        StorageErrorKind::Full => "choose a disk with more room",
+        StorageErrorKind::Full => "choose a disk with more free space",
         StorageErrorKind::Denied => {
             "run it as the owner of the data directory, with a target that this user may write"
         }
         StorageErrorKind::Corrupt { .. } => {
-            "the original may be damaged too: save the store with `dhlrs export --typed` before its node stops"
+            "the source may be damaged too: save the store with `dhlrs export --typed` before its node stops"
         }
         StorageErrorKind::Missing => {
-            "put the missing files back, or delete the folder of a store that you do not need"
+            "put the missing files back, or delete the directory of a store that you do not need"
         }
-        _ => "run it again",
+        _ => "run the command again",
     };
     Failure::from(cause).hint(format!(
         "there is no backup: delete what is left in {}; {remedy}",

@@ -1,4 +1,4 @@
-//! `bag --json-lines`: requests in, replies out, one a line, until the input ends.
+//! `bag --json-lines`: reads one request per line and prints one response per line, until the input ends.
 
 use std::io::{self, BufRead, Read};
 
@@ -7,7 +7,7 @@ use dhlrs_bag_lines::{LINE_BYTES_MAX, Session};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 
-/// Answers standard input. Each reply is out before the next request is read.
+/// Serves requests from standard input. Each response is flushed before the next request is read.
 pub(crate) fn answer_lines(out: &mut Output) -> Result<Exit, Failure> {
     let mut input = io::stdin().lock();
     let mut session = Session::new();
@@ -21,8 +21,8 @@ pub(crate) fn answer_lines(out: &mut Output) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-// One byte beyond the longest line is kept of a longer one, so that it is refused; the rest is
-// passed over.
+// Reads one line. Of an overlong line, keeps one byte more than the limit, so that the length check still rejects it,
+// and discards the rest.
 fn read_line(input: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     line.clear();
     let limit = LINE_BYTES_MAX as u64 + 1;
@@ -38,7 +38,7 @@ fn read_line(input: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
 
 fn unreadable(cause: io::Error) -> Failure {
     Failure::new(FailureKind::File, format!("stdin cannot be read: {cause}"))
-        .hint("give it a file or a pipe")
+        .hint("redirect stdin from a file or a pipe")
         .caused_by(cause)
 }
 

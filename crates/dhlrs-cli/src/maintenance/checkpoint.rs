@@ -1,4 +1,4 @@
-//! `checkpoint`.
+//! `checkpoint`: asks a store to write a snapshot now.
 
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_wire::RefusalKind;
@@ -20,11 +20,11 @@ pub(crate) async fn checkpoint(
     let written = store.checkpoint().timeout(client.timeout()).await;
     written.map_err(|cause| match cause.refusal() {
         Some(RefusalKind::Overloaded) => {
-            Failure::from(cause).hint("the node writes the next checkpoint by itself")
+            Failure::from(cause).hint("the node writes the next checkpoint automatically")
         }
         _ => Failure::from(cause),
     })?;
-    // The checkpoint is written, so a status that fails is no failure of the command.
+    // The checkpoint is already written, so a failed status request does not fail the command.
     let status = status_of(client, store.address().node().clone()).await;
     let mut stores = status.into_iter().flat_map(|status| status.stores);
     let own = stores.find(|own| own.name == store.address().store().as_str());
@@ -33,7 +33,7 @@ pub(crate) async fn checkpoint(
             "the next start still reads the log from revision {} on, so that watches can resume there",
             own.oldest
         );
-        let hint = "a start begins at this checkpoint once about 100,000 further changes have replaced those";
+        let hint = "a restart will use this checkpoint once about 100,000 further changes have replaced the changes kept for watches";
         remark("checkpoint_waits", &message, hint, json);
     }
     if json {

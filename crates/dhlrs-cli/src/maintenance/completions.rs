@@ -1,4 +1,4 @@
-//! `completions`: the script with which a shell completes commands, options and paths.
+//! `completions`: generates shell completion scripts for commands, options and paths.
 
 use clap::{Command, CommandFactory, ValueHint};
 use clap_complete::Shell;
@@ -15,7 +15,8 @@ pub(crate) fn completions(shell: Shell, out: &mut Output) -> Result<Exit, Failur
     Ok(Exit::Done)
 }
 
-/// With `AnyPath`, the script for Bash splits names at spaces and does not go into folders. `FilePath` offers folders too.
+/// Replaces clap's `AnyPath` hint with `FilePath`, which also completes directories. With `AnyPath`, Bash splits names
+/// at spaces and does not descend into directories.
 fn with_paths_as_files(command: Command) -> Command {
     command
         .mut_args(|arg| match arg.get_value_hint() {

@@ -14,7 +14,7 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::remark;
 
-/// The pause between two questions to a member that drains.
+/// The polling interval while a member drains.
 const POLL_TIME: Duration = Duration::from_millis(100);
 const COLUMNS: [&str; 6] = ["name", "address", "role", "state", "version", "lag"];
 
@@ -47,7 +47,7 @@ pub(crate) async fn ask(
     Ok(Exit::Done)
 }
 
-/// The members of the cluster's own store, each with its lags in all shards together.
+/// Returns the members of the cluster's main store. Each member's lag is summed over all shards.
 fn roster(report: &NodeReport) -> Result<Vec<RosterRow>, Failure> {
     let node = &report.status.node;
     let mut shards = report
@@ -61,12 +61,12 @@ fn roster(report: &NodeReport) -> Result<Vec<RosterRow>, Failure> {
         )
     };
     let Some(mut roster) = shards.next().map(|first| first.roster.clone()) else {
-        return Err(refuse("is no member of a cluster")
-            .hint("name a member with --via; the usual one is ws://127.0.0.1:7421"));
+        return Err(refuse("is not a member of a cluster")
+            .hint("specify a member with --via; the usual one is ws://127.0.0.1:7421"));
     };
     if roster.is_empty() {
         return Err(refuse("is too old to list the members")
-            .hint("upgrade it, or name another member with --via"));
+            .hint("upgrade it, or specify another member with --via"));
     }
     for further in shards.flat_map(|shard| &shard.roster) {
         if let Some(row) = roster.iter_mut().find(|row| row.id == further.id) {
@@ -136,9 +136,12 @@ fn find<'a>(roster: &'a [RosterRow], text: &str) -> Result<&'a NodeName, Failure
                 name: Some(name), ..
             },
         ] => return Ok(name),
-        [_] => (FailureKind::Refused(RefusalKind::NoRoute), "is away"),
-        [] => (FailureKind::Refused(RefusalKind::Missing), "is no member"),
-        _ => (FailureKind::Usage, "names several members"),
+        [_] => (FailureKind::Refused(RefusalKind::NoRoute), "is unreachable"),
+        [] => (
+            FailureKind::Refused(RefusalKind::Missing),
+            "is not a member",
+        ),
+        _ => (FailureKind::Usage, "matches several members"),
     };
     Err(Failure::new(kind, format!("{text} {why}"))
         .hint("`dhlrs cluster members` lists their names"))
@@ -161,8 +164,9 @@ async fn set_draining(
             .map_err(|cause| match cause.refusal() {
                 Some(RefusalKind::Unsupported) => Failure::from(cause)
                     .hint("stop members of that version one at a time, with SIGTERM"),
-                Some(RefusalKind::NoRoute) => Failure::from(cause)
-                    .hint("a member that is away needs no drain: a new one takes its vote"),
+                Some(RefusalKind::NoRoute) => Failure::from(cause).hint(
+                    "a member that is unreachable needs no drain: a new member takes over its vote",
+                ),
                 _ => cause.into(),
             })?;
     }
@@ -184,26 +188,24 @@ async fn await_drained(client: &Client, member: &NodeName, json: bool) -> Result
             .find(|state| *state != Some(DrainState::Drained))
         {
             Some(Some(DrainState::Needed)) => {
-                "the others have no majority without it: start another member, or undo the drain of one"
+                "the other members have no quorum without it: start another member, or undo the drain of another member"
             }
-            Some(Some(DrainState::HandingOver)) => {
-                "the member that is to take its place is not ready"
-            }
+            Some(Some(DrainState::HandingOver)) => "its replacement is not ready",
             Some(_) if shards().any(|shard| shard.leader.is_none()) => "it knows no leader",
             Some(_) => "no leader of this version has confirmed the drain",
-            None if shards().next().is_none() => "it has started again",
+            None if shards().next().is_none() => "it has restarted",
             None => {
-                // Just after it has handed the lead over, a member still lists itself as the leader.
+                // Just after transferring leadership, a member still lists itself as the leader.
                 let keeps_vote = |row: &RosterRow| {
                     row.name.as_ref() == Some(member)
                         && matches!(row.role, MemberRole::Voter | MemberRole::Leader)
                 };
                 if shards().flat_map(|shard| &shard.roster).any(keeps_vote) {
-                    let message = "no member could take its vote, so the cluster has one voter less while it is away";
+                    let message = "no member could take its vote, so the cluster has one voter fewer while it is unreachable";
                     remark(
                         "vote_kept",
                         message,
-                        "start it again, or a new member, before you stop the next one",
+                        "restart this member, or start a new one, before you stop the next member",
                         json,
                     );
                 }
@@ -216,8 +218,9 @@ async fn await_drained(client: &Client, member: &NodeName, json: bool) -> Result
                 client.timeout()
             );
             return Err(
-                Failure::new(FailureKind::Refused(RefusalKind::Timeout), message)
-                    .hint("it goes on draining: repeat the command to wait, or add --undo"),
+                Failure::new(FailureKind::Refused(RefusalKind::Timeout), message).hint(
+                    "the member is still draining: repeat the command to wait, or add --undo",
+                ),
             );
         }
     }

@@ -1,4 +1,4 @@
-//! `cluster recover`.
+//! `cluster recover`: rebuilds a cluster from one member's data.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ pub(crate) fn recover(dir: &Path, json: bool, out: &mut Output) -> Result<Exit, 
         remark(
             "disk_rolled_back",
             "the disk of this member was rolled back, and lacks acknowledged writes",
-            "if another member has survived, it may have more of them: recover that one instead",
+            "if another member has survived, it may have more of the writes: recover that member instead",
             json,
         );
     }

@@ -1,8 +1,10 @@
-//! `verify`: every byte of a data directory is read, and nothing is changed but a tail that is to be cut.
+//! `verify`: checks every byte of a data directory. It changes nothing, except that `--cut` truncates an unreadable log tail.
 
 use std::path::Path;
 
-use dhlrs::files::{LooseTail, Repair, StorageError, StorageErrorKind, VerifiedStore, Verify};
+use dhlrs::files::{
+    IncompleteFile, LooseTail, Repair, StorageError, StorageErrorKind, VerifiedStore, Verify,
+};
 use serde_json::{Value, json};
 
 use crate::command::VerifyArgs;
@@ -11,8 +13,8 @@ use crate::output::Output;
 use crate::output::progress::{follow_bytes, progress_bar};
 use crate::render::counted;
 
-pub(super) const SPOOL_HINT: &str = "the trees are whole, but a forward or a publication loses the changes in these files. \
-    When `dhlrs status` shows its gap, run `dhlrs forward repair`";
+pub(super) const SPOOL_HINT: &str = "the trees are intact, but a forward or a publication cannot deliver the changes in these \
+    files. When `dhlrs status` reports a gap, run `dhlrs forward repair`";
 
 pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     let bar = progress_bar(Some(0));
@@ -22,7 +24,8 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
     }
     let report = verify.run_with(|store| {
         let text = match json {
-            // The store comes again when its tail is cut, and has one object.
+            // The store is reported again after its log is truncated. Skip this first report, to print only one JSON
+            // object per store.
             true if args.cut && has_tail(store) => return Ok(()),
             true => verified_json(store).to_string(),
             false => verified_text(store),
@@ -30,7 +33,12 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
         bar.suspend(|| out.line(&text).and_then(|()| out.flush()))
     });
     bar.finish_and_clear();
-    let stores = report?.stores;
+    let report = report?;
+    for file in &report.incomplete {
+        out.line(&incomplete_line(file, json))?;
+    }
+    out.flush()?;
+    let stores = report.stores;
     let damaged = stores
         .iter()
         .filter(|store| !store.log().damaged.is_empty())
@@ -44,6 +52,16 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
     if stores.is_empty() && !json {
         out.line("there are no stores")?;
     }
+    if !report.incomplete.is_empty()
+        && (damaged > 0 || report.incomplete.len() > bad_blobs + bad_spool_files)
+    {
+        let files = counted(report.incomplete.len() as u64, "file");
+        return Err(Failure::new(
+            FailureKind::CheckFailed,
+            format!("the backup is incomplete: {files} missing or truncated"),
+        )
+        .hint("copy the backup again from its source, or use another one"));
+    }
     match (damaged, bad_blobs) {
         (0, _) if bad_spool_files > 0 => Err(Failure::new(
             FailureKind::CheckFailed,
@@ -56,16 +74,16 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
             format!("damaged: {}", counted(bad_blobs as u64, "blob")),
         )
         .hint(
-            "the stores are in order. The next `dhlrs fetch` gets a whole copy from a node that has one; if none has, \
-             attach the file again",
+            "the stores are intact. The next `dhlrs fetch` gets an intact copy from a node that has one; if no node \
+             has one, attach the file again",
         )),
         _ if tails == damaged => Err(Failure::new(
             FailureKind::CheckFailed,
             format!("damaged: the end of {damaged} of {}", counted(stores.len() as u64, "store")),
         )
         .hint(format!(
-            "after a power cut, `dhlrs verify --cut {}` removes this end, and keeps its bytes in a file. Without a power \
-             cut, it is damage, and the last acknowledged write may be in it: check the disk and your backups",
+            "after a power cut, `dhlrs verify --cut {}` removes the damaged end of the log, and keeps its bytes in a file. If \
+             there was no power cut, the damaged part may contain the last acknowledged write: check the disk and your backups",
             args.dir.display()
         ))),
         _ => Err(Failure::new(
@@ -74,6 +92,15 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
         )
         .hint("keep a copy of the directory. A replicated store repairs itself when its node starts, from its intact \
                events and from other nodes; replace an owned store by a backup, and start with --restored")),
+    }
+}
+
+fn incomplete_line(file: &IncompleteFile, json: bool) -> String {
+    let path = file.path.display().to_string();
+    match (json, file.bytes) {
+        (true, bytes) => json!({ "ok": false, "file": path, "bytes": bytes }).to_string(),
+        (false, None) => format!("{path}\tMISSING"),
+        (false, Some(bytes)) => format!("{path}\tTRUNCATED\tto {}", counted(bytes, "byte")),
     }
 }
 
@@ -88,7 +115,7 @@ fn damage(store: &VerifiedStore) -> impl Iterator<Item = &StorageError> + Clone 
 }
 
 fn has_tail(store: &VerifiedStore) -> bool {
-    store.found.loose_tail.is_some() && store.cut.is_none()
+    store.found.loose_tail.is_some() && store.cut.is_none() && !store.is_incomplete
 }
 
 fn verified_text(store: &VerifiedStore) -> String {
@@ -125,7 +152,7 @@ fn store_text(verified: &VerifiedStore) -> String {
     let found = verified.log();
     let count = |count: usize, one: &str| counted(count as u64, one);
     let damaged = damage(verified);
-    let state = match damaged.clone().next().is_none() {
+    let state = match damaged.clone().next().is_none() && !verified.is_incomplete {
         true => "in order",
         false => "DAMAGED",
     };
@@ -154,7 +181,8 @@ fn store_text(verified: &VerifiedStore) -> String {
     for error in damaged {
         text.push_str(&format!("\n{store}\tdamage\t{error}"));
     }
-    for repair in &found.repairs {
+    // Do not list repairs for an incomplete backup: its partly copied log would be misreported as an unfinished write.
+    for repair in found.repairs.iter().filter(|_| !verified.is_incomplete) {
         let told = match repair {
             Repair::TornTail {
                 path,
@@ -227,7 +255,7 @@ fn store_json(verified: &VerifiedStore) -> Value {
     });
     json!({
         "store": store,
-        "ok": damage(verified).next().is_none(),
+        "ok": damage(verified).next().is_none() && !verified.is_incomplete,
         "segments": found.segments,
         "checkpoints": found.checkpoints,
         "bytes": found.bytes,

@@ -1,4 +1,4 @@
-//! `version`: which build this is.
+//! `version`: prints the version of this build.
 
 use dhlrs_wire::LEVEL;
 use serde_json::json;
@@ -8,7 +8,7 @@ use crate::output::Output;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The commit that was checked out for this build. `None`: it is not known.
+/// Returns the Git commit that this build was made from, or `None` if it is unknown.
 pub(crate) fn commit() -> Option<&'static str> {
     Some(env!("DHLRS_BUILT_COMMIT")).filter(|digits| !digits.is_empty())
 }

@@ -9,7 +9,7 @@ use crate::output::terminal;
 
 /// Prints a failure to standard error.
 pub(crate) fn tell(failure: &Failure, json: bool) {
-    // The program that reads our output has closed it on purpose.
+    // Print no error: the program that reads our output, such as `head`, has closed the pipe on purpose.
     if failure.kind() == FailureKind::OutputClosed {
         return;
     }
@@ -23,12 +23,11 @@ pub(crate) fn tell(failure: &Failure, json: bool) {
 
 /// Prints lines to standard error.
 pub(crate) fn note(text: &str) {
-    // If this fails, there is no other place for the message.
+    // If writing to standard error fails, there is nowhere left to report the failure.
     let _ = terminal::stderr().write_all(format!("{text}\n").as_bytes());
 }
 
-/// Prints a note about a command that continues: one line on standard error, or
-/// `{"note":{"kind","message","hint"}}`.
+/// Prints a non-fatal note to standard error, as one line of text or as `{"note":{"kind","message","hint"}}`.
 pub(crate) fn remark(kind: &str, message: &str, hint: &str, json: bool) {
     note(&match json {
         true => json!({ "note": { "kind": kind, "message": message, "hint": hint } }).to_string(),

@@ -1,10 +1,11 @@
-//! How far a long command has come, for whoever looks at a terminal.
+//! Progress bars for long-running commands.
 
 use std::io::{self, IsTerminal};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 
-/// A bar of so many bytes, or a spinner where nobody knows how many; nothing beside a terminal.
+/// Creates a progress bar with a total of `bytes`, or a spinner if the total is unknown. Hidden unless standard error
+/// is a terminal.
 pub(crate) fn progress_bar(bytes: Option<u64>) -> ProgressBar {
     if !io::stderr().is_terminal() {
         return ProgressBar::hidden();
@@ -20,7 +21,8 @@ pub(crate) fn progress_bar(bytes: Option<u64>) -> ProgressBar {
     }
 }
 
-/// A bar of a count that is not known yet, with a message; nothing beside a terminal. It is cleared when it is dropped.
+/// Creates a progress bar with a message. The caller sets the total later. The bar is hidden unless standard error is a
+/// terminal, and cleared on drop.
 pub(crate) fn count_bar() -> ProgressBar {
     let bar = progress_bar(Some(0)).with_finish(ProgressFinish::AndClear);
     match ProgressStyle::with_template("{bar:40} {pos}/{len} {wide_msg}") {
@@ -29,7 +31,7 @@ pub(crate) fn count_bar() -> ProgressBar {
     }
 }
 
-/// The callback by which a call of the library moves a bar.
+/// Returns a callback that updates `bar`, for library calls that report progress.
 pub(crate) fn follow_bytes(bar: &ProgressBar) -> impl FnMut(u64, Option<u64>) + use<> {
     let bar = bar.clone();
     move |bytes, total| {

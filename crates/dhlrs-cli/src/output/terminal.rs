@@ -1,4 +1,4 @@
-//! What a terminal gets: text of users and other nodes is shown there and never obeyed.
+//! Escapes control characters, so that untrusted text cannot inject terminal commands.
 
 use std::{
     env,
@@ -6,27 +6,27 @@ use std::{
     str,
 };
 
-/// Writes text on, and spells out the characters that would be obeyed.
+/// A writer that escapes the characters a terminal would interpret.
 ///
-/// All output of the program goes through one of these, but for progress bars, which show no text of others.
+/// All output goes through this type, except for progress bars, which contain no untrusted text.
 #[derive(Debug)]
 pub(crate) struct Shown<W> {
     out: W,
     escapes: Escapes,
-    /// Invariant: the beginning of one character, at most 3 bytes.
+    /// The incomplete UTF-8 sequence left over from the previous write: at most 3 bytes.
     begun: Vec<u8>,
 }
 
-/// Which characters are spelled out.
+/// The set of characters to escape.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Escapes {
-    /// None: whoever reads a file or a pipe gets the bytes as they are.
+    /// No escaping: files and pipes receive the raw bytes.
     Nothing,
-    /// C0 without tab and line end, DEL, and C1.
+    /// C0 controls (except tab and newline), DEL, and C1 controls.
     Controls,
-    /// The same, and what changes the direction of text: bidirectional embeddings, overrides and isolates.
+    /// Control characters, plus bidirectional embeddings, overrides and isolates.
     ControlsAndDirections,
-    /// The same without ESC, for text that has colours of our own, and whose other ESCs are spelled out already.
+    /// Like `ControlsAndDirections`, but lets ESC through. For coloured log lines, in which untrusted ESCs are already escaped.
     AllButColours,
 }
 
@@ -44,7 +44,7 @@ impl Escapes {
 }
 
 impl<W: Write> Shown<W> {
-    /// Writes to `out`.
+    /// Creates a writer that escapes the characters in `escapes` and writes the result to `out`.
     pub(crate) const fn new(out: W, escapes: Escapes) -> Self {
         Self {
             out,
@@ -61,7 +61,7 @@ impl<W: Write> Shown<W> {
         {
             self.out
                 .write_all(text.get(plain..at).unwrap_or_default().as_bytes())?;
-            // As JSON spells them, so that JSON stays JSON.
+            // Use JSON's escape syntax, so that JSON output stays valid.
             write!(self.out, "\\u{:04x}", u32::from(c))?;
             plain = at + c.len_utf8();
         }
@@ -75,7 +75,7 @@ impl<W: Write> Write for Shown<W> {
         if self.escapes == Escapes::Nothing {
             return self.out.write(bytes);
         }
-        // A buffer above may have cut a character in two.
+        // An upstream buffer may have split a UTF-8 sequence.
         let mut whole = std::mem::take(&mut self.begun);
         whole.extend_from_slice(bytes);
         for chunk in whole.utf8_chunks() {
@@ -96,7 +96,7 @@ impl<W: Write> Write for Shown<W> {
     }
 }
 
-/// Standard output.
+/// Returns a writer for standard output that escapes control characters on a terminal.
 pub(crate) fn stdout() -> Shown<io::Stdout> {
     let out = io::stdout();
     let escapes = match out.is_terminal() {
@@ -106,7 +106,8 @@ pub(crate) fn stdout() -> Shown<io::Stdout> {
     Shown::new(out, escapes)
 }
 
-/// Standard error, whose messages are for people wherever they go.
+/// Returns a writer for standard error. Control characters are escaped even if the stream is redirected, because error
+/// messages are meant for people.
 pub(crate) fn stderr() -> Shown<io::Stderr> {
     let out = io::stderr();
     let escapes = match out.is_terminal() {
@@ -116,7 +117,7 @@ pub(crate) fn stderr() -> Shown<io::Stderr> {
     Shown::new(out, escapes)
 }
 
-/// Standard error for log lines, which have colours if [`has_colours`] says so.
+/// Returns a writer for log lines on standard error. Colour codes pass through if [`has_colours`] is true.
 pub(crate) fn log() -> Shown<io::Stderr> {
     match has_colours() {
         true => Shown::new(io::stderr(), Escapes::AllButColours),
@@ -124,7 +125,7 @@ pub(crate) fn log() -> Shown<io::Stderr> {
     }
 }
 
-/// Whether log lines may have colours: on a terminal, unless `$NO_COLOR` says something.
+/// Whether to colour log lines: true on a terminal, unless `$NO_COLOR` is set and not empty.
 pub(crate) fn has_colours() -> bool {
     let is_off = env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     io::stderr().is_terminal() && !is_off
@@ -136,7 +137,7 @@ mod tests {
 
     #[track_caller]
     fn shows(escapes: Escapes, text: &str, wanted: &str) {
-        // However the text is cut.
+        // The result must not depend on the chunk size.
         for size in 1..=text.len() {
             let mut shown = Shown::new(Vec::new(), escapes);
             for piece in text.as_bytes().chunks(size) {

@@ -1,10 +1,10 @@
-//! Programs that this one starts.
+//! Finds child programs, and prepares their input.
 
 use std::fs::File;
 use std::io::{Seek, Write};
 use std::path::{Path, PathBuf};
 
-/// The file of a program: a bare name is looked up in `PATH`.
+/// Returns the path of a program. A bare name is looked up in `PATH`.
 pub(crate) fn find_program(name: &Path) -> Option<PathBuf> {
     if name.components().count() != 1 {
         return name.is_file().then(|| name.to_owned());
@@ -14,7 +14,7 @@ pub(crate) fn find_program(name: &Path) -> Option<PathBuf> {
     programs.find(|program| program.is_file())
 }
 
-/// A text as the standard input of a program. From a pipe, the program would get half of it if this process were killed.
+/// Stores a child's standard input in a temporary file. A pipe would deliver truncated input if this process were killed.
 pub(crate) fn input_file(text: &str) -> std::io::Result<File> {
     let mut input = tempfile::tempfile()?;
     input.write_all(text.as_bytes())?;

@@ -1,10 +1,10 @@
-//! A second SIGTERM or Ctrl-C ends a node that does not stop.
+//! A second SIGTERM or Ctrl-C terminates a node whose shutdown hangs.
 
 use crate::error::Failure;
 use crate::output::notes::note;
 
 /// Starts the thread that waits for the second signal. It lives as long as the process, and has a runtime of its own, because
-/// the node may block all threads of the other one.
+/// the node may block all threads of the main runtime.
 #[cfg(unix)]
 #[expect(clippy::exit, reason = "a blocked node never returns to `main`")]
 pub(crate) fn ends_the_process() -> Result<(), Failure> {
@@ -16,7 +16,7 @@ pub(crate) fn ends_the_process() -> Result<(), Failure> {
 
     /// Signals within this time count as one: `timeout` and some supervisors signal both a process and its group.
     const SAME_SIGNAL: Duration = Duration::from_secs(1);
-    /// Time for the last line. Standard error may be the reason why the node is blocked.
+    /// How long to wait for the final message. Standard error itself may be blocked.
     const LAST_LINE: Duration = Duration::from_millis(200);
 
     let start = || {
@@ -44,7 +44,7 @@ pub(crate) fn ends_the_process() -> Result<(), Failure> {
                 };
                 let first = next();
                 while next() - first < SAME_SIGNAL {}
-                let line = "ended by a second signal; acknowledged writes are on disk";
+                let line = "terminated by a second signal; acknowledged writes are on disk";
                 let _ = thread::Builder::new().spawn(|| note(line));
                 thread::sleep(LAST_LINE);
                 std::process::exit(Exit::Interrupted as i32)

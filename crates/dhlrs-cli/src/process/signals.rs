@@ -11,7 +11,7 @@ pub(crate) struct Stop {
 }
 
 impl Stop {
-    /// Waits for a signal or, if it `watches_stdin`, for the end of that.
+    /// Waits for a stop signal or, if `watches_stdin` is set, for the end of standard input.
     pub(crate) async fn asked_or_let_go(self, watches_stdin: bool) {
         tokio::select! {
             () = self.asked() => {}
@@ -64,8 +64,8 @@ pub(crate) fn listen_for(
     })
 }
 
-// Whoever started the process has gone, or lets it go.
+// Returns when the parent process exits or closes the pipe.
 async fn stdin_ends() {
-    // What comes means nothing, and an error is an end too.
+    // The input is discarded, and a read error is treated as its end.
     let _ = tokio::io::copy(&mut tokio::io::stdin(), &mut tokio::io::sink()).await;
 }

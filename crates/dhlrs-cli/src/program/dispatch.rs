@@ -1,4 +1,4 @@
-//! Passes each command to its function.
+//! Dispatches each command to its handler.
 
 use tokio::signal::ctrl_c;
 
@@ -28,7 +28,7 @@ use crate::write::{
     adding, attach, edit, expiry, import, lock, remove_where, set, stream, transaction,
 };
 
-/// Carries out a command.
+/// Executes a command.
 pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
     let Cli { json, mut command } = cli;
     if let Command::Serve(args) = &mut command {
@@ -57,16 +57,16 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
         Command::Completions { shell } => completions::completions(shell, &mut out)?,
         command => ask(command, json, &mut out).await?,
     };
-    // A pipe that nobody reads must not block the thread that waits for Ctrl-C.
+    // A full pipe must not block the thread that waits for Ctrl-C.
     let flushed = tokio::task::spawn_blocking(move || out.flush()).await;
     match flushed.unwrap_or_else(|cause| Err(broke_off("printing", &cause))) {
-        // What went wrong before weighs more.
+        // An earlier failure takes precedence over a flush error.
         Err(failure) if exit == Exit::Done => Err(failure),
         _ => Ok(exit),
     }
 }
 
-// The commands that talk to a node. What can be refused without one is refused before it is asked.
+// Runs a command that needs a node. Arguments are validated locally before connecting.
 async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     let Some(args) = command.client() else {
         return Err(Failure::new(
@@ -117,12 +117,12 @@ async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Fai
         result = ask_client(&client, command, json, out) => result,
         Ok(()) = ctrl_c(), if !handles_signals => Err(stopped),
     };
-    // After Ctrl-C too: the node need not keep anything for a client that does not come back.
+    // Close the connection even after Ctrl-C, so that the node can discard this client's state.
     client.close().await;
     result
 }
 
-// An attribute has nothing below it, no place and no resolver.
+// Rejects `?attribute` for commands that need a bag node: an attribute has no children, position or resolver.
 fn check_queries(command: &Command) -> Result<(), Failure> {
     let targets = match command {
         Command::Ls(args) => match &args.target {
@@ -154,9 +154,9 @@ fn check_queries(command: &Command) -> Result<(), Failure> {
     };
     Err(Failure::new(
         FailureKind::Usage,
-        format!("`{}` names an attribute, but this command takes a bag node", target.path),
+        format!("`{}` refers to an attribute, but this command requires a bag node", target.path),
     )
-    .hint("leave out the part from ? on; get, attrs, query, set and rm take attributes: dhlrs get 'ADDRESS?attribute'"))
+    .hint("leave out the ?attribute suffix; get, attrs, query, set and rm accept attributes: dhlrs get 'ADDRESS?attribute'"))
 }
 
 async fn ask_client(
@@ -249,7 +249,7 @@ async fn run(
     }
 }
 
-/// The failure of a command that Ctrl-C has ended.
+/// Builds the failure for a command interrupted by Ctrl-C.
 pub(crate) fn interrupted(command: &Command) -> Failure {
     let failure = Failure::new(FailureKind::Interrupted, "interrupted");
     match command {
@@ -259,15 +259,15 @@ pub(crate) fn interrupted(command: &Command) -> Failure {
         Command::Set(args) if args.stdin => {
             failure.hint("acknowledged lines are stored; send the rest again")
         }
-        Command::Backup(_) => failure.hint("the target is incomplete, and no node opens it: delete it"),
-Command::Restore(_) => failure.hint("run it again with the same --at: it writes only the difference"),
+        Command::Backup(_) => failure.hint("the target is incomplete, and no node can open it: delete it"),
+Command::Restore(_) => failure.hint("run the command again with the same --at: it writes only the difference"),
 Command::Import(_) => {
-            failure.hint("run it again: bag nodes that are already imported are merged, not duplicated")
+            failure.hint("run the command again: bag nodes that are already imported are merged, not duplicated")
         }
         Command::Attach(_) | Command::Fetch(_) => {
-            failure.hint("run it again: the node continues from the pieces that it has")
+            failure.hint("run the command again: the node keeps the pieces already transferred")
         }
-        Command::Record(args) if args.action == RecordAction::Show => failure,
+        Command::Record(args) if matches!(args.action, RecordAction::Show | RecordAction::Export) => failure,
         Command::Drafts(args) if args.action != DraftsAction::List => failure.hint(
             "the command may or may not have taken effect: `dhlrs drafts list` shows the remaining drafts",
         ),

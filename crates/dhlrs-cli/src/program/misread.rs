@@ -1,4 +1,4 @@
-//! Valid addresses that were likely meant as other ones: `//main.orders`, `tags[0]`, `o1@status`.
+//! Hints for addresses that are valid but probably mistaken: `//main.orders`, `tags[0]`, `o1@status`.
 
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{RefusalKind, View};
@@ -9,11 +9,12 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::notes::remark;
 use crate::values::target::{PathTarget, StoreTarget};
 
-/// The hints for the address of a command. They are found before it runs, because a write makes the bag node.
+/// The hints for a possibly mistyped address. They are computed before the command runs, because a write would create
+/// the mistyped path and so hide the mistake.
 pub(crate) struct Misread {
-    /// For a store that does not exist.
+    /// The hint to show if the store does not exist.
     of_store: Option<String>,
-    /// For a path at which there is nothing: the label in question, and the hint.
+    /// The suspicious label, and the hint to show if the path does not exist.
     of_path: Option<(String, String)>,
     writes: bool,
 }
@@ -40,7 +41,7 @@ impl Misread {
         }
     }
 
-    /// Adds the hint to a failure that it explains, or prints it after a write.
+    /// Attaches the hint to a related failure, or prints it as a note after a successful write.
     pub(crate) fn explain(
         self,
         result: Result<Exit, Failure>,
@@ -56,7 +57,7 @@ impl Misread {
             (Ok(exit), _, Some((label, hint))) if self.writes => {
                 remark(
                     "label",
-                    &format!("`{label}` is taken as one label"),
+                    &format!("`{label}` is interpreted as one label"),
                     &hint,
                     json,
                 );
@@ -92,8 +93,8 @@ fn node(store: &StoreTarget) -> &str {
     store.node.as_ref().map_or("/", |node| node.as_str())
 }
 
-/// Finds a label with an index or an attribute in the syntax of other programs. There is a hint only if nothing has this
-/// label, and a bag node has the part before the index or the attribute.
+/// Finds a label that looks like another tool's index or attribute syntax, such as `tags[0]`. Returns a hint only if that label
+/// does not exist but its stem (`tags`) does.
 async fn of_path(client: &Client, target: &PathTarget) -> Option<(String, String)> {
     let path = &target.path;
     let (at, label, stem, meant) = path.steps().enumerate().find_map(|(at, step)| {
@@ -128,17 +129,17 @@ async fn of_path(client: &Client, target: &PathTarget) -> Option<(String, String
     let hint = match meant {
         Meant::Index(_) if found.value().is_some() => {
             format!(
-                "'{address}' is one value, and no path leads into a list: get or set the whole list"
+                "'{address}' is one value, and a path cannot select an item of a list: get or set the whole list"
             )
         }
         Meant::Index(index) => {
             let dot = if stem.is_root() { "" } else { "." };
             format!(
-                "a child is named by its label, or by # and its index: '{address}{dot}#{index}{rest}'"
+                "select a child by its label, or by # and its index: '{address}{dot}#{index}{rest}'"
             )
         }
         Meant::Attribute(name) => {
-            format!("an attribute stands behind a question mark: '{address}?{name}'")
+            format!("select an attribute with a question mark: '{address}?{name}'")
         }
     };
     Some((label, hint))
@@ -149,7 +150,8 @@ enum Meant {
     Attribute(String),
 }
 
-/// Splits `tags[0]`, and `o1@status` if it is the last step.
+/// Splits a label such as `tags[0]` into its stem and index. In a path's last step, also splits `o1@status` into its
+/// stem and attribute name.
 fn split(label: &str, is_last: bool) -> Option<(&str, Meant)> {
     if let Some((stem, index)) = label
         .strip_suffix(']')
@@ -157,7 +159,7 @@ fn split(label: &str, is_last: bool) -> Option<(&str, Meant)> {
     {
         return Some((stem, Meant::Index(index.parse().ok()?)));
     }
-    // With a dot behind the @, it is a mail address.
+    // A dot after the @ suggests an email address.
     let (stem, name) = label
         .split_once('@')
         .filter(|(_, name)| is_last && !name.is_empty() && !name.contains('.'))?;

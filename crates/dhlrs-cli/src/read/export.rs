@@ -14,19 +14,21 @@ use crate::output::notes::{note, remark};
 use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
 use crate::render::counted;
 
-/// Refuses options that the format has no use for.
+/// Rejects options that do not apply to the chosen format.
 pub(crate) fn check(args: &ExportArgs) -> Result<(), Failure> {
     let is_table = args.format == ExportFormat::Csv;
     let (message, hint) = match is_table {
         true if args.typed => (
-            "a table has no room for types",
-            "leave out --typed, or --format csv",
+            "a table cannot store types",
+            "remove either --typed or --format csv",
         ),
         false if args.delimiter.is_some() || args.decimal_comma => (
-            "--delimiter and --decimal-comma are for tables",
+            "--delimiter and --decimal-comma apply only to tables",
             "add --format csv",
         ),
-        false if args.attachments.is_some() => ("--attachments is for tables", "add --format csv"),
+        false if args.attachments.is_some() => {
+            ("--attachments applies only to tables", "add --format csv")
+        }
         _ => return Ok(()),
     };
     Err(Failure::new(FailureKind::Usage, message).hint(hint))
@@ -44,9 +46,9 @@ pub(crate) async fn export(
     if args.format == ExportFormat::Xml && args.key.is_some() {
         return Err(Failure::new(
             FailureKind::Usage,
-            "--key is for JSON: in XML an element has the name that it was imported with",
+            "--key applies only to JSON: in XML an element keeps the name that it was imported with",
         )
-        .hint("leave --key out, or --format xml"));
+        .hint("remove either --key or --format xml"));
     }
     let report = match args.output.as_ref().filter(|path| !is_stdout(path)) {
         Some(path) => {
@@ -79,7 +81,7 @@ pub(crate) async fn export(
         remark(
             "attachments_left_out",
             &format!(
-                "the export names {}, without the content",
+                "the export refers to {}, without the content",
                 counted(report.attachments, "attachment")
             ),
             "`dhlrs backup` copies attachments too",
@@ -90,7 +92,7 @@ pub(crate) async fn export(
     if let Some(first) = report.attachments_missing.first() {
         let count = counted(report.attachments_missing.len() as u64, "file");
         let message =
-            format!("the table is written, but the directory lacks {count}, first that of {first}");
+            format!("the table is written, but the directory lacks {count}, the first at {first}");
         return Err(Failure::new(FailureKind::Missing, message)
             .hint("export again when a node with the files is reachable"));
     }
@@ -122,13 +124,13 @@ fn with_options(mut export: Export, args: &ExportArgs) -> Export {
     })
 }
 
-/// The error of the output. `None`: the export has failed for another reason.
+/// Returns the I/O error from writing the output, or `None` if the export failed for another reason.
 fn output_error(error: &FileError) -> Option<io::Error> {
     let cause: &io::Error = error.source()?.downcast_ref()?;
     Some(io::Error::new(cause.kind(), cause.to_string()))
 }
 
-/// Says so if the store has data of `dhlrs record`, which is not in its tree.
+/// Prints a note if the store contains `dhlrs record` reports, which are outside the tree and so not exported.
 fn remark_records(records: Result<u64, dhlrs::Error>, address: &StoreAddress, json: bool) {
     let message = match records {
         Ok(0) => return,
@@ -147,15 +149,15 @@ fn remark_records(records: Result<u64, dhlrs::Error>, address: &StoreAddress, js
 fn remark_table(changes: &TableChanges, json: bool) {
     if changes.guarded > 0 {
         let message = format!(
-            "an apostrophe was put before {} that a spreadsheet would take for a formula",
+            "an apostrophe was put before {} that a spreadsheet would interpret as a formula",
             counted(changes.guarded, "text")
         );
-        let hint = "numbers need none: `dhlrs import --types` stores cells as numbers";
+        let hint = "numbers need no apostrophe: `dhlrs import --types` stores cells as numbers";
         remark("formula_guarded", &message, hint, json);
     }
     if changes.pointed > 0 {
         let message = format!(
-            "the point stays in {} that a spreadsheet with decimal commas may read as thousands or as a date",
+            "the decimal point is kept in {} that a spreadsheet with decimal commas may read as thousands or as a date",
             counted(changes.pointed, "text")
         );
         remark(
@@ -179,7 +181,7 @@ fn remark_table(changes: &TableChanges, json: bool) {
     }
 }
 
-/// Says so if the name of the file suggests another format.
+/// Prints a note if the file extension suggests a format other than `--format`.
 fn remark_name(args: &ExportArgs, json: bool) -> Option<()> {
     let file = args.output.as_ref()?;
     let (written, own) = match args.format {
@@ -196,9 +198,9 @@ fn remark_name(args: &ExportArgs, json: bool) -> Option<()> {
         "csv" => "--format csv writes a table with commas",
         "tsv" | "tab" => "--format csv --delimiter tab writes a table with tabs",
         "xlsx" | "xls" | "ods" => {
-            "no --format writes a workbook; spreadsheets open a .csv file of --format csv"
+            "workbooks cannot be exported; spreadsheets can open a .csv file written with --format csv"
         }
-        "yaml" | "yml" | "toml" | "ini" | "jsonl" | "ndjson" => "--format is json, xml or csv",
+        "yaml" | "yml" | "toml" | "ini" | "jsonl" | "ndjson" => "--format must be json, xml or csv",
         _ => return None,
     };
     let message = format!(
@@ -209,7 +211,7 @@ fn remark_name(args: &ExportArgs, json: bool) -> Option<()> {
     Some(())
 }
 
-// What a document has no room for, and what it spells in another way than the tree.
+// Describes the data that the output format dropped or had to convert.
 fn loss_lines(losses: &Losses, json: bool) -> Vec<String> {
     let Losses {
         attributes,
@@ -266,7 +268,7 @@ fn loss_lines(losses: &Losses, json: bool) -> Vec<String> {
         };
         let remedy = match kind {
             LossKind::Keyed => "; --key FIELD writes a list",
-            LossKind::Unkeyed => "; so --key writes the bag around it as an object, not as a list",
+            LossKind::Unkeyed => "; so --key writes the parent bag as an object, not as a list",
             _ => "",
         };
         lines.push(format!("changed: {first}{more}{remedy}"));

@@ -17,7 +17,7 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::progress::progress_bar;
 use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
 
-/// The time between two looks at a piece that is arriving.
+/// The interval at which the download progress of the current file chunk is polled.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
 pub(crate) async fn fetch(
@@ -39,6 +39,7 @@ pub(crate) async fn fetch(
     let shown = bar.clone();
     let fetch = store
         .fetch(args.target.path.clone(), File::from_std(file))
+        .blob(args.blob)
         .patience(patience(client))
         .progress(move |bytes, size_bytes| {
             shown.set_length(size_bytes);
@@ -67,8 +68,8 @@ pub(crate) async fn fetch(
     Ok(Exit::Done)
 }
 
-/// Moves the bar within a piece, which takes minutes on a thin line. That line ends at this process or at the node of `--via`.
-/// Beside other downloads of that node, the position is an estimate.
+/// Updates the progress bar while one chunk downloads, which can take minutes on a slow link. The receiver on that link
+/// may be this process or the `--via` node. If the node is also downloading other files, the progress is an estimate.
 async fn show_slices(client: &Client, bar: &ProgressBar) -> Infallible {
     let (node, piece_bytes) = (
         NodeHandle::from(client.node()),
@@ -93,16 +94,17 @@ async fn show_slices(client: &Client, bar: &ProgressBar) -> Infallible {
     }
 }
 
-/// Writes the bytes of the attachment, and nothing else.
+/// Writes only the attachment's bytes to standard output, without a summary line.
 async fn fetch_to_stdout(client: &Client, args: &FetchArgs, out: &Output) -> Result<Exit, Failure> {
     if out.is_terminal() {
-        let message =
-            "standard output is a terminal, which would take bytes of the file for commands";
+        let message = "standard output is a terminal, which would interpret bytes of the file as control codes";
         return Err(Failure::new(FailureKind::Usage, message)
-            .hint("name a file, or add `| less` or `> FILE`"));
+            .hint("specify a file, or add `| less` or `> FILE`"));
     }
     let store = client.store(&args.target.store);
-    let fetch = store.fetch(args.target.path.clone(), tokio::io::stdout());
+    let fetch = store
+        .fetch(args.target.path.clone(), tokio::io::stdout())
+        .blob(args.blob);
     fetch.patience(patience(client)).await.map_err(|cause| {
         let source =
             std::error::Error::source(&cause).and_then(|source| source.downcast_ref::<io::Error>());
@@ -114,12 +116,12 @@ async fn fetch_to_stdout(client: &Client, args: &FetchArgs, out: &Output) -> Res
     Ok(Exit::Done)
 }
 
-/// A file that is not whole is taken away again, also after Ctrl-C.
+/// A guard that deletes an incomplete file on drop, including after Ctrl-C.
 struct Draft(PathBuf);
 
 impl Drop for Draft {
     fn drop(&mut self) {
-        // Once it is whole it has another name.
+        // A completed file has already been renamed, so only an incomplete file is deleted here.
         let _ = fs::remove_file(&self.0);
     }
 }

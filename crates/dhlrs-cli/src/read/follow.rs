@@ -1,4 +1,4 @@
-//! `get --follow`: a value as JSON, now and after each change.
+//! `get --follow`: prints a value as JSON, now and after each change.
 
 use std::{ffi::OsString, io, path::PathBuf, process::ExitStatus};
 
@@ -17,7 +17,7 @@ use crate::read::rows::{bag_json, default_json};
 use crate::read::watch::tell_losses;
 use crate::render::query_value;
 
-/// Refuses a program that is not there, before the first value needs it.
+/// Checks up front that the `--exec` program exists.
 pub(crate) fn check(args: &GetArgs) -> Result<(), Failure> {
     args.exec.first().map(program).transpose().map(drop)
 }
@@ -74,7 +74,8 @@ async fn pass_on(
     Ok(Exit::Done)
 }
 
-/// The value as JSON, or `missing`. The outer error is that of the read, which is repeated.
+/// Returns the value as JSON, or `missing` if no value exists. An error in the outer `Result` means that the read
+/// failed, and the caller retries it.
 async fn line(
     mut rows: RowStream,
     path: &Path<'_>,
@@ -95,11 +96,11 @@ fn program(name: &OsString) -> Result<PathBuf, Failure> {
     find_program(name.as_ref()).ok_or_else(|| {
         Failure::new(FailureKind::File, "there is no such program")
             .at(name.display())
-            .hint("--exec wants a program in PATH, or a path with a slash; for a shell, write --exec sh -c 'COMMANDS'")
+            .hint("--exec needs a program in PATH, or a path with a slash; for a shell, write --exec sh -c 'COMMANDS'")
     })
 }
 
-/// Runs the program to its end. If it fails, that is noted, and the next value runs it again.
+/// Runs the program to completion. A failure only prints a note, and the program runs again for the next value.
 async fn run(name: &OsString, arguments: &[OsString], line: String, json: bool) {
     let message = match status(name, arguments, line).await {
         Ok(status) if status.success() => return,
@@ -109,7 +110,7 @@ async fn run(name: &OsString, arguments: &[OsString], line: String, json: bool) 
     remark(
         "program_failed",
         &message,
-        "it runs again at the next change",
+        "the program runs again at the next change",
         json,
     );
 }

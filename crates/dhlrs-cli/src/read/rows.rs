@@ -10,9 +10,11 @@ use dhlrs_wire::{ReadRow, RefusalCause, RefusalKind, View};
 
 use crate::client::Client;
 use crate::command::{GetArgs, ListArgs, QueryArgs, ReadArgs, ViewArgs};
-use crate::error::refusal::OTHER_VERSION_HINT;
+use crate::error::refusal::{OTHER_VERSION_HINT, history_failure};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::{Output, stdout_failure};
+use crate::read::reports::remark_reports;
+use crate::read::search::remark_notes;
 use crate::read::stores::stores;
 use crate::render::{NodeView, TreeDrawing, chosen, list_line, match_json, query_value, row_json};
 use crate::values::literal;
@@ -27,11 +29,16 @@ pub(crate) async fn get(
     let printed = print(client, &args.read, json, out).await;
     let is_missing =
         (printed.as_ref()).is_err_and(|failure| failure.kind() == FailureKind::Missing);
+    let address = client.address(&args.read.target);
     let Some(text) = args.default.as_ref().filter(|_| is_missing) else {
+        if is_missing || printed.is_ok() && address.path().is_root() {
+            out.flush()?;
+            remark_reports(client, address.store(), json).await;
+        }
         return printed;
     };
     let (kind, value) = default_json(text);
-    let address = text_to_json(&client.address(&args.read.target).to_string());
+    let address = text_to_json(&address.to_string());
     out.line(&match json {
         true => format!(
             r#"{{"address":{address},"type":"{kind}","value":{value},"attrs":{{}},"default":true}}"#
@@ -41,7 +48,7 @@ pub(crate) async fn get(
     Ok(Exit::Done)
 }
 
-/// The type and the JSON of the VALUE of `--default`, which can be a JSON object.
+/// Returns the type name and JSON form of the `--default` value, which may be a JSON object.
 pub(crate) fn default_json(text: &str) -> (&'static str, String) {
     match (
         literal::parse(text, None),
@@ -71,13 +78,13 @@ async fn print(
         revision: rows.revision(),
     };
     match view.text() {
-        // Of several that are named, those that are not there are left out.
+        // A missing attribute is an error only if exactly one was requested. Otherwise missing attributes are omitted.
         None if asks_attributes => {
             return Err(Failure::new(
                 FailureKind::Missing,
                 format!("{address}: there is no such attribute"),
             )
-            .hint("`dhlrs attrs ADDRESS` lists those that are there"));
+            .hint("`dhlrs attrs ADDRESS` lists the existing attributes"));
         }
         Some(text) if !json => out.line(&text)?,
         None if !json => {
@@ -167,8 +174,8 @@ pub(crate) async fn query(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let pattern = &args.target.pattern;
-    let mut rows = client
-        .store(&args.target.store)
+    let store = client.store(&args.target.store);
+    let mut rows = store
         .query(pattern.without_query())
         .timeout(client.timeout())
         .await?;
@@ -179,14 +186,17 @@ pub(crate) async fn query(
         if json {
             out.line(&match_json(&row, pattern.query(), rows.revision()))?;
         } else {
-            // No label holds a tab, so that the path can stand as other commands take it.
+            // Labels cannot contain tabs, so the path needs no quoting and can be passed to other commands.
             out.line(&format!("{}\t{value}", row.name))?;
         }
     }
+    out.flush()?;
+    remark_notes(store.shard_note(pattern).await.as_slice(), json);
+    remark_reports(client, store.address(), json).await;
     Ok(Exit::Done)
 }
 
-// The addressed bag node, and what is below it.
+// Reads the addressed bag node and its descendants.
 async fn read(
     client: &Client,
     args: &ViewArgs,
@@ -207,21 +217,24 @@ async fn read(
     if let Some(stamp) = args.at {
         rows = rows.at(stamp);
     }
-    let mut rows = rows.await?;
+    let mut rows = rows.await.map_err(|error| match args.at {
+        Some(_) => history_failure(error),
+        None => error.into(),
+    })?;
     match rows.next().await? {
         Some(top) => Ok((top, rows)),
         None => Err(match why_unresolved(client, args, address).await {
             Some(why) => Failure::new(FailureKind::Missing, format!("{address}: {why}")).hint(
-                format!("make the bag node first, then the attributes that its resolver needs: dhlrs set '{address}' null"),
+                format!("create the bag node first, then the attributes that its resolver needs: dhlrs set '{address}' null"),
             ),
             None => Failure::new(FailureKind::Missing, format!("{address}: there is nothing"))
-                .hint("`dhlrs ls ADDRESS` of the bag above shows what is there"),
+                .hint("run `dhlrs ls ADDRESS` on the parent bag to list its children"),
         }),
     }
 }
 
-// Whether a resolver would answer if the node were there. The node that has the store knows, and says so when it is asked
-// to run that resolver, which it does not do then.
+// Explains why a path is missing although it matches a resolver's pattern: resolvers run only for existing bag nodes.
+// To detect this case, sends a refresh request, which the store refuses with the reason without running the resolver.
 async fn why_unresolved(client: &Client, args: &ViewArgs, address: &Address) -> Option<String> {
     if args.stored || args.at.is_some() {
         return None;
@@ -234,7 +247,7 @@ async fn why_unresolved(client: &Client, args: &ViewArgs, address: &Address) -> 
     says_why.then(|| refusal.message().to_owned())
 }
 
-/// A bag on one line. The outer error is that of the read.
+/// Formats a bag as one line of JSON. An error in the outer `Result` means that the read failed.
 pub(crate) async fn bag_json(
     rows: &mut RowStream,
     top: &ReadRow,
@@ -247,16 +260,16 @@ pub(crate) async fn bag_json(
         });
     }
     let finished = bag.and_then(|bag| bag.finish(&top.attributes).map_err(stdout_failure));
-    // Line ends inside texts are escaped, so these are only between children.
+    // Newlines inside strings are escaped, so this removes only the line breaks between children.
     Ok(finished.map(|(bytes, _)| String::from_utf8_lossy(&bytes).replace('\n', "")))
 }
 
-/// Begins a bag as plain JSON.
+/// Starts writing a bag as plain JSON.
 fn plain_bag<W: Write>(out: W) -> Result<PlainJsonWriter<W>, Failure> {
     PlainJsonWriter::begin(out).map_err(stdout_failure)
 }
 
-/// A row of a read, as one of what is inside the addressed bag.
+/// Converts a row of a read result to a row relative to the addressed bag.
 fn branch_row(row: ReadRow) -> Result<Row, Failure> {
     row.into_branch_row().map_err(|cause| {
         Failure::new(

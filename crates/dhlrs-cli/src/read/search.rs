@@ -1,4 +1,4 @@
-//! `query` with options.
+//! `query` with options that filter, sort or paginate records.
 
 use dhlrs::builders::SearchBuilder;
 use dhlrs::{Hit, Hits};
@@ -10,6 +10,7 @@ use crate::command::{ChoiceArgs, QueryArgs};
 use crate::error::{Exit, Failure};
 use crate::output::Output;
 use crate::output::notes::remark;
+use crate::read::reports::remark_reports;
 use crate::values::target::PatternTarget;
 
 const HINT: &str = "`dhlrs query --help` has examples";
@@ -35,8 +36,15 @@ pub(crate) async fn query(
         let hits = search.await.map_err(refused)?;
         out.line(&result_line(&hits, json))?;
         remark_notes(&hits.notes, json);
-        return Ok(Exit::Done);
+    } else {
+        print_page(search, json, out).await?;
     }
+    out.flush()?;
+    remark_reports(client, client.store(&target.store).address(), json).await;
+    Ok(Exit::Done)
+}
+
+async fn print_page(search: SearchBuilder, json: bool, out: &mut Output) -> Result<(), Failure> {
     let line = |hit: &Hit| {
         if json {
             hit.row_json()
@@ -53,7 +61,7 @@ pub(crate) async fn query(
             json,
         );
     }
-    Ok(Exit::Done)
+    Ok(())
 }
 
 pub(crate) fn chosen(
@@ -87,7 +95,7 @@ pub(crate) fn chosen(
     }
 }
 
-/// Returns the cursor behind the last printed record.
+/// Prints the matching records, and returns the cursor for the next page.
 pub(crate) async fn print_all(
     search: SearchBuilder,
     line: impl Fn(&Hit) -> String,
@@ -112,7 +120,8 @@ async fn follow(search: SearchBuilder, json: bool, out: &mut Output) -> Result<E
                 out.line(&result_line(&hits, json))?;
                 out.flush()?;
                 let is_cut = hits.more && hits.count.is_none();
-                // A program gets the note with each result, and a person only when it is news.
+                // With `--json`, print a note for every truncated result. Otherwise print it only if the previous
+                // result was complete.
                 if is_cut && (json || !was_cut) {
                     let hint = format!("--limit shows up to {SEARCH_RECORDS_MAX}");
                     remark("more", "further records match", &hint, json);

@@ -1,4 +1,4 @@
-//! `ls` without a store: the stores of all nodes that can be reached.
+//! `ls` without an address: lists the stores of all reachable nodes.
 
 use futures_util::{StreamExt, stream};
 
@@ -11,13 +11,13 @@ use crate::output::notes::remark;
 use crate::render::{store_json, store_line};
 use crate::values::target::ListTarget;
 
-/// What can be refused without a node.
+/// Validates the arguments before connecting to a node.
 pub(crate) fn check(args: &ListArgs) -> Result<(), Failure> {
     let lists_stores = !matches!(args.target, Some(ListTarget::Path(_)));
     if lists_stores && (args.view.stored || args.view.at.is_some()) {
         let message = "--static and --at need a store";
         return Err(Failure::new(FailureKind::Usage, message)
-            .hint("leave them out, or name a store: dhlrs ls '//main' --static"));
+            .hint("omit these options, or specify a store: dhlrs ls '//main' --static"));
     }
     Ok(())
 }
@@ -36,9 +36,9 @@ pub(crate) async fn stores(client: &Client, json: bool, out: &mut Output) -> Res
     while let Some((node, status)) = others.next().await {
         let status = match status {
             Ok(status) => status,
-            // It may be away for long, which is no reason to show nothing.
+            // One node's failure must not abort the listing, because that node may be offline for a long time.
             Err(failure) => {
-                let message = format!("the stores of {node} are not known: {failure}");
+                let message = format!("cannot list the stores of {node}: {failure}");
                 let hint = "`dhlrs status` shows the route to this node";
                 remark("no_answer", &message, hint, json);
                 continue;

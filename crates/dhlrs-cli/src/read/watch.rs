@@ -1,4 +1,4 @@
-//! `watch`: changes as they happen.
+//! `watch`: prints changes as they happen.
 
 use std::convert::Infallible;
 
@@ -15,7 +15,7 @@ use crate::render::{change_json, change_line, lagged_json, lagged_line};
 use crate::values::duration::duration_text;
 use crate::values::target::WatchTarget;
 
-/// How long a lost node is asked for at a time.
+/// The interval between checks for a restored connection.
 const RECONNECT_STEP: Duration = Duration::from_secs(1);
 
 pub(crate) async fn watch(
@@ -40,7 +40,9 @@ pub(crate) async fn watch(
         let is_beyond = cause.refusal() == Some(RefusalKind::Invalid) && args.from.is_some();
         let failure = Failure::from(cause);
         if is_beyond {
-            failure.hint("without --from it begins now; `dhlrs status` shows the present revision")
+            failure.hint(
+                "without --from, the watch begins now; `dhlrs status` shows the current revision",
+            )
         } else {
             failure
         }
@@ -66,7 +68,8 @@ pub(crate) async fn watch(
     }
 }
 
-// The watch goes on by itself when the node is back; that it waits must be seen all the same.
+// Reports lost and restored connections. The watch resumes automatically, but the user should know that the watch is
+// disconnected.
 pub(crate) async fn tell_losses(client: &Client, json: bool) -> Infallible {
     let node = client.node();
     loop {
@@ -80,7 +83,7 @@ pub(crate) async fn tell_losses(client: &Client, json: bool) -> Infallible {
         let via = loop {
             match node.connected(RECONNECT_STEP).await {
                 Ok(via) => break via,
-                // Such as a node that no longer lets this key in.
+                // Report a permanent error once, for example if the node no longer accepts this client's key.
                 Err(cause) if !cause.kind().is_transient() && !is_told => {
                     is_told = true;
                     tell(&Failure::from(cause), json);
@@ -92,7 +95,7 @@ pub(crate) async fn tell_losses(client: &Client, json: bool) -> Infallible {
         note(if json {
             r#"{"connection":"back"}"#
         } else {
-            "connected again; the watch goes on"
+            "connected again; the watch continues"
         });
         if via != *client.via() {
             let message = format!(
@@ -122,13 +125,13 @@ impl Lines<'_> {
         };
         match timeout(limit, self.print(watch)).await {
             Ok(result) => result,
-            // Without --count the time is all that was asked for.
+            // Without --count, reaching the time limit is a success.
             Err(_) => match self.left {
                 None => Ok(Exit::Done),
                 Some(left) => Err(Failure::new(
                     FailureKind::CheckFailed,
                     format!(
-                        "{left} more {} wanted when {} were over",
+                        "{left} more {} still expected after {}",
                         if left == 1 { "line was" } else { "lines were" },
                         duration_text(limit)
                     ),
@@ -143,13 +146,13 @@ impl Lines<'_> {
             match watch.next().await {
                 Some(WatchEvent::Changes(changes)) => self.changes(&changes)?,
                 Some(WatchEvent::Lagged { revisions, next }) => {
-                    // Before the first revision of a store that only lost some there was none to lose. Nobody tells whether there
-                    // was something in it when it began.
+                    // Resuming at revision 1 means that the store was replaced, not that the watch fell behind. The event does
+                    // not say whether the new store started empty.
                     if next == 1 {
                         note(if self.json {
                             r#"{"store":"restarted empty or with other data"}"#
                         } else {
-                            "the store restarted empty, or with another data directory; the watch goes on from its first revision"
+                            "the store restarted empty, or with another data directory; the watch continues from its first revision"
                         });
                     }
                     self.line(&if self.json {

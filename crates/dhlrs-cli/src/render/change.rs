@@ -1,4 +1,4 @@
-//! A change as a line of `watch`.
+//! Formats a change as a line of `watch` output.
 
 use std::fmt::Display;
 
@@ -7,10 +7,11 @@ use dhlrs_bag::{AttributeChange, ChangeKind, Shown};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{WatchedChange, WatchedChanges};
 
-/// `REV KIND PATH OLD -> NEW`, and ` @ATTR OLD -> NEW` for each attribute that changed.
+/// Formats a change as `REV KIND PATH OLD -> NEW`, followed by ` @ATTR OLD -> NEW` for each attribute that changed.
 ///
-/// Values are compact typed JSON, `-` where there is nothing, `{"$branch":COUNT}` for a bag. A rename shows labels, a
-/// move paths. A path, label or name that is empty, has a space or begins with a quote is a JSON string.
+/// Values are compact typed JSON, with `-` for no value and `{"$branch":COUNT}` for a bag. OLD and NEW are labels for a rename,
+/// and paths for a move. A path, label or name is quoted as a JSON string if it is empty, contains a space or starts with a
+/// quote.
 #[must_use]
 pub fn change_line(revision: u64, change: &WatchedChange) -> String {
     let (old, new) = sides(change, word);
@@ -36,8 +37,8 @@ pub fn change_line(revision: u64, change: &WatchedChange) -> String {
     )
 }
 
-/// The same as one JSON object: `revision`, `incarnation`, `kind`, `path`, `old`, `new`, `attrs`, `index`, `reason`,
-/// `origin`, `msg_id`. Where there was or is nothing, `old` or `new` is left out.
+/// Formats a change as one JSON object: `revision`, `incarnation`, `kind`, `path`, `old`, `new`, `attrs`, `index`,
+/// `reason`, `origin`, `msg_id`. `old` or `new` is omitted if there is no such value.
 #[must_use]
 pub fn change_json(changes: &WatchedChanges, change: &WatchedChange) -> String {
     let meta = &changes.meta;
@@ -73,19 +74,19 @@ pub fn change_json(changes: &WatchedChanges, change: &WatchedChange) -> String {
     )
 }
 
-/// `REV lagged COUNT`: so many revisions are lost to this watch, and it goes on at REV.
+/// `REV lagged COUNT`: the watch missed COUNT revisions, and resumes at REV.
 #[must_use]
 pub fn lagged_line(revisions: u64, next: u64) -> String {
     format!("{next} lagged {revisions}")
 }
 
-/// The same as JSON.
+/// The JSON form of [`lagged_line`].
 #[must_use]
 pub fn lagged_json(revisions: u64, next: u64) -> String {
     format!(r#"{{"revision":{next},"kind":"lagged","revisions":{revisions}}}"#)
 }
 
-/// Text as one word: as it stands, or as a JSON string where that would be no word.
+/// Returns the text unchanged if it is a single word, and quoted as a JSON string otherwise.
 pub(crate) fn word(text: &str) -> String {
     if text.is_empty() || text.starts_with('"') || text.contains(char::is_whitespace) {
         text_to_json(text)
@@ -133,7 +134,7 @@ fn fields((old, new): Sides) -> String {
 fn last_label(path: &Path<'_>) -> String {
     path.last().map_or_else(String::new, |step| match step {
         Step::Label(label) => label.into_owned(),
-        // Such as `label~HEX`, which lost its label to a sibling.
+        // Other steps include `label~HEX`, which identifies a bag node whose label conflicts with a sibling's.
         other => other.to_string(),
     })
 }

@@ -6,8 +6,8 @@ use dhlrs_json::time_text;
 
 use super::{Names, word};
 
-/// `PATH<TAB>KIND<TAB>TIME<TAB>AUTHOR<TAB>VALUE` for each value. AUTHOR is the beginning of a key, and the node's name if that
-/// is known.
+/// Formats one line `PATH<TAB>KIND<TAB>TIME<TAB>AUTHOR<TAB>VALUE` for each conflicting value. AUTHOR is a key prefix,
+/// plus the node name if known.
 #[must_use]
 pub fn conflict_lines(conflict: &FoundConflict, names: &Names) -> String {
     let place = match &conflict.attribute {

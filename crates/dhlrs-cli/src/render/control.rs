@@ -1,4 +1,4 @@
-//! The output of the commands about stores with a root.
+//! The output of the commands for stores that have a root key.
 
 use dhlrs::feed::{Capability, Operations};
 use dhlrs_json::{hex, standing_value, time_text};
@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 
 use super::counted;
 
-/// A control log for people: one fact a line, then its feeds.
+/// Formats a control log as text: one field per line, followed by the feeds.
 #[must_use]
 pub fn control_text(status: &ControlStatus) -> String {
     let ControlStanding {
@@ -31,7 +31,7 @@ pub fn control_text(status: &ControlStatus) -> String {
     });
     lines.push(format!("here     {}", standing_text(*author)));
     if status.is_keeper {
-        lines.push(match status.may_write || status.forked_at.is_some() {
+        lines.push(match status.may_write {
             true => "keeper   this node has the root key".to_owned(),
             false => "keeper   this node has the root key, and waits for `dhlrs control adopt`"
                 .to_owned(),
@@ -39,9 +39,9 @@ pub fn control_text(status: &ControlStatus) -> String {
     }
     if let Some(number) = status.forked_at {
         lines.push(format!(
-            "FORKED   at record {number}: the root key was used in two places, so the control log takes no more \
-             records; export the tree into a store with another root key"
-        ));
+            "FORKED   at record {number}: the root key was used in two places, and each copy of the other side needs a \
+             new invitation"
+));
     }
     if status.asks > 0 {
         lines.push(format!(
@@ -80,9 +80,10 @@ fn row_text(row: &ControlRow) -> String {
     line
 }
 
-fn capability_text(capability: &Capability) -> String {
+pub(crate) fn capability_text(capability: &Capability) -> String {
     let what = match capability.operations {
         Operations::ALL => "may write everything".to_owned(),
+        Operations::NONE => "may write nothing".to_owned(),
         some => format!("may only {}", some.names().collect::<Vec<_>>().join(",")),
     };
     let mut text = match capability.prefix.as_slice() {
@@ -100,11 +101,11 @@ fn capability_text(capability: &Capability) -> String {
 
 fn prefix_text(capability: &Capability) -> String {
     let labels = capability.prefix.iter().map(|label| label.as_str());
-    // A capability has only labels that fit into a path.
+    // The labels of a grant's path prefix always form a valid path, so the fallback is never used.
     Path::from_labels(labels).map_or_else(|_| String::new(), |path| path.to_string())
 }
 
-/// A control log as one JSON object.
+/// Formats a control log as one JSON object.
 #[must_use]
 pub fn control_json(status: &ControlStatus) -> String {
     let feeds: Vec<Json> = status.rows.iter().map(row_json).collect();

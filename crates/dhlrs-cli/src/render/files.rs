@@ -1,4 +1,4 @@
-//! The notes and the planned changes of `import` and `restore`.
+//! Formats the notes and the planned changes of `import` and `restore`.
 
 use dhlrs::files::{DoubtKind, FileNote, PlannedChange, PlannedState};
 use dhlrs_bag::formats::{attributes_to_json, text_to_json, value_to_json};
@@ -6,10 +6,10 @@ use dhlrs_bag::formats::{attributes_to_json, text_to_json, value_to_json};
 use super::word;
 use crate::output::notes::remark;
 
-/// The name and the hint for a note of a newer library.
+/// The fallback kind and hint for a note that this program does not recognise.
 const OTHER_NOTE: (&str, &str) = ("other", "check the result");
 
-/// `KIND PATH OLD -> NEW`, or `{"kind","path","old","new"}`.
+/// Formats a planned change as `KIND PATH OLD -> NEW`, or as the JSON object `{"kind","path","old","new"}`.
 pub(crate) fn planned_line(change: &PlannedChange, json: bool) -> String {
     let kind = change.kind.name();
     let path = change.path.as_str();
@@ -37,30 +37,32 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
         FileNote::Doubt(doubt) => doubt_words(doubt.kind),
         FileNote::BagsReplaced { .. } => (
             "branch_replaced",
-            "import to another address to keep what is there",
+            "import to another address to keep the existing data",
         ),
-        FileNote::ImportRelabelled { .. } => {
-            ("relabelled", "`dhlrs rename` gives it another label")
-        }
+        FileNote::ImportRelabelled { .. } => ("relabelled", "`dhlrs rename` changes the label"),
         FileNote::RecordsMerged(_) => (
             "laid_over",
             "to match records by a field, use --key FIELD from the first import on",
         ),
         FileNote::NumberedInReplica => (
             "numbered_in_replica",
-            "label them by a field with --key FIELD, or add each new record with `dhlrs append`",
+            "label the records by a field with --key FIELD, or add each new record with `dhlrs append`",
         ),
         FileNote::Misdeclared(declared) => (
             "encoding",
-            &*format!("--encoding {} reads it as declared", declared.name()),
+            &*format!(
+                "--encoding {} reads the file in its declared encoding",
+                declared.name()
+            ),
         ),
         FileNote::AttachmentsRemoved(_) => (
             "attachments_removed",
-            "without --replace, an import keeps them",
+            "without --replace, an import keeps such bag nodes",
         ),
-        FileNote::SeveralRevisions => {
-            ("several_revisions", "readers can see the states in between")
-        }
+        FileNote::SeveralRevisions => (
+            "several_revisions",
+            "readers can see the intermediate states",
+        ),
         FileNote::OtherIncarnation { present, .. } => (
             "other_incarnation",
             &*format!(
@@ -70,12 +72,23 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
         ),
         FileNote::LeftAlone(_) => (
             "left_alone",
-            "sessions, locks, kept entries and the memos of rules belong to running processes",
+            "sessions, locks, kept entries and the reaction state of rules belong to running processes",
         ),
-        FileNote::DeadlinesKept => ("deadlines_kept", "those that the past state lacks stay"),
+        FileNote::DeadlinesKept => (
+            "deadlines_kept",
+            "deadlines that the earlier state did not have are kept",
+        ),
+        FileNote::DeadlinesRenewed(_) => (
+            "deadlines_renewed",
+            "their TTL starts again now; `dhlrs expire` changes it",
+        ),
+        FileNote::RulesUnknown(_) => (
+            "rules_unknown",
+            "without --react, the running rules of this node count restored matches as handled",
+        ),
         FileNote::DeadlinesDropped(_) => (
             "deadlines_dropped",
-            "these bag nodes stay until `dhlrs expire` gives them a new time",
+            "these bag nodes stay until `dhlrs expire` gives them a new TTL",
         ),
         FileNote::RestoreRelabelled { .. } => (
             "relabelled",
@@ -83,31 +96,28 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
         ),
         FileNote::AttachmentsMissing(_) => (
             "attachments_missing",
-            "another replica or an older backup may have it",
+            "another replica or an older backup may have the file",
         ),
         _ => OTHER_NOTE,
     };
     remark(kind, &note.to_string(), hint, json);
 }
 
-/// The name of a doubt in JSON, and its remedy.
+/// Returns the `kind` field for JSON output, and the hint, for an import warning.
 fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
     match kind {
-        DoubtKind::TitleLines => (
-            "title_lines",
-            "--header-line N names the line of the header",
-        ),
+        DoubtKind::TitleLines => ("title_lines", "--header-line N specifies the header line"),
         DoubtKind::UnitsRow => (
             "units_row",
-            "if it is no record, remove it from the file, and import with --replace",
+            "if the row is not a record, remove it from the file, and import with --replace",
         ),
         DoubtKind::SumRow => (
             "sum_row",
-            "if it is no record, remove it from the file, and import with --replace",
+            "if the row is not a record, remove it from the file, and import with --replace",
         ),
         DoubtKind::ColumnSpaces => (
             "column_spaces",
-            "spaces beside a separator belong to labels and texts: remove them from the file, or write them in addresses",
+            "spaces next to a separator become part of the labels and values: remove them from the file, or write them in addresses",
         ),
         DoubtKind::DetectedTypes => (
             "types",
@@ -115,19 +125,19 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
         ),
         DoubtKind::MixedColumn => (
             "mixed_column",
-            "correct the cell, or name the type with --types auto,COLUMN=TYPE",
+            "correct the cell, or specify the type with --types auto,COLUMN=TYPE",
         ),
         DoubtKind::DecimalComma => (
             "decimal_comma",
-            "if the comma begins the fraction, add --decimal-comma",
+            "if the comma is the decimal separator, add --decimal-comma",
         ),
         DoubtKind::DecimalPoint => (
             "decimal_point",
-            "if the point groups thousands, add --decimal-comma",
+            "if the point is a thousands separator, add --decimal-comma",
         ),
         DoubtKind::ThousandsPoint => (
             "thousands_point",
-            "if the point begins the fraction, as in a coordinate, keep the column with --types COLUMN=text, or write commas",
+            "if the point is the decimal separator, as in a coordinate, keep the column with --types COLUMN=text, or write commas",
         ),
         DoubtKind::TimeZone => (
             "time_zone",
@@ -135,15 +145,15 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
         ),
         DoubtKind::KeptAsText => (
             "kept_as_text",
-            "a timestamp has a date, a time and a zone: 2026-01-31T12:00:00Z",
+            "a timestamp must have a date, a time and a zone: 2026-01-31T12:00:00Z",
         ),
         DoubtKind::YamlDocuments => (
             "yaml_documents",
-            "--key FIELD labels them by a field, such as metadata.name",
+            "--key FIELD labels the records by a field, such as metadata.name",
         ),
         DoubtKind::Respelled => (
             "respelled",
-            "if it is a text, such as a version, put it in quotes",
+            "if the value is a string, such as a version, put it in quotes",
         ),
         DoubtKind::YamlBool => (
             "yaml_bool",
@@ -153,7 +163,7 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
             "yaml_number",
             "write a number in plain decimal digits, or put the text in quotes",
         ),
-        DoubtKind::ItemsKept => ("items_kept", "--replace removes them"),
+        DoubtKind::ItemsKept => ("items_kept", "--replace removes the extra items"),
         DoubtKind::AttachmentPassed => (
             "attachment_passed",
             "--replace matches the items of a list by their ids",
@@ -161,7 +171,7 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
         DoubtKind::DottedField => ("dotted_field", "to add nested fields, import JSON"),
         DoubtKind::YamlColon => (
             "yaml_colon",
-            "for an entry, put a space behind the colon; for a text, put it in quotes",
+            "for a mapping entry, put a space after the colon; for a string, put it in quotes",
         ),
         _ => OTHER_NOTE,
     }

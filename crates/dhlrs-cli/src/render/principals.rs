@@ -1,8 +1,8 @@
-//! Principals in words.
+//! Human-readable descriptions of principals (the identities that hold access rights).
 
 use dhlrs_wire::access::{Principal, PrincipalKind};
 
-/// The callers that a principal stands for.
+/// Describes the callers that a principal represents.
 pub(crate) fn caller_text(principal: &Principal) -> String {
     let name = principal.name();
     match principal.kind() {
@@ -16,7 +16,7 @@ pub(crate) fn caller_text(principal: &Principal) -> String {
     }
 }
 
-/// A principal that has no line, with its rights.
+/// Describes a principal that is trusted without being in the access file, including its rights.
 pub(crate) fn trusted_text(principal: &Principal) -> String {
     let rights = match principal.kind() {
         PrincipalKind::Admin => "to grant and revoke",

@@ -1,11 +1,11 @@
-//! What `record show` prints.
+//! The output of `record show`.
 
 use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_reducer::FieldRecord;
 
 use super::word;
 
-/// A record for people: its name and form, then a line for each field, attachment and note.
+/// Formats a report as text: its id and form, then one line per field, attachment and note.
 #[must_use]
 pub fn record_text(id: &str, record: &FieldRecord) -> String {
     let form = match &*record.form {
@@ -35,7 +35,7 @@ pub fn record_text(id: &str, record: &FieldRecord) -> String {
     lines.join("\n")
 }
 
-/// The same as one JSON object.
+/// Formats a report as one JSON object.
 #[must_use]
 pub fn record_json(id: &str, record: &FieldRecord) -> String {
     let fields: Vec<String> = record

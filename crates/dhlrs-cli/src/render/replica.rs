@@ -1,4 +1,4 @@
-//! What the commands about replicated stores print.
+//! The output of the commands for replicated stores.
 
 use dhlrs_bag::formats::value_to_json;
 use dhlrs_identity::PublicKey;
@@ -11,8 +11,8 @@ use serde_json::json;
 
 use super::{Names, counted, standing_text, word};
 
-/// The state of a replica for people: one fact a line, its peers, then its feeds. Without `all`, the feeds of a node that has
-/// several are one line, which ends with the node's name if that is known.
+/// Formats a replica's state as text: one field per line, then its peers, then its feeds. Unless `all` is set, each node's feeds
+/// are summarised in one line, followed by the node name if known.
 #[must_use]
 pub fn feeds_text(status: &FeedsStatus, all: bool, names: &Names, roots: &OtherRoots) -> String {
     let mut lines = vec![
@@ -70,7 +70,7 @@ fn by(names: &Names, key: &PublicKey) -> String {
     name.map_or_else(String::new, |name| format!(", by {name}"))
 }
 
-/// The feeds of one author.
+/// Summarises the feeds of one author.
 fn feeds_line(rows: &[FeedRow]) -> String {
     let sum = |count: fn(&FeedRow) -> u64| rows.iter().map(count).sum::<u64>();
     let author = rows.first().map(|row| row.feed.author.to_string());
@@ -155,8 +155,8 @@ fn feed_line(row: &FeedRow) -> String {
     line
 }
 
-/// `STAMP<TAB>TIME<TAB>AUTHOR<TAB>SEQ<TAB>KIND<TAB>PATH<TAB>WHAT`: a line of `log`. AUTHOR is the beginning of a key, and the
-/// node's name if that is known.
+/// Formats a line of `log` as `STAMP<TAB>TIME<TAB>AUTHOR<TAB>SEQ<TAB>KIND<TAB>PATH<TAB>WHAT`. AUTHOR is a key prefix,
+/// plus the node name if known.
 #[must_use]
 pub fn event_line(row: &EventRow, names: &Names) -> String {
     let author = names.short(&row.dot.feed.author);
@@ -185,8 +185,8 @@ pub fn event_line(row: &EventRow, names: &Names) -> String {
     line.trim_end().to_owned()
 }
 
-/// `<TAB># PRINCIPAL "REASON"`: the end of a line of `log`, as far as it is known. Callers choose these texts, so characters that
-/// steer a terminal are escaped.
+/// Formats the suffix `<TAB># PRINCIPAL "REASON"` of a `log` line, omitting unknown parts. The principal and reason are
+/// untrusted, so control characters are escaped.
 pub(crate) fn attribution_suffix(attribution: &Attribution) -> String {
     let principal = attribution
         .principal
@@ -200,7 +200,7 @@ pub(crate) fn attribution_suffix(attribution: &Attribution) -> String {
     }
 }
 
-/// A line of `drafts list`: one of `log`, and why nobody sees it.
+/// Formats a line of `drafts list`: a `log` line, followed by the reason why the write was rolled back.
 #[must_use]
 pub fn draft_line(draft: &Draft) -> String {
     format!(
@@ -210,7 +210,7 @@ pub fn draft_line(draft: &Draft) -> String {
     )
 }
 
-/// `REV<TAB>APPLIED applied, LEFT left out`.
+/// Formats the result of `drafts apply` as `REV<TAB>APPLIED applied, LEFT left out`.
 #[must_use]
 pub fn applied_text(applied: &DraftsApplied) -> String {
     format!(
@@ -219,7 +219,7 @@ pub fn applied_text(applied: &DraftsApplied) -> String {
     )
 }
 
-/// The same as one JSON object, with the first reasons.
+/// Formats the result of `drafts apply` as one JSON object, including why the first few skipped drafts were skipped.
 #[must_use]
 pub fn applied_json(applied: &DraftsApplied) -> String {
     let reasons: Vec<&str> = applied
@@ -234,7 +234,7 @@ pub fn applied_json(applied: &DraftsApplied) -> String {
     .to_string()
 }
 
-/// The state of a replica as one JSON object.
+/// Formats the state of a replica as one JSON object.
 #[must_use]
 pub fn feeds_json(status: &FeedsStatus, names: &Names, roots: &OtherRoots) -> String {
     dhlrs_json::feeds_value(status, names, roots).to_string()

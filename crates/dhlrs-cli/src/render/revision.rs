@@ -1,9 +1,9 @@
-//! The line that a write prints.
+//! Formats the line that a write command prints on success.
 
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_wire::Revision;
 
-/// What a write prints: the revision, or `{address,revision,incarnation}`.
+/// Formats the result of a write as the revision or, with `json`, as `{address,revision,incarnation}`.
 pub(crate) fn written(address: &str, revision: Revision, json: bool) -> String {
     let Revision {
         incarnation,

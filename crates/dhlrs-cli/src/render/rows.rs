@@ -1,4 +1,4 @@
-//! Rows of a read: one bag node, a level, a drawing.
+//! Formats read results: a single bag node, a list of children, or a tree.
 
 use dhlrs_bag::formats::{attributes_to_json, text_to_json, value_to_json};
 use dhlrs_bag::{Attributes, Value};
@@ -6,31 +6,31 @@ use dhlrs_json::{asked, chosen, shown};
 use dhlrs_path::{Address, Query};
 use dhlrs_wire::{ReadRow, Revision};
 
-/// `NAME<TAB>VALUE`: a line of `ls`. Values are compact typed JSON, a bag is `{"$branch":CHILDREN}`.
+/// Formats a line of `ls` as `NAME<TAB>VALUE`. Values are compact typed JSON, and a bag is `{"$branch":CHILDREN}`.
 #[must_use]
 pub fn list_line(row: &ReadRow) -> String {
     format!("{}\t{}", row.name, shown(row))
 }
 
-/// What `get` prints of one bag node.
+/// The data that `get` prints for one bag node.
 #[derive(Debug, Clone, Copy)]
 pub struct NodeView<'a> {
-    /// The complete address that was asked for, with its query.
+    /// The full requested address, including any `?attribute` query.
     pub address: &'a Address,
-    /// The value; `None` is a bag.
+    /// The value. `None`: the bag node contains a bag.
     pub value: Option<&'a Value>,
-    /// Its attributes.
+    /// The bag node's attributes.
     pub attributes: &'a Attributes,
-    /// The revision of its last change.
+    /// The revision in which the bag node last changed.
     pub changed: u64,
-    /// The revision of the answer.
+    /// The store's revision at the time of the read.
     pub revision: Revision,
 }
 
 impl NodeView<'_> {
-    /// A scalar as it stands, a List as JSON, the attributes that a query names: one as a scalar, more as JSON.
+    /// Formats a scalar or a single attribute as plain text, and a list or several attributes as JSON.
     ///
-    /// `None` is an attribute that is not there, or a bag, which is printed as it comes in.
+    /// Returns `None` for a missing attribute. Also returns `None` for a bag, because the caller streams bags itself.
     #[must_use]
     pub fn text(&self) -> Option<String> {
         match self.address.path().query() {
@@ -46,10 +46,11 @@ impl NodeView<'_> {
         }
     }
 
-    /// `{address,type,value,attrs,changed,revision,incarnation}`; `bag` is the value of a bag, as JSON.
+    /// Formats the bag node as `{address,type,value,attrs,changed,revision,incarnation}`. If the bag node contains a
+    /// bag, the JSON in `bag` is used as `value`.
     ///
-    /// With a query, type and value are those of the attribute that it names; of several, the type is `attributes`
-    /// and the value an object of them.
+    /// If the address selects one attribute, `type` and `value` describe that attribute. If it selects several, `type` is
+    /// `attributes` and `value` is an object.
     #[must_use]
     pub fn json(&self, bag: &str) -> String {
         let attributes = chosen(self.attributes, self.address.path().query());
@@ -71,15 +72,15 @@ impl NodeView<'_> {
     }
 }
 
-/// Draws a branch line by line while its rows come in.
+/// Draws a branch line by line as its rows arrive.
 #[derive(Debug, Default)]
 pub struct TreeDrawing {
-    // For each bag on the way down, how many of its children are still to come.
+    // The number of children still to be drawn for each ancestor bag.
     left: Vec<u64>,
 }
 
 impl TreeDrawing {
-    /// The line of the next row, in document order; the first one is the addressed bag node.
+    /// Formats the next row. Rows arrive in document order, starting with the addressed bag node.
     pub fn line(&mut self, row: &ReadRow) -> String {
         let depth = usize::from(row.depth);
         self.left.truncate(depth);

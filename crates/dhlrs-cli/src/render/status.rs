@@ -1,11 +1,11 @@
-//! What `status` prints.
+//! The output of `status`.
 
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
     BacklogReport, IndexReport, NodeReport, PartPhase, Problems, StoreStatus, TopicStatus,
 };
 
-/// `1 node`, `2 nodes`.
+/// Formats a count with a singular or plural noun: `1 node`, `2 nodes`.
 pub(crate) fn counted(count: u64, one: &str) -> String {
     counted_as(count, one, &format!("{one}s"))
 }
@@ -14,7 +14,7 @@ pub(crate) fn counted_as(count: u64, one: &str, many: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { many })
 }
 
-/// The status for people: one fact a line, lists below their heading.
+/// Formats the status as text: one field per line, with lists below their headings.
 #[must_use]
 pub fn status_text(report: &NodeReport) -> String {
     let status = &report.status;
@@ -109,7 +109,7 @@ pub fn status_text(report: &NodeReport) -> String {
     }));
     lines.extend(topic_lines(&report.topics));
     lines.extend(problem_lines(&report.problems));
-    // A line break in a text of users would look like a further fact.
+    // Escape newlines in user-supplied text, which would otherwise look like extra status lines.
     let lines: Vec<String> = lines.iter().map(|line| line.replace('\n', "\\n")).collect();
     lines.join("\n")
 }
@@ -168,7 +168,7 @@ fn problem_lines(problems: &Problems) -> Vec<String> {
     lines
 }
 
-/// The topics for people, a line each.
+/// Formats the broker topics as text, one per line.
 fn topic_lines(topics: &[(TopicStatus, PartPhase)]) -> Vec<String> {
     let lines = topics.iter().map(|(topic, phase)| {
         let (store, pattern, url) = (&topic.store, &topic.pattern, &topic.url);
@@ -182,7 +182,7 @@ fn topic_lines(topics: &[(TopicStatus, PartPhase)]) -> Vec<String> {
                 "topic       {url} -> {store}/{pattern} {state}{position}, {} refused",
                 topic.refused
             ),
-            // Without the topic nobody knows what it lacks.
+            // While the topic is unreachable, the number of unsent revisions is unknown.
             "replicate" if *phase != PartPhase::Running => {
                 format!("topic       {store}/{pattern} -> {url} {state}{position}")
             }
@@ -195,7 +195,8 @@ fn topic_lines(topics: &[(TopicStatus, PartPhase)]) -> Vec<String> {
     lines.collect()
 }
 
-// A store that cannot write its log is neither on disk nor meant to be in memory alone.
+// Returns the word that describes a store's durability. A store whose log has failed gets a separate word, because it
+// is neither durable nor intentionally in-memory.
 fn durability(store: &StoreStatus, phase: PartPhase) -> &'static str {
     match store.durable {
         true => "durable",
@@ -204,7 +205,7 @@ fn durability(store: &StoreStatus, phase: PartPhase) -> &'static str {
     }
 }
 
-/// `ADDRESS<TAB>WHAT`: a line of `ls` without a store. `node` is `None` for the one at `--via`.
+/// Formats one line of the store list of `ls` as `ADDRESS<TAB>DESCRIPTION`. `node` is `None` for the `--via` node.
 #[must_use]
 pub fn store_line(node: Option<&NodeName>, store: &StoreStatus, phase: PartPhase) -> String {
     let (name, nodes) = (&store.name, counted(store.nodes, "node"));
@@ -213,13 +214,13 @@ pub fn store_line(node: Option<&NodeName>, store: &StoreStatus, phase: PartPhase
     format!("{node}/{name}\t{authority}, {durable}, {nodes}")
 }
 
-/// A store as one JSON object, with its complete address.
+/// Formats a store as one JSON object, with its complete address.
 #[must_use]
 pub fn store_json(node: &NodeName, store: &StoreStatus) -> String {
     dhlrs_json::store_value(node, store).to_string()
 }
 
-/// The status as one JSON object.
+/// Formats the status as one JSON object.
 #[must_use]
 pub fn status_json(report: &NodeReport) -> String {
     dhlrs_json::report_value(report).to_string()

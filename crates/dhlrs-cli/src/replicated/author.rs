@@ -1,4 +1,4 @@
-//! The key of the node that `grant`, `revoke` or `evict` names, and the rights that it keeps.
+//! Resolves the node argument of `grant`, `revoke` and `evict` to a key, and reports the key's remaining rights.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::error::{Failure, FailureKind};
 use crate::output::notes::remark;
 use crate::values::target::StoreTarget;
 
-/// The keys of an access file that a name can stand for.
+/// Selects which keys in the access file are searched for a name.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Among {
     Listed,
@@ -33,13 +33,13 @@ pub(super) async fn key_of(
     };
     let keys = match rights(client).await {
         Ok(rights) => keys_in_file(&rights, name, among),
-        // Without an access file, a node trusts its neighbours, and so the names that they claim.
+        // Without an access file, a node trusts its peers, including the names that they claim.
         Err(error) if error.refusal() == Some(RefusalKind::Invalid) => {
             keys_of_neighbours(client, target, name).await?
         }
         Err(error) => {
             return Err(
-                Failure::from(error).hint("the name was not looked up: write the key in its place")
+                Failure::from(error).hint("the name could not be looked up: write the key instead")
             );
         }
     };
@@ -52,7 +52,7 @@ pub(super) async fn key_of(
     Err(Failure::new(kind, message).hint("write the key, with its 64 hex digits: `dhlrs access list` and `dhlrs control show` print keys"))
 }
 
-/// Says if a revoked key can still read the store.
+/// Prints a note if a revoked key can still read the store.
 pub(super) async fn note_reading(
     client: &Client,
     target: &StoreTarget,
@@ -62,17 +62,17 @@ pub(super) async fn note_reading(
     let (rights, store) = (rights(client).await.unwrap_or_default(), &target.store);
     let lines = Vec::from_iter(rights.lines.iter().filter(|line| line.key == key));
     if lines.iter().any(|line| line.permit.enters(store.as_str())) {
-        let message = format!("the key still reads {store}");
-        let hint = format!("to end that, run: dhlrs access rm {key}");
+        let message = format!("the key can still read {store}");
+        let hint = format!("to remove read access, run: dhlrs access rm {key}");
         remark("still_reads", &message, &hint, json);
     } else if lines.is_empty() && !rights.removed().any(|removed| removed == key) {
-        let message = format!("the key still reads {store} at each node that admits it");
-        let hint = "to end that, take it out of --allow there, or run `dhlrs access rm`";
+        let message = format!("the key can still read {store} at each node that admits it");
+        let hint = "to remove read access, remove the key from --allow at those nodes, or run `dhlrs access rm`";
         remark("still_reads", &message, hint, json);
     }
 }
 
-async fn rights(client: &Client) -> Result<KeyRights, dhlrs::Error> {
+pub(super) async fn rights(client: &Client) -> Result<KeyRights, dhlrs::Error> {
     let here = NodeHandle::from(client.node());
     here.rights_at(client.via(), client.timeout()).await
 }
@@ -89,7 +89,8 @@ fn keys_in_file(rights: &KeyRights, name: &NodeName, among: Among) -> BTreeSet<P
     keys
 }
 
-/// The connected neighbours of this name, and the absent ones with a grant. A revoked key gives way to any other one.
+/// Returns the keys of the nodes with this name. Considers connected nodes, and offline nodes that have a grant.
+/// Unrevoked keys take precedence over revoked keys.
 async fn keys_of_neighbours(
     client: &Client,
     target: &StoreTarget,

@@ -1,7 +1,6 @@
-//! `grant`, `revoke`, `evict`, `control`: who writes to a store with a root.
+//! `grant`, `revoke`, `evict` and `control`: write access to stores that have a root key.
 
 use dhlrs::{PublicKey, builders::DecideBuilder, feed::Capability};
-use dhlrs_wire::RefusalKind;
 
 use super::author::{Among, key_of, note_reading};
 use crate::client::Client;
@@ -10,13 +9,17 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::render::{control_json, control_text};
 
-/// What can be refused without a node.
+/// Validates the arguments before connecting to a node.
 pub(crate) fn check(args: &ControlArgs) -> Result<(), Failure> {
-    if args.alone && args.action != ControlAction::Adopt {
-        return Err(
-            Failure::new(FailureKind::Usage, "--alone is only for `control adopt`")
-                .hint("leave it out, or write: dhlrs control adopt --alone '//STORE'"),
-        );
+    if (args.alone || args.yes) && args.action != ControlAction::Adopt {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            format!(
+                "--{} applies only to `control adopt`",
+                if args.alone { "alone" } else { "yes" }
+            ),
+        )
+        .hint("omit the option, or write: dhlrs control adopt --alone '//STORE'"));
     }
     Ok(())
 }
@@ -85,19 +88,7 @@ pub(crate) async fn control(
 ) -> Result<Exit, Failure> {
     let store = client.store(&args.target);
     if args.action == ControlAction::Adopt {
-        let peers = store.feeds().timeout(client.timeout()).await?.peers;
-        if !args.alone && !peers.iter().any(|peer| peer.is_known) {
-            let why = "no other node has reported its control records yet: if one has a record from after the backup, \
-                       adopt would fork the control log for good";
-            return Err(
-                Failure::new(FailureKind::Refused(RefusalKind::Unavailable), why).hint(
-                    "connect this node to another node of the store first, or add --alone if there is none",
-                ),
-            );
-        }
-        let seen = store.control().timeout(client.timeout()).await?;
-        let adopt = store.adopt_control(seen.standing.number, seen.head);
-        adopt.timeout(client.timeout()).await?;
+        super::adoption::adopt(client, args, json).await?;
     }
     let status = store.control().timeout(client.timeout()).await?;
     out.line(&match json {

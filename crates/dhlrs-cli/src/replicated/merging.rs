@@ -15,7 +15,8 @@ use crate::render::{Names, conflict_lines, written};
 use crate::replicated::names::learn;
 use crate::values::target::{PatternTarget, StoreTarget};
 
-/// The matches of a new binding among which the command looks for a bag. The node looks at all, for its log.
+/// The maximum number of paths that the command checks in order to warn that a new policy's pattern matches a bag. The
+/// node checks all matching paths, and logs its own warning.
 const MATCHES_EXAMINED_MAX: usize = 1_000;
 
 pub(crate) async fn policy(
@@ -53,13 +54,13 @@ pub(crate) async fn policy(
         remark_unknown(bound.name.as_str(), json);
     }
     if name.is_some_and(|name| PolicyBindings::passes_over_bags(&pattern, &name)) {
-        // The policy is bound, so a failed read only costs the note.
+        // The policy is already set, so a failed read only suppresses the note.
         _ = remark_bags(client, &store, &pattern, json).await;
     }
     Ok(Exit::Done)
 }
 
-/// Notes that a policy has no effect on bags, if the pattern names one, or looks as if it will.
+/// Warns if the pattern matches a bag or seems likely to match one, because merge policies apply only to values.
 async fn remark_bags(
     client: &Client,
     store: &StoreHandle,
@@ -69,7 +70,7 @@ async fn remark_bags(
     let query = store.query(pattern.clone()).view(View::Stored);
     let mut matches = query.timeout(client.timeout()).await?;
     let mut example = match pattern.steps().last() {
-        Some(PatternStep::Any) => Some(format!("if {pattern} will name records")),
+        Some(PatternStep::Any) => Some(format!("if {pattern} will match records")),
         _ => None,
     };
     for _ in 0..MATCHES_EXAMINED_MAX {
@@ -85,7 +86,7 @@ async fn remark_bags(
         }
     }
     if let Some(example) = example {
-        let hint = format!("{example}: bind the values, such as {pattern}.FIELD");
+        let hint = format!("{example}: bind the policy to the values, such as {pattern}.FIELD");
         remark(
             "policy_on_bag",
             "a policy has no effect on a bag",
@@ -140,25 +141,41 @@ pub(crate) async fn conflicts(
     let conflicts = client
         .store(&args.target.store)
         .conflicts(args.target.path.clone());
-    let conflicts =
-        conflicts
-            .timeout(client.timeout())
-            .await
-            .map_err(|cause| match cause.refusal() {
-                Some(RefusalKind::Missing) => Failure::new(FailureKind::Missing, cause.message())
-                    .hint("`dhlrs ls` shows what is there"),
-                _ => cause.into(),
-            })?;
+    let listing = conflicts
+        .timeout(client.timeout())
+        .listing()
+        .await
+        .map_err(|cause| match cause.refusal() {
+            Some(RefusalKind::Missing) => Failure::new(FailureKind::Missing, cause.message())
+                .hint("`dhlrs ls` lists the existing bag nodes"),
+            _ => cause.into(),
+        })?;
+    let conflicts = &listing.rows;
     let mut names = Names::default();
     let authors = conflicts.iter().flat_map(|own| &own.values);
     learn(client, &mut names, authors.map(|own| own.author)).await;
-    for conflict in &conflicts {
+    for conflict in conflicts {
         out.line(&match json {
             true => conflict.to_json(&names),
             false => conflict_lines(conflict, &names),
         })?;
     }
+    if let Some(time) = listing.cut_time() {
+        remark_lacking_conflicts(&time, json);
+    }
     Ok(Exit::Done)
+}
+
+pub(super) fn remark_lacking_conflicts(time: &str, json: bool) {
+    let message = format!(
+        "this replica may lack conflicts up to {time}: it began at a compaction point, or had no room for them"
+    );
+    remark(
+        "incomplete",
+        &message,
+        "ask an older replica, such as the root-key node",
+        json,
+    );
 }
 
 pub(crate) async fn token(
@@ -176,7 +193,8 @@ pub(crate) async fn token(
     Ok(Exit::Done)
 }
 
-/// Waits until the store has reached the token. Without a replicated store, it waits at the node of `--via`.
+/// Waits until the store has received all changes covered by the `--after` token. If the command addresses no
+/// replicated store, waits on the `--via` node.
 pub(crate) async fn reach(
     client: &Client,
     store: Option<&StoreTarget>,
@@ -213,7 +231,7 @@ fn not_reached(cause: Error) -> Failure {
     match cause.refusal() {
         Some(RefusalKind::Invalid) => of_another_store(),
         Some(RefusalKind::Timeout) => Failure::from(cause).hint(
-            "connect this replica to one that has the events, or wait longer with --timeout; `dhlrs feeds` shows its peers",
+            "connect this replica to a replica that has the events, or wait longer with --timeout; `dhlrs feeds` shows its peers",
         ),
         _ => cause.into(),
     }
@@ -222,5 +240,5 @@ fn not_reached(cause: Error) -> Failure {
 fn of_another_store() -> Failure {
     let kind = FailureKind::Refused(RefusalKind::Invalid);
     Failure::new(kind, "the token belongs to another store")
-        .hint("take the token at a replica of the same store: dhlrs token '//STORE'")
+        .hint("get the token from a replica of the same store: dhlrs token '//STORE'")
 }

@@ -14,8 +14,8 @@ use crate::output::Output;
 
 pub(crate) fn mesh(args: &MeshlogArgs) -> Result<Mesh, Failure> {
     Mesh::rnsd(&args.rns).map_err(|cause| {
-        Failure::new(FailureKind::Usage, "--rns is not HOST:PORT")
-            .hint("name the TCPServerInterface of rnsd: --rns 127.0.0.1:4242")
+        Failure::new(FailureKind::Usage, "--rns must be HOST:PORT")
+            .hint("specify the TCPServerInterface of rnsd: --rns 127.0.0.1:4242")
             .caused_by(cause)
     })
 }
@@ -51,7 +51,7 @@ fn failure(cause: BridgeError) -> Failure {
     let (kind, hint) = match cause.kind() {
         BridgeErrorKind::BadPath => (
             FailureKind::BadAddress,
-            "leave out steps with # and the part from ? on",
+            "remove the # steps and any ?attribute suffix",
         ),
         BridgeErrorKind::InUse => (
             FailureKind::File,
@@ -59,7 +59,7 @@ fn failure(cause: BridgeError) -> Failure {
         ),
         _ => (
             FailureKind::File,
-            "--data needs a directory that this user can write, on a disk with room",
+            "--data needs a directory that this user can write, on a disk with free space",
         ),
     };
     Failure::new(kind, cause.to_string())

@@ -1,4 +1,4 @@
-//! Which node has which key, for people who know nodes by their names.
+//! Maps keys to node names for display.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -6,17 +6,16 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_wire::Status;
 use futures_util::{StreamExt, stream};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::client::Client;
 use crate::client::reports::{ASKED_MAX, others, status_of};
 use crate::render::Names;
 
-/// How long names are asked for; what has not come by then is shown without.
+/// The timeout for name lookups at nodes other than the connected one. Keys that are still unresolved are shown without a name.
 const NAMES_MS_MAX: u64 = 1_000;
 
-/// Adds the names of these keys, as far as nodes that can be reached tell them in time. Nodes also remember the names of
-/// replicas that are away.
+/// Asks reachable nodes for the names of these keys, until the timeout. Nodes also remember the names of offline replicas.
 pub(crate) async fn learn(
     client: &Client,
     names: &mut Names,
@@ -26,8 +25,7 @@ pub(crate) async fn learn(
     if wanted.is_empty() {
         return;
     }
-    let limit = Duration::from_millis(NAMES_MS_MAX);
-    let _ = timeout(limit, ask(client, names, &mut wanted)).await;
+    let _ = timeout(client.timeout(), ask(client, names, &mut wanted)).await;
 }
 
 async fn ask(client: &Client, names: &mut Names, wanted: &mut BTreeSet<PublicKey>) {
@@ -59,14 +57,15 @@ async fn ask(client: &Client, names: &mut Names, wanted: &mut BTreeSet<PublicKey
     let mut answers = stream::iter(others(&here))
         .map(known_at)
         .buffer_unordered(ASKED_MAX);
-    while let Some(known) = answers.next().await {
+    let deadline = Instant::now() + Duration::from_millis(NAMES_MS_MAX);
+    while let Ok(Some(known)) = timeout_at(deadline, answers.next()).await {
         if take(known).is_empty() {
             return;
         }
     }
 }
 
-/// A node and its peers.
+/// Returns the keys and names of a node and its peers.
 pub(super) fn connected(status: &Status) -> Vec<(PublicKey, NodeName)> {
     let peers = status
         .peers
@@ -75,7 +74,7 @@ pub(super) fn connected(status: &Status) -> Vec<(PublicKey, NodeName)> {
     peers.chain([(status.key, status.node.clone())]).collect()
 }
 
-/// The names that a node remembers for these keys. A node of an earlier release remembers none.
+/// Asks a node for the names that it remembers for these keys. Nodes that run an earlier release return no names.
 pub(super) async fn remembered(
     client: &Client,
     node: NodeName,

@@ -1,4 +1,5 @@
-//! `record`: forms that are filled in by many, as events of a replicated store.
+//! `record`: manages reports, which are forms that several nodes fill in. Reports are stored as events in a replicated
+//! store.
 
 use std::collections::BTreeMap;
 
@@ -13,16 +14,17 @@ use crate::command::{RecordAction, RecordArgs};
 use crate::error::refusal::OTHER_VERSION_HINT;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
-use crate::render::{record_json, record_text, written};
+use crate::output::notes::remark;
+use crate::render::{counted, record_json, record_text, written};
 use crate::values::literal;
 
-/// What the words after the store come to.
+/// The `record` request, parsed from the arguments that follow the store address.
 enum Asked {
     Write { kind: &'static str, json: String },
     Show { id: Option<String> },
 }
 
-/// What can be refused without a node.
+/// Validates the arguments before connecting to a node.
 pub(crate) fn check(args: &RecordArgs) -> Result<(), Failure> {
     asked(args).map(drop)
 }
@@ -30,11 +32,11 @@ pub(crate) fn check(args: &RecordArgs) -> Result<(), Failure> {
 fn asked(args: &RecordArgs) -> Result<Asked, Failure> {
     let words: Vec<&str> = args.words.iter().map(String::as_str).collect();
     let write = |kind, id: &str, rest: String| {
-        // A record is shown under its id.
+        // A report's id is used as a label, so it must be a valid label.
         Label::new(id).map_err(|error| {
             Failure::new(
                 FailureKind::Usage,
-                format!("`{id}` is not the id of a record: {error}"),
+                format!("`{id}` is not a valid record id: {error}"),
             )
         })?;
         let id = text_to_json(id);
@@ -54,8 +56,8 @@ fn asked(args: &RecordArgs) -> Result<Asked, Failure> {
         (RecordAction::Note, [id, note]) => {
             write("note.add", id, format!(r#""text":{}"#, text(note)))
         }
-        (RecordAction::Show, []) => Ok(Asked::Show { id: None }),
-        (RecordAction::Show, [id]) => Ok(Asked::Show {
+        (RecordAction::Show | RecordAction::Export, []) => Ok(Asked::Show { id: None }),
+        (RecordAction::Show | RecordAction::Export, [id]) => Ok(Asked::Show {
             id: Some((*id).to_owned()),
         }),
         (action, _) => {
@@ -64,8 +66,9 @@ fn asked(args: &RecordArgs) -> Result<Asked, Failure> {
                 RecordAction::Set => "set '//STORE' ID FIELD VALUE",
                 RecordAction::Note => "note '//STORE' ID TEXT",
                 RecordAction::Show => "show '//STORE' [ID]",
+                RecordAction::Export => "export '//STORE' [ID]",
             };
-            let why = format!("wrong number of words after the store: {}", words.len());
+            let why = format!("wrong number of arguments after the store: {}", words.len());
             Err(Failure::new(FailureKind::Usage, why).hint(format!("write: dhlrs record {form}")))
         }
     }
@@ -99,7 +102,7 @@ pub(crate) async fn record(
         Some(id) => {
             let missing = || {
                 Failure::new(FailureKind::Missing, format!("there is no record {id}"))
-                    .hint("`dhlrs record show '//STORE'` shows those that are there")
+                    .hint("`dhlrs record show '//STORE'` lists the existing records")
             };
             let label = Label::new(&id).map_err(|_| missing())?;
             let path = Path::from_labels([&id]).map_err(|_| missing())?;
@@ -107,12 +110,46 @@ pub(crate) async fn record(
             [(label, record.ok_or_else(missing)?)].into()
         }
     };
+    if args.action == RecordAction::Export {
+        return export(&records, json, out);
+    }
     for (id, record) in &records {
         out.line(&if json {
             record_json(id, record)
         } else {
             record_text(id, record)
         })?;
+    }
+    Ok(Exit::Done)
+}
+
+/// Prints one JSON object keyed by report id, so that `import` uses the ids as labels.
+fn export(
+    records: &BTreeMap<Label, FieldRecord>,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    out.line("{")?;
+    for (place, (id, record)) in records.iter().enumerate() {
+        let comma = if place + 1 < records.len() { "," } else { "" };
+        out.line(&format!(
+            "{}:{}{comma}",
+            text_to_json(id),
+            record_json(id, record)
+        ))?;
+    }
+    out.line("}")?;
+    let files: usize = records
+        .values()
+        .map(|record| record.attachments.len())
+        .sum();
+    if files > 0 {
+        let message = format!(
+            "the documents refer to {} only by hash",
+            counted(files as u64, "attachment")
+        );
+        let hint = "`dhlrs attach ADDRESS FILE` adds a file to an imported document";
+        remark("attachments_left_out", &message, hint, json);
     }
     Ok(Exit::Done)
 }

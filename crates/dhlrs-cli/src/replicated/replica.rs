@@ -8,30 +8,32 @@ use tokio::io::AsyncReadExt;
 
 use crate::client::Client;
 use crate::command::{DraftsAction, DraftsArgs, EmitArgs, FeedsArgs, LogArgs};
+use crate::error::refusal::history_failure;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
-use crate::output::notes::note;
+use crate::output::notes::{note, remark};
 use crate::render::{
     Names, applied_json, applied_text, attribution_suffix, counted, draft_json, draft_line,
-    event_line, feeds_json, feeds_text, written,
+    event_line, feeds_json, feeds_text, replica_text, written,
 };
+use crate::replicated::merging::remark_lacking_conflicts;
 use crate::replicated::names::learn;
 
-/// The most bytes of an event that are read from stdin; what is more is refused by any node.
+/// The maximum size of an event payload read from stdin. Every node would refuse a larger payload.
 const PAYLOAD_BYTES_MAX: u64 = 1024 * 1024;
 
-/// What can be refused without a node.
+/// Validates the arguments before connecting to a node.
 pub(crate) fn check_drafts(args: &DraftsArgs) -> Result<(), Failure> {
     if args.newer && args.action != DraftsAction::Apply {
         return Err(
-            Failure::new(FailureKind::Usage, "--newer is only for `drafts apply`")
-                .hint("leave it out, or write: dhlrs drafts apply --newer '//STORE'"),
+            Failure::new(FailureKind::Usage, "--newer applies only to `drafts apply`")
+                .hint("omit the option, or write: dhlrs drafts apply --newer '//STORE'"),
         );
     }
     Ok(())
 }
 
-/// What can be refused without a node.
+/// Validates the arguments before connecting to a node.
 pub(crate) fn check_emit(args: &EmitArgs) -> Result<(), Failure> {
     match args.payload.as_str() {
         "-" => Ok(()),
@@ -64,9 +66,12 @@ pub(crate) async fn feeds(
         let target = args.store.target.at(client.via());
         names.insert(own.author, target.node().clone());
     }
-    // Programs ask again and again, and do not wait for names.
+    let roster = client.store(&args.store.target).roster();
+    let roster = roster.timeout(client.timeout()).await?;
+    // Skip the name lookup for `--json`: scripts poll this command, and should not be delayed.
     if !json {
         let authors = status.rows.iter().map(|row| row.feed.author);
+        let authors = authors.chain(roster.iter().map(|row| row.key));
         learn(client, &mut names, authors).await;
     }
     let address = args.store.target.at(client.via());
@@ -77,11 +82,18 @@ pub(crate) async fn feeds(
         let object = feeds_json(&status, &names, &roots);
         let events = serde_json::json!(unconfirmed.map(|(events, _)| events));
         let fields = object.strip_suffix('}').unwrap_or(&object);
-        out.line(&format!(r#"{fields},"unconfirmed":{events}}}"#))?;
+        let copies = dhlrs_json::roster_value(&roster, &names);
+        out.line(&format!(
+            r#"{fields},"copies":{copies},"unconfirmed":{events}}}"#
+        ))?;
         return Ok(Exit::Done);
     }
     out.line(&feeds_text(&status, args.all, &names, &roots))?;
-    // With a peer, its line has the number of events to send.
+    for row in &roster {
+        out.line(&format!("copy     {}", replica_text(row, &names)))?;
+    }
+    // Print the number of unsent events only if there is no peer, because each peer's line already includes that
+    // number.
     if let Some((events, is_known)) =
         unconfirmed.filter(|_| !status.peers.iter().any(|peer| peer.is_known))
     {
@@ -97,8 +109,8 @@ pub(crate) async fn feeds(
     Ok(Exit::Done)
 }
 
-/// The number of own events that no peer has acknowledged, and whether a peer has acknowledged any since the node started.
-/// `None`: the node is too old to tell.
+/// Returns the number of local events that no peer has acknowledged, and whether any acknowledgement has arrived since
+/// the node started. Returns `None` if the node is too old to report the number.
 async fn unconfirmed(client: &Client, args: &FeedsArgs) -> Result<Option<(u64, bool)>, Failure> {
     let read = client.store(&args.store.target).read(Path::ROOT);
     let rows = match read
@@ -118,6 +130,9 @@ async fn unconfirmed(client: &Client, args: &FeedsArgs) -> Result<Option<(u64, b
         _ => None,
     }))
 }
+
+const KEEP_HISTORY_HINT: &str =
+    "a node with `serve --keep-history 30d` keeps the compacted events of 30 days";
 
 pub(crate) async fn log(
     client: &Client,
@@ -139,7 +154,9 @@ pub(crate) async fn log(
     if args.siblings {
         history = history.siblings();
     }
-    let rows = history.await?;
+    let listing = history.listing().await.map_err(history_failure)?;
+    let cut_time = listing.cut_time();
+    let rows = listing.rows;
     if rows.is_empty() && args.siblings {
         let message = format!("{address}: no value was written to it");
         return Err(Failure::new(FailureKind::Missing, message).hint(
@@ -147,16 +164,14 @@ pub(crate) async fn log(
         ));
     }
     if rows.is_empty() {
-        let feeds = store.feeds().timeout(client.timeout()).await?;
-        let is_compacted = feeds.control.is_some_and(|control| control.mark > 0);
-        let (why, hint) = match is_compacted {
+        let (why, hint) = match cut_time.is_some() {
             true => (
                 "no event has referred to it since history was compacted",
-                "`dhlrs control show '//STORE'` shows how far history is compacted; a node that opens the store with retain=all keeps the whole history",
+                KEEP_HISTORY_HINT,
             ),
             false => (
                 "no event refers to it",
-                "`dhlrs log '//STORE'` shows all that happened in the store",
+                "`dhlrs log '//STORE'` shows the whole history of the store",
             ),
         };
         let failure = Failure::new(FailureKind::Missing, format!("{address}: {why}"));
@@ -164,7 +179,7 @@ pub(crate) async fn log(
     }
     let mut names = Names::default();
     let mut attributions = vec![Attribution::default(); rows.len()];
-    // Programs that read the lines look for a key alone.
+    // Omit node names from piped text output by default, because scripts that parse it expect a bare key.
     if args.names || json || out.is_terminal() {
         let authors = rows.iter().map(|row| row.dot.feed.author);
         learn(client, &mut names, authors).await;
@@ -174,10 +189,20 @@ pub(crate) async fn log(
         let suffix = attribution_suffix(attribution);
         out.line(&match row.verdict {
             _ if json => attributed_event_json(row, &names, attribution),
-            // It would have put a node into itself.
+            // The event had no effect, for example because it is a move that would have created a cycle.
             EventVerdict::Void => format!("{} (without effect){suffix}", event_line(row, &names)),
             _ => event_line(row, &names) + &suffix,
         })?;
+    }
+    match cut_time {
+        Some(time) if args.siblings => remark_lacking_conflicts(&time, json),
+        Some(time) => {
+            let message = format!(
+                "events up to {time} may be missing: this replica has compacted them, or never had them"
+            );
+            remark("incomplete", &message, KEEP_HISTORY_HINT, json);
+        }
+        None => {}
     }
     Ok(Exit::Done)
 }

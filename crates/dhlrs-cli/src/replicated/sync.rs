@@ -1,4 +1,4 @@
-//! `sync`: waits until a replica and its peers are equal.
+//! `sync`: waits until a replica is in sync with its peers.
 
 use std::error::Error as _;
 
@@ -40,7 +40,8 @@ pub(crate) async fn sync(
     for (peer, count) in &synced.lacking_attachments {
         let address = StoreAddress::new(peer.clone(), store.address().store().clone());
         let message = format!("{peer} still lacks {}", counted(*count, "attachment"));
-        let hint = format!("`dhlrs sync '{address}' --attachments` waits until it has them");
+        let hint =
+            format!("`dhlrs sync '{address}' --attachments` waits until the peer has the files");
         remark("peer_lacks_attachments", &message, &hint, json);
     }
     let peers: Vec<&str> = synced.peers.iter().map(NodeName::as_str).collect();
@@ -62,31 +63,35 @@ fn not_in_sync(error: SyncError) -> Failure {
     let (kind, hint) = match error.kind() {
         SyncErrorKind::Drafts => (
             Invalid,
-            "`dhlrs drafts list` shows these void writes; apply or drop them",
+            "`dhlrs drafts list` shows these withdrawn writes; apply or drop them",
         ),
         SyncErrorKind::ContestedAttachment => (
             Invalid,
-            "`dhlrs conflicts` names their authors; attach each file to a bag node of its own, and remove this one",
+            "upgrade the node, or attach each file to a bag node of its own and remove this bag node; `dhlrs conflicts` lists their authors",
         ),
         SyncErrorKind::OtherRoot => (
             Invalid,
-            "`dhlrs feeds` shows both root keys; all copies need the same root=KEY",
+            "`dhlrs feeds` shows both root keys; all replicas need the same root=KEY",
+        ),
+        SyncErrorKind::Forked => (
+            Invalid,
+            "run `dhlrs invite NAME` at the root-key node, and start the replica that is cut off with --join and the same data directory",
         ),
         SyncErrorKind::NoPeer => (
             Timeout,
-            "connect its node to one that has the store (`dhlrs serve --connect URL`), or wait longer with --timeout",
+            "connect this replica's node to a node that has the store (`dhlrs serve --connect URL`), or wait longer with --timeout",
         ),
         SyncErrorKind::Stalled {
             has_slow_link: true,
             ..
         } => (
             Timeout,
-            "wait longer with --timeout; `dhlrs status` at each end shows the bytes that wait for its budget of airtime",
+            "wait longer with --timeout; `dhlrs status` at each end shows the bytes that are waiting for its airtime budget",
         ),
         _ => (
             Timeout,
-            "wait longer with --timeout; `dhlrs feeds` shows the peers. A copy fetches attachments by itself only with \
-             --store NAME=replicated,attachments=all, and its log says why a fetch fails",
+            "wait longer with --timeout; `dhlrs feeds` shows the peers. A replica fetches attachments automatically \
+             only with --store NAME=replicated,attachments=all, and its log says why a fetch fails",
         ),
     };
     Failure::new(FailureKind::Refused(kind), error.to_string()).hint(hint)

@@ -1,4 +1,4 @@
-//! `mirror`: the health of a mirror.
+//! `mirror`: prints the health of a mirror.
 
 use dhlrs::{Error, StoreHandle};
 use dhlrs_bag::Bag;
@@ -12,7 +12,7 @@ use crate::output::Output;
 use crate::rules::{exit_of, show};
 use crate::values::target::StoreTarget;
 
-/// The status of a mirror, and the tree that it came as. `None`: the store is no mirror.
+/// Fetches a mirror's status, both parsed and as a raw tree. `None`: the store is not a mirror.
 pub(crate) async fn asked(
     client: &Client,
     store: &StoreHandle,
@@ -23,7 +23,8 @@ pub(crate) async fn asked(
         Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => None,
         Err(cause) => return Err(cause),
     };
-    // A rule store has a status too.
+    // A rule store also responds to this status request, with different fields. A parse error thus means "not a
+    // mirror".
     Ok(shown.and_then(|shown| Some((shown.root().to_type().ok()?, shown))))
 }
 
@@ -34,10 +35,10 @@ pub(crate) async fn status(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let Some((view, shown)) = asked(client, &client.store(target)).await? else {
-        let why = format!("store {} is no mirror", target.store);
+        let why = format!("store {} is not a mirror", target.store);
         return Err(
             Failure::new(FailureKind::Refused(RefusalKind::Unsupported), why).hint(
-                "`dhlrs status` shows the stores; --store NAME=mirror:ADDRESS makes a mirror",
+                "`dhlrs status` shows the stores; --store NAME=mirror:ADDRESS creates a mirror",
             ),
         );
     };

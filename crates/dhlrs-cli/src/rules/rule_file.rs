@@ -1,4 +1,4 @@
-//! Files of rules, in the encodings that `import` reads.
+//! Reads rule files, in any encoding that `import` supports.
 
 use std::{fs::File, io::Read, path::Path};
 
@@ -7,11 +7,11 @@ use dhlrs_rules::{Rules, RulesError, TEXT_BYTES_MAX};
 
 use crate::error::{Failure, FailureKind};
 
-/// Reads and checks a text that is to be loaded.
+/// Parses and validates a rule file.
 pub(crate) fn parsed(file: &Path, encoding: Option<TextEncoding>) -> Result<Rules, Failure> {
     let wrong = |mistakes: RulesError| {
         Failure::new(FailureKind::BadInput, mistakes.to_string())
-            .hint("each line names FILE:LINE:COLUMN and what to do there")
+            .hint("each line shows the FILE:LINE:COLUMN of an error, and how to fix it")
     };
     let rules = Rules::parse_file(&file.display().to_string(), &text(file, encoding)?);
     let rules = rules.map_err(wrong)?;
@@ -24,8 +24,10 @@ pub(crate) fn text(file: &Path, encoding: Option<TextEncoding>) -> Result<String
     let unreadable = |cause: std::io::Error| {
         let is_encoding = cause.get_ref().is_some_and(|own| own.is::<FormatError>());
         let hint = match is_encoding {
-            true => "save the file in UTF-8; `dhlrs rules` also takes --encoding windows-1252",
-            false => "a file of rules is a text, such as: fact Well(level) at \"field/wells.*\"",
+            true => "save the file in UTF-8; `dhlrs rules` also accepts --encoding windows-1252",
+            false => {
+                "a rule file must contain plain text, such as: fact Well(level) at \"field/wells.*\""
+            }
         };
         failure(
             FailureKind::File,
@@ -40,7 +42,7 @@ pub(crate) fn text(file: &Path, encoding: Option<TextEncoding>) -> Result<String
         .read_to_end(&mut bytes);
     if read.map_err(unreadable)? > TEXT_BYTES_MAX {
         let why = format!("rules too large: over the limit of {TEXT_BYTES_MAX} bytes");
-        return Err(failure(FailureKind::BadInput, why).hint("split them into two stores"));
+        return Err(failure(FailureKind::BadInput, why).hint("split the rules into two stores"));
     }
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }

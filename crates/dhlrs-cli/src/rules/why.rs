@@ -1,4 +1,4 @@
-//! `rules why`: the reasons for a conclusion, and for those of its facts that other rule stores have concluded.
+//! `rules why`: explains a conclusion, and recursively explains the facts that other rule stores derived.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write;
@@ -15,9 +15,9 @@ use crate::output::Output;
 use crate::rules::mirror;
 use crate::values::target::{PathTarget, StoreTarget};
 
-/// The most stores on the way from a conclusion to a fact.
+/// The maximum length of the chain of stores through which a conclusion is traced back to its facts.
 const STORES_DEEP_MAX: usize = 16;
-/// The most facts whose reasons one command asks for.
+/// The maximum number of facts that one command explains.
 const FACTS_MAX: usize = 256;
 
 pub(super) async fn why(
@@ -31,12 +31,12 @@ pub(super) async fn why(
     if shown.root().is_empty() {
         let why = format!("the store has no conclusion {}", target.path);
         return Err(Failure::new(FailureKind::Missing, why)
-            .hint("`dhlrs ls` shows conclusions and records; `dhlrs rules why-not` says why there is none"));
+            .hint("`dhlrs ls` shows conclusions and records; `dhlrs rules why-not` explains why a rule does not match"));
     }
     let mut search = Search::default();
     search.add_facts(client.store(&target.store).address(), &shown, 1);
     search.run(client).await;
-    // Programs that know only the reasons of one store find them where they always were.
+    // Nest the results from other stores under `further`, so that the JSON stays backward compatible.
     for (number, further) in search.found.iter().enumerate() {
         for visited in further.root().stored_walk() {
             if let Some(value) = visited.node.stored_value() {
@@ -59,17 +59,17 @@ pub(super) async fn why(
     })
 }
 
-/// A fact whose origin is looked for.
+/// A fact to trace back to its origin.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Fact {
     store: StoreAddress,
     path: String,
 }
 
-/// What a store is, as far as reasons go.
+/// Where a store's facts come from, if the store has no rules that explain them.
 #[derive(Clone)]
 enum Origin {
-    /// Somebody writes its facts.
+    /// The facts are written directly, not derived.
     Written,
     MirrorOf(StoreAddress),
     Unasked(String),
@@ -77,12 +77,12 @@ enum Origin {
 
 #[derive(Default)]
 struct Search {
-    /// Each fact with the number of stores on the way to it.
+    /// The facts still to trace, each with the number of stores followed to reach it.
     open: VecDeque<(Fact, usize)>,
     seen: BTreeSet<Fact>,
-    /// The stores that have turned out to have no rules.
+    /// The stores already known to have no rules.
     origins: BTreeMap<StoreAddress, Origin>,
-    /// Each has `address` and `path`, and one of `reasons`, `original` and `unasked`.
+    /// The results. Each contains `address`, `path`, and one of `reasons`, `original` and `unasked`.
     found: Vec<Bag>,
 }
 
@@ -147,7 +147,8 @@ impl Search {
         }
     }
 
-    /// Asks a store for the reasons of a fact. `None`: it has rules, and has answered.
+    /// Asks a store to explain a fact. Returns `None` if the store responds as a rule store, and otherwise the fact's
+    /// origin.
     async fn ask(
         &mut self,
         client: &Client,
@@ -208,7 +209,7 @@ fn named(fact: &Fact) -> Bag {
     found
 }
 
-/// `store` stands before the path of the conclusion.
+/// Formats one explanation. `store` is printed as a prefix of the conclusion's path.
 fn explain(reason: &BagNode<'_>, store: &str, text: &mut String) {
     let [path, rule, line] = ["path", "rule", "line"].map(|name| word(reason, name));
     let _ = writeln!(text, "{store}{path}: rule \"{rule}\", line {line}");

@@ -1,4 +1,4 @@
-//! The commands of `access`.
+//! The subcommands of `access`, which list and edit a node's access rights.
 
 use dhlrs_wire::access::{
     AccessChange, AccessEdit, AdminReply, AdminRequest, KeyLine, MemberOutcome, Permit, Right,
@@ -13,7 +13,8 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::remark;
 
-const PUSH_LATER: &str = "run `dhlrs access push` at this member when they are back";
+const PUSH_LATER: &str =
+    "run `dhlrs access push` at this member when the other members are reachable again";
 
 pub(crate) async fn access(
     client: &Client,
@@ -54,8 +55,8 @@ pub(crate) async fn access(
             if permit.right != Right::Admin && !permit.has_places() {
                 remark(
                     "all_stores",
-                    "a line without places holds for all stores",
-                    "name stores or paths after the right",
+                    "a line without scopes applies to all stores",
+                    "specify stores or paths after the right",
                     json,
                 );
             }
@@ -74,19 +75,21 @@ async fn remove(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    // Both come first, because the removal can end the link of this command too.
+    // Look up the token and revoke grants before editing the access file, because the removal may close this command's
+    // own connection.
     let (token, ()) = tokio::join!(removal.token(client), removal.revoke_linked(client, json));
     let mut change = edit(client, removal.to_edit(), json).await?;
     let revocation = removal.revoke(client, &mut change, json).await;
     print_change(client, &change, json, out)?;
     out.flush()?;
-    let hint = "a member that is away takes the removal when it links again; until then, it admits the key";
+    let hint = "a member that is unreachable applies the removal when it reconnects; until then, it admits the key";
     let outcome = revocation.and(check_members(&change, hint));
     if let Some(name) = token {
         let message = format!(
             "the access token {name} keeps its rights, because this command removes only keys"
         );
-        let hint = "delete all lines of that token from the file of --http-tokens, at each node that has it";
+        let hint =
+            "delete all lines of that token from the --http-tokens file, at each node that has it";
         if outcome.is_ok() && (removal.revokes || !change.has_changed) {
             return Err(Failure::new(FailureKind::CheckFailed, message).hint(hint));
         }
@@ -124,9 +127,11 @@ async fn push(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Fai
 
 fn check_members(change: &AccessChange, hint: &'static str) -> Result<(), Failure> {
     match change.members.iter().any(|member| member.refusal.is_some()) {
-        true => {
-            Err(Failure::new(FailureKind::CheckFailed, "some members lack the change").hint(hint))
-        }
+        true => Err(Failure::new(
+            FailureKind::CheckFailed,
+            "some members have not received the change",
+        )
+        .hint(hint)),
         false => Ok(()),
     }
 }
@@ -192,8 +197,8 @@ fn print_change(
     if !change.grants.is_empty() {
         remark(
             "grant_stays",
-            "the key keeps its grant, so other copies take its changes, and compaction waits for it",
-            "to end that for good, run this at the node with the root key",
+            "the key keeps its grant, so other replicas accept its changes, and compaction waits for it",
+            "to revoke the grant permanently, run this at the node with the root key",
             json,
         );
     }

@@ -1,4 +1,4 @@
-//! `access check`: the right of a principal at an address, and its reason.
+//! `access check`: explains which right a principal has at an address.
 
 use dhlrs::NodeHandle;
 use dhlrs_wire::RefusalKind;
@@ -15,7 +15,7 @@ use crate::values::target::PathTarget;
 
 struct Place<'a> {
     target: &'a PathTarget,
-    /// Whether the asked node has the store.
+    /// Whether the store is on the node being asked.
     is_here: bool,
     is_rule_store: bool,
 }
@@ -42,7 +42,7 @@ pub(super) async fn check(
     Ok(Exit::Done)
 }
 
-/// At least one principal, or the reason why the name has none.
+/// Looks up the principals with this name. Fails with an explanation if there are none.
 async fn principals(client: &Client, name: &str) -> Result<Vec<Principal>, Failure> {
     let request = AdminRequest::Principals {
         name: Some(name.to_owned()),
@@ -57,8 +57,10 @@ async fn principals(client: &Client, name: &str) -> Result<Vec<Principal>, Failu
         Ok(_) => Err(unexpected_reply()),
         Err(cause) if cause.refusal() == Some(RefusalKind::Missing) => {
             let hint = match name.starts_with("jwt:") {
-                true => r#"a user of --http-jwt is jwt:ida, or 'jwt:{"sub":"ida","groups":["a"]}'"#,
-                false => "such a caller gets nothing; check a key or a token by its name",
+                true => {
+                    r#"write a --http-jwt user as jwt:ida, or 'jwt:{"sub":"ida","groups":["a"]}'"#
+                }
+                false => "such a caller has no rights; check a key or a token by its name",
             };
             Err(Failure::from(cause).hint(hint))
         }
@@ -74,9 +76,9 @@ async fn unknown(client: &Client, name: &str) -> Failure {
     {
         let message = format!("the key of {name} was removed from the access file: {key}");
         return Failure::new(FailureKind::Missing, message)
-            .hint("`dhlrs access add KEY=NAME RIGHT PLACE` lists it again");
+            .hint("`dhlrs access add KEY=NAME RIGHT SCOPE` adds the key again");
     }
-    // The name may be a token by mistake.
+    // Do not echo the name: the user may have passed a secret token by mistake.
     let message = format!("{} gives no rights under this name", client.via());
     Failure::new(FailureKind::Missing, message)
         .hint("`dhlrs access list` shows the keys; an access token needs `name=NAME` in its line")
@@ -103,7 +105,7 @@ impl<'a> Place<'a> {
         })
     }
 
-    /// The highest right, and a sentence about the principal without its subject.
+    /// Returns the principal's highest right, and an explanation to print after the principal's name.
     fn verdict(&self, principal: &Principal) -> (Option<Right>, String) {
         let store = &self.target.store.store;
         let mut guard = "";
@@ -115,7 +117,7 @@ impl<'a> Place<'a> {
                 continue;
             };
             match right {
-                // No node passes the requests of admins on.
+                // Admin requests are never routed to other nodes.
                 Right::Admin if !self.is_here => {}
                 Right::Write
                     if self.is_rule_store && !principal.may_write_rules(store, self.is_here) =>

@@ -1,4 +1,4 @@
-//! The steps of `access rm` around its edit: revocations, and the search for rights that the access file does not give.
+//! The extra steps of `access rm`: revoking grants, and finding rights that come from outside the access file.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,12 +17,12 @@ use crate::error::{Failure, FailureKind};
 use crate::output::notes::remark;
 use crate::values::target::StoreTarget;
 
-/// The longest time by which the revocations of a linked node delay its removal.
+/// The maximum time spent revoking a connected node's grants before removing it.
 const EARLY_REVOCATION_MS_MAX: u64 = 2_000;
 
 pub(super) struct Removal {
     pub(super) holder: Holder,
-    /// Empty: all lines.
+    /// The scopes to remove. If the list is empty, all of the key's lines are removed from the access file.
     pub(super) places: Vec<PermitPlace>,
     pub(super) revokes: bool,
 }
@@ -35,7 +35,8 @@ impl Removal {
         }
     }
 
-    /// The holder's name, if an access token of that name has rights in the places. A node of an earlier release names no token.
+    /// Returns the name being removed if an access token with that name also has rights in the affected scopes. Nodes
+    /// of earlier releases do not report token names.
     pub(super) async fn token(&self, client: &Client) -> Option<String> {
         let full = match &self.holder {
             Holder::Name(name) => name.clone(),
@@ -62,17 +63,18 @@ impl Removal {
         None
     }
 
-    /// Revokes a node that is about to lose its link, so that the records still reach it.
+    /// Revokes a node's grants before its link is closed, so that the node still learns of the revocation.
     pub(super) async fn revoke_linked(&self, client: &Client, json: bool) {
-        // With places, only the edit tells which grants end.
+        // If scopes are given, the grants to revoke are known only after the access file has been edited.
         if self.revokes && self.places.is_empty() {
             let limit = Duration::from_millis(EARLY_REVOCATION_MS_MAX);
-            // `revoke` ends the remaining grants, and reports its failures.
+            // `revoke` later handles any remaining grants, and reports failures.
             let _ = timeout(limit, self.try_revoke_linked(client, json)).await;
         }
     }
 
-    /// Revokes the grants that outlast the removal. Those that it does not end stay in `change`.
+    /// Revokes the grants that the key still has after its removal from the access file. Any grant that is not revoked
+    /// stays listed in `change`.
     pub(super) async fn revoke(
         &self,
         client: &Client,
@@ -88,8 +90,9 @@ impl Removal {
                     change.has_changed = true;
                     continue;
                 };
-                outcome = Err(failure
-                    .hint("the rights are removed here; run the printed command to end the grant"));
+                outcome = Err(failure.hint(
+                    "the rights are removed here; run the printed command to revoke the grant",
+                ));
             }
             change.grants.push((name, key));
         }
@@ -99,12 +102,13 @@ impl Removal {
     pub(super) fn nothing_removed(&self) -> Failure {
         let holder = self.holder.to_string();
         if holder.starts_with("jwt:") {
-            return Failure::new(FailureKind::Missing, "the user of a JWT has no line to remove").hint(
-                "block the user at the login; its tokens hold until they expire, or until the key of --http-jwt changes");
+            return Failure::new(FailureKind::Missing, "a JWT user has no line in the access file to remove").hint(
+                "block the user at the identity provider; their tokens stay valid until they expire, or until the key of --http-jwt changes");
         }
         let message = format!("the access file has nothing to remove for {holder}");
-        Failure::new(FailureKind::Missing, message)
-            .hint("`dhlrs access list` shows its lines; a key of --allow goes only with a restart")
+        Failure::new(FailureKind::Missing, message).hint(
+            "`dhlrs access list` shows the lines of the file; removing a key from --allow needs a restart",
+        )
     }
 
     async fn try_revoke_linked(&self, client: &Client, json: bool) -> Result<(), Failure> {
@@ -116,7 +120,7 @@ impl Removal {
                 let control = handle(client, &store.name)?.control().await;
                 let mut grants = control.iter().flat_map(|control| &control.rows);
                 if grants.any(|grant| grant.feed.author == key && grant.close.is_none()) {
-                    // The root key of this store can be at another node.
+                    // Ignore errors: another node may hold this store's root key.
                     let _ = revoke_in(client, &store.name, key, json).await;
                 }
             }
@@ -157,11 +161,11 @@ async fn revoke_in(
         .revoke(key)
         .timeout(client.timeout())
         .await?;
-    let message = format!("the grant of the key in {store} is revoked for good");
+    let message = format!("the grant of the key in {store} is revoked permanently");
     remark(
         "revoked",
         &message,
-        "only a new key can get another one",
+        "only a new key can get another grant",
         json,
     );
     Ok(())

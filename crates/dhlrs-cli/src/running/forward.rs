@@ -13,7 +13,7 @@ use crate::error::{Exit, Failure};
 use crate::output::Output;
 use crate::output::notes::remark;
 
-/// The pause between two requests for the state of a repair.
+/// The polling interval for the state of a repair.
 const POLL_TIME: Duration = Duration::from_millis(200);
 
 pub(crate) async fn forward(
@@ -31,7 +31,7 @@ pub(crate) async fn forward(
         request = request.to(target);
     }
     let mut reports = request.timeout(client.timeout()).await.map_err(|cause| match cause.refusal() {
-Some(RefusalKind::Missing) => Failure::from(cause).hint("name the store that sends; --to takes a target from the lines `backlog` of `dhlrs status`"),
+Some(RefusalKind::Missing) => Failure::from(cause).hint("specify the source store; --to takes a target from the `backlog` lines of `dhlrs status`"),
 _ => cause.into(),
 })?;
     if args.action == ForwardAction::Repair {
@@ -48,15 +48,15 @@ _ => cause.into(),
             false => format!("{} -> {}\t{outcome}", report.pattern, report.target),
         })?;
         if report.is_repairing {
-            let message = format!("{} has not taken all values yet", report.target);
-            let hint = "the repair goes on by itself when the target is back; `dhlrs status` shows its end";
+            let message = format!("{} has not accepted all values yet", report.target);
+            let hint = "the repair continues automatically when the target is reachable again; `dhlrs status` shows when it has finished";
             remark("repair_waits", &message, hint, json);
         }
     }
     Ok(Exit::Done)
 }
 
-/// The store at the process that sends its changes. In a cluster, that is the leader.
+/// Returns a handle to the store on the node that runs the store's forwards. In a cluster, that node is the leader.
 async fn sender(client: &Client, store: StoreHandle) -> Result<StoreHandle, Failure> {
     let name = store.address().store().clone();
     let report = report_of(client, store.address().node().clone(), false).await?;
@@ -69,7 +69,7 @@ async fn sender(client: &Client, store: StoreHandle) -> Result<StoreHandle, Fail
     }))
 }
 
-/// Updates the reports until their repairs have ended, or their targets have been away for `--timeout`.
+/// Polls the forwards' status until each repair has finished, or its target has been unreachable for `--timeout`.
 async fn await_repairs(
     client: &Client,
     store: &StoreHandle,
@@ -100,7 +100,8 @@ async fn await_repairs(
     Ok(())
 }
 
-/// The phases of a store's forwards and publications, in the order of its backlogs.
+/// Returns the state of each of a store's forwards and publications, in the order in which the status lists their
+/// backlogs.
 fn phases(node: &NodeReport, store: &str) -> Vec<PartPhase> {
     let stores = node.stores().filter(|(status, _)| status.name == store);
     let topics = node

@@ -1,4 +1,4 @@
-//! `invite`.
+//! `invite`: creates a single-use invitation for a new node or browser.
 
 use std::{
     collections::BTreeSet,
@@ -7,7 +7,7 @@ use std::{
 };
 
 use dhlrs::{Identity, transport::TransportUrl};
-use dhlrs_path::{Path, StoreName};
+use dhlrs_path::{NodeName, Path, StoreName};
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::{
     AdminReply, AdminRequest, INVITATION_URLS_MAX, Invitation, Permit, Right, writable_paths,
@@ -43,8 +43,8 @@ pub(crate) async fn invite(
     {
         remark(
             "one_member",
-            "the new node links to this member alone",
-            "give it --connect URL for each other member",
+            "the new node connects only to this member",
+            "start the new node with --connect URL for each other member",
             json,
         );
     }
@@ -63,9 +63,9 @@ pub(crate) async fn invite(
     {
         return Err(Failure::new(
             FailureKind::Usage,
-            "a copy in a browser needs the right to a whole replicated store",
+            "a browser replica needs access to a whole replicated store",
         )
-        .hint("name one with --write STORE; `dhlrs stores` lists them"));
+        .hint("specify a store with --write STORE; `dhlrs stores` lists the stores"));
     }
     let permits =
         [(Right::Read, args.read), (Right::Write, args.write)].map(|(right, places)| Permit {
@@ -90,6 +90,7 @@ pub(crate) async fn invite(
     let AdminReply::Invited { until } = client.administer(request).await? else {
         return Err(unexpected_reply());
     };
+    note_listed_name(client, &args.name, json).await?;
     let invitation = Invitation {
         seed,
         inviter: status.key,
@@ -118,7 +119,7 @@ pub(crate) async fn invite(
     Ok(Exit::Done)
 }
 
-/// Says if the invited node gets no copy of a replicated store, or one that it cannot write.
+/// Prints a note if the invited node will get no replica of a replicated store, or only a read-only one.
 async fn note_limits_of_copy(
     client: &Client,
     store: &StoreName,
@@ -129,8 +130,8 @@ async fn note_limits_of_copy(
         .iter()
         .any(|permit| permit.covers(store, &Path::ROOT))
     {
-        let message = format!("the rights in {store} hold only while the new node is connected");
-        let hint = format!("an offline copy needs the whole store: add --read {store}");
+        let message = format!("the rights in {store} apply only while the new node is connected");
+        let hint = format!("a local replica needs the whole store: add --read {store}");
         remark("no_copy", &message, &hint, json);
         return Ok(());
     }
@@ -154,18 +155,18 @@ async fn note_limits_of_copy(
     let hint = match (has_root_key, &paths[..]) {
         (Some(true), [_]) => return Ok(()),
         (None, [path]) if path.is_root() => return Ok(()),
-        (None, _) => "a copy can be limited to a path only in a store with a root key",
+        (None, _) => "a replica can be limited to a path only in a store with a root key",
         (Some(false), [_]) => {
-            "to let it write, run `dhlrs grant` for the same place at the node with the root key"
+            "to let the new node write, run `dhlrs grant` for the same scope at the node with the root key"
         }
-        (Some(_), _) => "a grant has one path, so name only one with --write",
+        (Some(_), _) => "a grant covers a single path, so specify only one with --write",
     };
-    let message = format!("the new copy of {store} will be read-only");
+    let message = format!("the new replica of {store} will be read-only");
     remark("read_only_copy", &message, hint, json);
     Ok(())
 }
 
-/// The URLs of `--url`, else that by which this command has come from afar, else the node's listeners.
+/// Chooses the URLs for the invitation. In order of preference: `--url`, a non-loopback `--via`, the node's listeners.
 fn urls(args: &InviteArgs, listeners: &[String], json: bool) -> Result<Vec<String>, Failure> {
     let parsed = |texts: &[String]| {
         Vec::from_iter(
@@ -202,26 +203,26 @@ fn urls(args: &InviteArgs, listeners: &[String], json: bool) -> Result<Vec<Strin
     if urls.is_empty() {
         return Err(Failure::new(
             FailureKind::Usage,
-            "it is unknown under which name other machines reach the node",
+            "the host name at which other machines reach the node is unknown",
         )
-        .hint("add --url URL; for wss://, with a name of the certificate"));
+        .hint("add --url URL; for wss://, use a host name that the certificate lists"));
     }
     if args.url.is_empty() && chosen.iter().all(is_on_loopback) {
         remark(
             "loopback",
             "the node listens only on loopback, so no other machine can join",
-            "give it a further --listen ws://0.0.0.0:7412",
+            "start the node with an additional --listen ws://0.0.0.0:7412",
             json,
         );
     }
     Ok(urls)
 }
 
-/// The URLs that a peer dials for this listener.
+/// Returns the URLs that a peer can use to connect to this listener.
 fn dialled(url: &TransportUrl) -> Vec<String> {
     let (Ok(host), Some(port), "") = (url.host().parse::<IpAddr>(), url.port(), url.path()) else {
         let text = url.clone().without_key().to_string();
-        // A mesh and a budget are options of the listener.
+        // Strip the URL options `mesh` and `budget`, which apply only to the listener.
         return vec![
             text.split_once('?')
                 .filter(|_| url.scheme() == "rns")
@@ -245,7 +246,7 @@ fn dialled(url: &TransportUrl) -> Vec<String> {
         .collect()
 }
 
-/// Draws black on white, because not every scanner reads an inverted code.
+/// Draws a QR code in black on white, because some scanners cannot read an inverted code.
 fn draw(text: &str) {
     let Ok(code) = QrCode::with_error_correction_level(text, EcLevel::L) else {
         return;
@@ -256,7 +257,26 @@ fn draw(text: &str) {
         ("", "")
     };
     for line in code.render::<Dense1x2>().build().lines() {
-        // The text of the invitation follows, and reports a closed terminal.
+        // Ignore errors: a closed terminal is reported when the invitation is printed next.
         let _ = writeln!(io::stdout(), "{on}{line}{off}");
     }
+}
+
+/// If the name is already in the access file, prints a note that the invitation serves only to let that replica rejoin.
+async fn note_listed_name(client: &Client, name: &NodeName, json: bool) -> Result<(), Failure> {
+    let AdminReply::Lines(lines) = client.administer(AdminRequest::List).await? else {
+        return Err(unexpected_reply());
+    };
+    let mut listed = lines.iter().filter(|line| line.invited_until.is_none());
+    if let Some(line) = listed.find(|line| line.name.as_ref() == Some(name)) {
+        let message = format!(
+            "{name} is already listed: the invitation lets that replica rejoin, and replaces its rights"
+        );
+        let hint = format!(
+            "to use the invitation on another device, first run: dhlrs access rm {} --revoke",
+            line.key
+        );
+        remark("listed_name", &message, &hint, json);
+    }
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! `store add`.
+//! `store add`: adds a store to a running node.
 
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 
@@ -16,33 +16,8 @@ pub(crate) async fn add(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let is_plain = store.topics.is_empty()
-        && !store.fetches_attachments
-        && store.persistence == Persistence::Synced
-        && store.rules.is_none()
-        && store.mirror.is_none();
-    let (is_replicated, root) =
-        match store.kind {
-            StoreKind::Owned if is_plain => (false, None),
-            StoreKind::Replicated {
-                root,
-                retains_all: false,
-            } if is_plain => (true, root),
-            _ => return Err(Failure::new(
-                FailureKind::Usage,
-                "a running node adds owned and replicated stores, and keeps no option but root=",
-            )
-            .hint("give this store to `dhlrs serve --store`")),
-        };
-    let name = store.name;
-    let AdminReply::StoreAdded { is_new } = client
-        .administer(AdminRequest::AddStore {
-            name: name.clone(),
-            is_replicated,
-            root,
-        })
-        .await?
-    else {
+    let name = &store.name;
+    let AdminReply::StoreAdded { is_new } = client.administer(request(&store)?).await? else {
         return Err(unexpected_reply());
     };
     let report = report_of(client, client.via().clone(), false).await?;
@@ -54,16 +29,16 @@ pub(crate) async fn add(
     {
         remark(
             "in_memory",
-            "the store ends with the process of its node",
-            "`serve --data DIR` keeps it",
+            "the store is lost when its node stops",
+            "`serve --data DIR` keeps the store on disk",
             json,
         );
     }
     if report.stores.iter().any(|listed| listed.cluster.is_some()) {
         remark(
             "one_member",
-            "only this member has the store, which is not strong",
-            "for a replicated one, repeat the command at each member",
+            "only this member has the store, because it is not a strong store",
+            "for a replicated store, repeat the command at each member",
             json,
         );
     }
@@ -73,4 +48,39 @@ pub(crate) async fn add(
         false => address,
     })?;
     Ok(Exit::Done)
+}
+
+fn request(store: &StoreOption) -> Result<AdminRequest, Failure> {
+    let is_plain = store.topics.is_empty()
+        && store.persistence == Persistence::Synced
+        && store.rules.is_none()
+        && store.mirror.is_none();
+    if !is_plain {
+        let message = "a running node can add only owned and replicated stores, with no options except root=, attachments= and retain=";
+        return Err(Failure::new(FailureKind::Usage, message)
+            .hint("configure this store with `dhlrs serve --store`"));
+    }
+    let name = store.name.clone();
+    let fetches_attachments = store.fetches_attachments;
+    Ok(match store.kind {
+        StoreKind::Replicated { root, retains_all } if retains_all || fetches_attachments => {
+            AdminRequest::AddReplica {
+                name,
+                root,
+                fetches_attachments,
+                retains_all,
+            }
+        }
+        // Use `AddStore`, because earlier releases understand no other request type for adding a store.
+        StoreKind::Replicated { root, .. } => AdminRequest::AddStore {
+            name,
+            is_replicated: true,
+            root,
+        },
+        StoreKind::Owned => AdminRequest::AddStore {
+            name,
+            is_replicated: false,
+            root: None,
+        },
+    })
 }

@@ -1,4 +1,4 @@
-//! What `--store`, `--allow`, `--resolve`, `--forward`, `--publish` and `--consume` bind to each other.
+//! Parses the values of `--store`, `--allow`, `--resolve`, `--forward`, `--publish` and `--consume`.
 
 use std::{path::PathBuf, str::FromStr, time::Duration};
 
@@ -10,101 +10,103 @@ use dhlrs_path::{Address, NodeName, Pattern, StoreAddress, StoreName};
 use crate::error::{Failure, FailureKind};
 use crate::values::duration::parse_duration;
 
-/// `NAME[=owned[,memory|,sync=DURATION]]`, `NAME=replicated[,root=KEY][,retain=all][,attachments=all][,topic=URL]`,
-/// `NAME=rules:FILE[,reacts=here|MACHINE/PROCESS|//STORE][,brake=N]` or `NAME=mirror:ADDRESS[,or=STORE][,every=DURATION]`.
+/// The value of `--store`: `NAME[=owned[,memory|,sync=DURATION]]`,
+/// `NAME=replicated[,root=KEY][,retain=all][,attachments=all][,topic=URL]`,
+/// `NAME=rules:FILE[,reacts=here|MACHINE/PROCESS|//STORE][,brake=N]` or
+/// `NAME=mirror:ADDRESS[,or=STORE][,every=DURATION]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreOption {
     /// The store's name.
     pub name: StoreName,
-    /// Who has it.
+    /// Whether the store is owned or replicated.
     pub kind: StoreKind,
-    /// Where its copies meet that are never online together.
+    /// Broker topics for syncing replicas that are never online at the same time.
     pub topics: Vec<TransportUrl>,
     /// Whether this node fetches every attached file.
     pub fetches_attachments: bool,
-    /// What makes its nodes, if rules do.
+    /// The rules, if this is a rule store.
     pub rules: Option<RulesOption>,
-    /// The store that it follows, if it is a mirror.
+    /// The source, if this is a mirror.
     pub mirror: Option<MirrorOption>,
-    /// How its writes reach the disk.
+    /// The durability of writes.
     pub persistence: Persistence,
 }
 
-/// How the writes of a store reach the data directory.
+/// The durability of a store's writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Persistence {
-    /// Each is synced before it is acknowledged.
+    /// Each write is synced to disk before it is acknowledged.
     Synced,
-    /// Each is synced within this time after it is acknowledged.
+    /// Each write is synced to disk within this time after it is acknowledged.
     SyncedWithin(Duration),
     /// The store is kept in memory.
     Memory,
 }
 
-/// The original of a mirror.
+/// The source of a mirror.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MirrorOption {
-    /// The store, and the part of it that is copied.
+    /// The source store, and the path within it to mirror.
     pub original: Address,
-    /// The stores that are asked in turn when a request fails.
+    /// Fallback sources, tried in order when a request fails.
     pub or: Vec<StoreAddress>,
-    /// The pause between an answer and the next question.
+    /// The polling delay between the source's response and the mirror's next request.
     pub every: Duration,
 }
 
 /// The rules of a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RulesOption {
-    /// The file that has their text.
+    /// The rule file.
     pub file: PathBuf,
-    /// The process that carries out what they want done.
+    /// The node that executes reactions.
     pub reacts: Option<Reacts>,
-    /// How many reactions of a rule are too many.
+    /// The rate limit, in reactions per rule per minute.
     pub brake: Option<u64>,
 }
 
-/// Which process reacts.
+/// The node that executes reactions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reacts {
-    /// This one.
+    /// This node.
     Here,
-    /// The one with this name.
+    /// The node with this name.
     At(NodeName),
     /// The leader of this strong store.
     LeaderOf(StoreName),
 }
 
-/// `NAME=PROGRAM` or `NAME=URL`: what rules call.
+/// `NAME=PROGRAM` or `NAME=URL`: a function that rules can call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FunctionOption {
-    /// The name in the rules.
+    /// The function name used in rules.
     pub name: String,
     /// A program, or the URL of a server.
     pub target: String,
 }
 
-/// Who has a store.
+/// The kind of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoreKind {
-    /// This process alone.
+    /// The store exists only in this process.
     Owned,
-    /// Every process that opens it under its name and with its root.
+    /// Every process that opens the store with the same name and root key has a replica.
     Replicated {
-        /// The key that decides who writes; `None`: as --root-key says, or nobody.
+        /// The root key, which controls write access. If `None`, the key from `--root-key` is used, if given.
         root: Option<PublicKey>,
-        /// Its history is kept whole here.
+        /// Whether this node keeps the full history despite compaction.
         retains_all: bool,
     },
 }
 
-/// `KEY[=MACHINE/PROCESS]`.
+/// A key passed to `--allow`, written as `KEY[=MACHINE/PROCESS]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Allow {
-    /// Who may connect.
+    /// The key that may connect.
     pub key: PublicKey,
-    /// The name that is held for this key.
+    /// The node name reserved for this key.
     pub name: Option<NodeName>,
 }
 
@@ -118,40 +120,40 @@ pub enum Allowed {
     Key(Allow),
 }
 
-/// `STORE/PATTERN=ADDRESS[,cache=SECONDS]`.
+/// The value of `--resolve`: `STORE/PATTERN=ADDRESS[,cache=SECONDS]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Resolve {
-    /// The store of this node.
+    /// The name of the local store.
     pub store: StoreName,
     /// The bag nodes whose values are fetched.
     pub pattern: Pattern,
-    /// Where from; `{name}` in it is an attribute of the bag node.
+    /// The source address. `{name}` is replaced by the bag node's attribute of that name.
     pub address: String,
-    /// How long a value is kept; zero fetches at every read.
+    /// How long a value is cached. If zero, every read fetches the value again.
     pub cache: Duration,
 }
 
-/// `STORE/PATTERN=ADDRESS`.
+/// The value of `--forward`: `STORE/PATTERN=ADDRESS`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Forward {
-    /// The store of this node.
+    /// The name of the local store.
     pub store: StoreName,
-    /// The changes that are sent on.
+    /// The bag nodes whose changes are forwarded.
     pub pattern: Pattern,
-    /// Where to.
+    /// The target address.
     pub address: Address,
-    /// The option before the store.
+    /// The mode selected by the `exact,` or `keep,` prefix.
     pub mode: ForwardMode,
 }
 
-/// `STORE/PATTERN=URL`.
+/// The value of `--publish` or `--consume`: `STORE/PATTERN=URL`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicOption {
-    /// The store of this node.
+    /// The name of the local store.
     pub store: StoreName,
-    /// The nodes whose changes go there, or that commands from there may write.
+    /// The bag nodes that are published, or that consumed commands may write.
     pub pattern: Pattern,
-    /// The topic.
+    /// The URL of the broker topic.
     pub url: TransportUrl,
 }
 
@@ -205,7 +207,7 @@ impl FromStr for StoreOption {
         for option in options.into_iter().flat_map(|options| options.split(',')) {
             if !is_replicated && let Some(asked) = persistence_option(text, option)? {
                 if std::mem::replace(&mut persistence, asked) != Persistence::Synced {
-                    let why = "a store takes only one of `memory` and `sync=`".to_owned();
+                    let why = "a store can have only one of `memory` and `sync=`".to_owned();
                     return Err(usage(text, why, HINT));
                 }
                 continue;
@@ -216,7 +218,7 @@ impl FromStr for StoreOption {
                 Some(("topic", url)) => topics.push(topic_url(text, url, HINT)?),
                 Some(("root", key)) => {
                     let key = key.parse().map_err(|cause| {
-                        let hint = "root= takes a key: `dhlrs key --identity FILE` makes one and prints it";
+                        let hint = "root= requires a key: `dhlrs key --identity FILE` creates one and prints it";
                         usage(text, format!("in `{key}`: {cause}"), hint)
                     })?;
                     root = Some(key);
@@ -256,12 +258,12 @@ impl FromStr for StoreOption {
     }
 }
 
-/// `None`: it is another option.
+/// Parses `memory` or `sync=DURATION`. Returns `None` for any other option.
 fn persistence_option(text: &str, option: &str) -> Result<Option<Persistence>, Failure> {
     let Some(within) = option.strip_prefix("sync=") else {
         return Ok((option == "memory").then_some(Persistence::Memory));
     };
-    let hint = "sync= takes a whole number with its unit, such as 5s";
+    let hint = "sync= requires an integer with its unit, such as 5s";
     let within = parse_duration(within)
         .map_err(|cause| usage(text, format!("in `{option}`: {cause}"), hint))?;
     Ok(Some(Persistence::SyncedWithin(within)))
@@ -270,7 +272,7 @@ fn persistence_option(text: &str, option: &str) -> Result<Option<Persistence>, F
 fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
     const HINT: &str = "write NAME=rules:FILE, followed by any of ,reacts=here ,reacts=MACHINE/PROCESS ,reacts=//STORE ,brake=N";
     let (mut file, mut reacts, mut brake) = (rules, None, None);
-    // From the right, because the name of a file may hold commas.
+    // Split from the right, because a file name may contain commas.
     while let Some((rest, (name, value))) = file
         .rsplit_once(',')
         .and_then(|(rest, option)| Some((rest, option.split_once('=')?)))
@@ -300,7 +302,7 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
         file = rest;
     }
     if file.is_empty() {
-        return Err(usage(text, "no file is named".to_owned(), HINT));
+        return Err(usage(text, "the file name is missing".to_owned(), HINT));
     }
     Ok(RulesOption {
         file: file.into(),
@@ -316,7 +318,7 @@ fn mirror_option(text: &str, mut original: &str) -> Result<MirrorOption, Failure
         usage(text, format!("in `{part}`: {cause}"), HINT)
     };
     let (mut or, mut every) = (Vec::new(), Duration::ZERO);
-    // From the right, because a path may hold commas.
+    // Split from the right, because a path may contain commas.
     while let Some((rest, (name, value))) = original
         .rsplit_once(',')
         .and_then(|(rest, option)| Some((rest, option.split_once('=')?)))
@@ -346,8 +348,7 @@ impl FromStr for FunctionOption {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str =
-            "write NAME=PROGRAM, as sms=./sms.sh, or NAME=URL, as sms=http://127.0.0.1:8080/sms";
+        const HINT: &str = "write NAME=PROGRAM, such as sms=./sms.sh, or NAME=URL, such as sms=http://127.0.0.1:8080/sms";
         match text.split_once('=') {
             Some((name, target)) if !name.is_empty() && !target.is_empty() => Ok(Self {
                 name: name.to_owned(),
@@ -377,7 +378,7 @@ impl FromStr for Allow {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str = "write KEY, KEY=MACHINE/PROCESS or any; `dhlrs key` prints a user's key, `dhlrs status` a node's";
+        const HINT: &str = "write KEY, KEY=MACHINE/PROCESS or any; `dhlrs key` prints a user's key, and `dhlrs status` prints a node's key";
         let (key, name) = match text.split_once('=') {
             Some((key, name)) => (key, Some(name)),
             None => (text, None),
@@ -401,7 +402,7 @@ impl FromStr for Resolve {
     fn from_str(text: &str) -> Result<Self, Failure> {
         const HINT: &str = "write 'STORE/PATTERN=MACHINE/PROCESS/STORE/PATH,cache=SECONDS'; without cache=, each read fetches the value again";
         let (store, pattern, address) = sides(text, HINT)?;
-        // From the right, because a path may hold commas.
+        // Split from the right, because a path may contain commas.
         let (address, cache) = match address.rsplit_once(",cache=") {
             Some((address, seconds)) => {
                 let seconds = seconds
@@ -439,8 +440,9 @@ impl FromStr for Forward {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str = "write 'STORE/PATTERN=MACHINE/PROCESS/STORE/PATH', or the same with `exact,` or `keep,` in front";
-        // The option stands in front, because a path may hold commas, and the name of a store may not.
+        const HINT: &str = "write 'STORE/PATTERN=MACHINE/PROCESS/STORE/PATH', optionally prefixed with `exact,` or `keep,`";
+        // The mode precedes the store name, which cannot contain commas. A suffix would be ambiguous, because a path
+        // can.
         let (mode, rest) = match text.split_once(',') {
             Some(("exact", rest)) => (ForwardMode::Exact, rest),
             Some(("keep", rest)) => (ForwardMode::Keep, rest),
@@ -449,7 +451,7 @@ impl FromStr for Forward {
         if matches!(rest.split_once(','), Some(("exact" | "keep", _))) {
             return Err(usage(
                 text,
-                "a forward has only one of `exact` and `keep`".to_owned(),
+                "a forward can have only one of `exact` and `keep`".to_owned(),
                 HINT,
             ));
         }
@@ -489,7 +491,7 @@ fn topic_url(text: &str, url: &str, hint: &str) -> Result<TransportUrl, Failure>
     Ok(url)
 }
 
-// Cuts `STORE/PATTERN=ADDRESS`.
+// Splits `STORE/PATTERN=ADDRESS`.
 fn sides<'a>(text: &'a str, hint: &str) -> Result<(StoreName, Pattern, &'a str), Failure> {
     let end =
         first_equals(text).ok_or_else(|| usage(text, "`=ADDRESS` is missing".to_owned(), hint))?;
@@ -503,7 +505,7 @@ fn sides<'a>(text: &'a str, hint: &str) -> Result<(StoreName, Pattern, &'a str),
     Ok((store, pattern, address))
 }
 
-// The first `=` that is neither escaped nor part of a step `#a=t`.
+// Returns the offset of the first `=` that is neither escaped nor part of a path step such as `#colour=red`.
 fn first_equals(text: &str) -> Option<usize> {
     let mut escaped = false;
     let mut in_hash_step = false;

@@ -8,12 +8,12 @@ use dhlrs::files::ColumnType;
 use crate::error::{Failure, FailureKind};
 use crate::values::literal::ValueType;
 
-/// `COLUMN=TYPE` and `auto`, with commas between.
+/// A comma-separated list of `COLUMN=TYPE` and `auto`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ColumnTypes {
-    /// The columns that are named, with their types.
+    /// The columns with an explicit type.
     pub named: Vec<(String, ColumnType)>,
-    /// Whether the other columns get the type that all their cells have. If not, they are text.
+    /// Whether the types of columns not in `named` are inferred from their cells. If not, those columns are text.
     pub detects: bool,
 }
 
@@ -28,7 +28,7 @@ impl FromStr for ColumnTypes {
             )
         };
         let mut types = Self::default();
-        // The name of a column can have commas.
+        // A column name may contain commas.
         let mut name = String::new();
         for part in text.split(',') {
             match part.rsplit_once('=') {

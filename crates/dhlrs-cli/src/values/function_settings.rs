@@ -8,25 +8,26 @@ use crate::error::Failure;
 use crate::values::binding::usage;
 use crate::values::duration::parse_duration;
 
-/// `NAME:OPTION,…`, with `timeout=DURATION`, `tries=N`, `at-once=N`, `ordered` and `kill-group`.
+/// The value of `--function-options`: `NAME:OPTION,…`. The options are `timeout=DURATION`, `tries=N`, `at-once=N`,
+/// `ordered` and `kill-group`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FunctionSettings {
-    /// The name in the rules.
+    /// The function name used in rules.
     pub name: String,
-    /// The delivery of its calls.
+    /// The timeout, retry and concurrency options.
     pub options: FunctionOptions,
-    /// Whether the timeout also ends the processes that the program has started.
+    /// Whether a timeout also kills the program's child processes.
     pub kills_group: bool,
-    /// Whether the options say `ordered`.
+    /// Whether `ordered` was given.
     pub is_ordered: bool,
 }
 
-/// `NAME:ARGUMENT`.
+/// The value of `--function-arg`: `NAME:ARGUMENT`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FunctionArgument {
-    /// The name in the rules.
+    /// The function name used in rules.
     pub name: String,
-    /// One argument of its program, as it is.
+    /// One argument, passed to the program verbatim.
     pub argument: String,
 }
 
@@ -38,7 +39,7 @@ impl FromStr for FunctionSettings {
         let wrong = |why: &str| usage(text, why.to_owned(), HINT);
         let count = |option: &str, value: &str, max: u32| {
             let count = value.parse().ok().filter(|count| (1..=max).contains(count));
-            count.ok_or_else(|| wrong(&format!("{option} is no number from 1 to {max}")))
+            count.ok_or_else(|| wrong(&format!("{option} must be a number from 1 to {max}")))
         };
         let (name, list) = text
             .split_once(':')
@@ -49,7 +50,9 @@ impl FromStr for FunctionSettings {
                 .split_once('=')
                 .map_or((item, None), |(option, value)| (option, Some(value)));
             options = match (option, value) {
-                _ if !given.insert(option) => return Err(wrong(&format!("{option} stands twice"))),
+                _ if !given.insert(option) => {
+                    return Err(wrong(&format!("{option} appears twice")));
+                }
                 ("timeout", Some(value)) => {
                     options.timeout_ms(parse_duration(value)?.as_millis() as u64)
                 }
@@ -61,7 +64,7 @@ impl FromStr for FunctionSettings {
                 )? as usize),
                 ("ordered", None) => options.ordered(),
                 ("kill-group", None) => options,
-                _ => return Err(wrong(&format!("`{item}` is no option of a function"))),
+                _ => return Err(wrong(&format!("`{item}` is not a function option"))),
             };
         }
         if given.contains("ordered") && given.contains("at-once") {

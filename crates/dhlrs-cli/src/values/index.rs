@@ -8,14 +8,14 @@ use dhlrs_store::IndexedField;
 use crate::error::Failure;
 use crate::values::binding::usage;
 
-/// `STORE/BAG.*:FIELD`.
+/// An index definition, written as `STORE/BAG.*:FIELD`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IndexOption {
-    /// The store of this node.
+    /// The name of the local store.
     pub store: StoreName,
-    /// The records.
+    /// The pattern that matches the indexed records.
     pub pattern: String,
-    /// The field, as a query names it.
+    /// The indexed field, written as in a query.
     pub field: String,
 }
 
@@ -28,10 +28,10 @@ impl FromStr for IndexOption {
         let (store, rest) = text
             .trim_start_matches('/')
             .split_once('/')
-            .ok_or_else(|| wrong("it names no store".to_owned()))?;
+            .ok_or_else(|| wrong("the store name is missing".to_owned()))?;
         let (bag, field) = rest
             .split_once("*:")
-            .ok_or_else(|| wrong("it has no `*:` before the field".to_owned()))?;
+            .ok_or_else(|| wrong("expected `*:` before the field".to_owned()))?;
         let pattern = format!("{bag}*");
         IndexedField::parse(&pattern, field).map_err(|cause| wrong(cause.to_string()))?;
         Ok(Self {

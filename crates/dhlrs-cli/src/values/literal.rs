@@ -1,4 +1,4 @@
-//! VALUE on the command line: strict JSON where it is JSON, else text as typed.
+//! Parses VALUE arguments. Valid JSON is parsed as JSON; anything else is a literal string.
 
 use dhlrs::files::ColumnType;
 use dhlrs_bag::formats::{JsonToken, JsonTokens, number_from_json};
@@ -7,24 +7,24 @@ use dhlrs_json::document::Document;
 
 use crate::error::{Failure, FailureKind};
 
-/// What `--type` can say.
+/// The values of `--type`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, clap::ValueEnum)]
 pub enum ValueType {
     /// `null`
     Null,
     /// `true` or `false`
     Bool,
-    /// A whole number of 64 bits
+    /// A 64-bit integer
     Int,
-    /// A number with a fraction, `nan`, `inf` or `-inf`
+    /// A floating-point number, `nan`, `inf` or `-inf`
     Float,
-    /// The text as it stands
+    /// A string, stored exactly as typed
     Text,
-    /// Base64
+    /// Binary data, written in base64
     Bytes,
-    /// RFC 3339
+    /// A date and time in RFC 3339 format
     Timestamp,
-    /// Up to 28 decimal places, which are kept
+    /// An exact number with up to 28 decimal places
     Decimal,
     /// A flat JSON list
     List,
@@ -33,7 +33,7 @@ pub enum ValueType {
 }
 
 impl ValueType {
-    /// `None`: a document is not one value.
+    /// Returns the corresponding column type, or `None` for `Json`, because a document is not a single value.
     pub(crate) const fn of_column(self) -> Option<ColumnType> {
         Some(match self {
             Self::Null => ColumnType::Null,
@@ -50,15 +50,15 @@ impl ValueType {
     }
 }
 
-/// The value that `text` means.
+/// Parses `text` as a value.
 ///
-/// Without a type, JSON null, true, false, numbers, strings and flat lists are what they say, and everything that is
-/// no JSON is Text: `007`, `abc`, `[1,`.
+/// If no type is given, JSON scalars and flat lists keep their JSON meaning. Anything that is not valid JSON becomes a string,
+/// for example `007`, `abc` or `[1,`.
 ///
 /// # Errors
 ///
-/// `BadValue` for JSON that is no value (an object, a nested list, a number beyond 64 bits) and for a text that is
-/// not of the wanted type; the hint names the remedy.
+/// `BadValue` if the text does not have the requested type, or is JSON that cannot be stored as one value (an object, a nested
+/// list, a number beyond 64 bits). The hint suggests a fix.
 pub fn parse(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
     let Some(wanted) = wanted.and_then(ValueType::of_column) else {
         return untyped(text);
@@ -69,22 +69,20 @@ pub fn parse(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
     let hint = match wanted {
         ColumnType::Null => "write null",
         ColumnType::Bool => "write true or false",
-        ColumnType::Int => "write a whole number of 64 bits, or use --type decimal",
+        ColumnType::Int => "write a 64-bit integer, or use --type decimal",
         ColumnType::Float => "write a number, nan, inf or -inf",
-        ColumnType::Bytes => "write base64 with padding; `base64 -w0 FILE` makes it",
+        ColumnType::Bytes => "write base64 with padding; `base64 -w0 FILE` encodes a file",
         ColumnType::Decimal => {
             "write digits, up to 28 of them after the point, without an exponent; limit 96 bits"
         }
         ColumnType::Timestamp => match text.parse::<Timestamp>() {
             Err(cause) if cause.kind() == ValueErrorKind::TimestampOutOfRange => {
-                return Err(
-                    bad(text, format!("is {cause}")).hint("--type text keeps it as it stands")
-                );
+                return Err(bad(text, format!("is {cause}")).hint("--type text keeps it unchanged"));
             }
             _ => "write RFC 3339: 2026-01-31T12:00:00Z",
         },
         _ => {
-            // This names the fault of a list that is valid JSON.
+            // Parse the text again without a type: if the list is valid JSON, that returns a more specific error.
             untyped(text)?;
             "write a JSON list of scalars: '[1,\"two\",null]'"
         }
@@ -92,9 +90,11 @@ pub fn parse(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
     Err(bad(text, format!("is not of type {}", wanted.name())).hint(hint))
 }
 
-/// How the value of a text without `--type` may differ from its writer's intent. `None`: it is what it looks like.
+/// Describes how a VALUE without `--type` may be stored differently than the user expects. Returns `None` if the value
+/// is stored as typed.
 pub(crate) fn surprise(text: &str) -> Option<String> {
-    // Parsing each line two more times would take a fifth of the time of `set --stdin`.
+    // Skip the check for simple values: its two extra parses per line would account for a fifth of the run time of `set
+    // --stdin`.
     let is_word = text.starts_with(char::is_alphabetic) && text.trim_end() == text;
     if is_word || text.parse::<u32>().is_ok() {
         return None;
@@ -130,7 +130,8 @@ fn untyped(text: &str) -> Result<Value, Failure> {
         match reader.next_token() {
             Ok(Some(token)) => tokens.push(token),
             Ok(None) => break,
-            // No JSON, so it is text; a limit of the reader is far above what a value may be.
+            // Text that is not valid JSON is stored as a string. Text that exceeds the JSON parser's limits needs no
+            // special case, because those limits are far above the limits on a stored value.
             Err(_) => return Ok(text.into()),
         }
     }
@@ -162,9 +163,8 @@ fn scalar(whole: &str, token: &JsonToken) -> Result<Value, Failure> {
         JsonToken::Bool(value) => Ok(Value::Bool(*value)),
         JsonToken::Text(text) => Ok(text.clone().into()),
         JsonToken::Number(number) => number_from_json(number).map_err(|why| {
-            bad(number, why.to_owned()).hint(
-                "use --type decimal for up to 28 digits, or --type text to keep it as it stands",
-            )
+            bad(number, why.to_owned())
+                .hint("use --type decimal for up to 28 digits, or --type text to keep it unchanged")
         }),
         _ => Err(no_scalar(whole)),
     }
@@ -177,10 +177,10 @@ fn no_scalar(text: &str) -> Failure {
         "is a list that holds a list or an object"
     };
     bad(text, what.to_owned())
-        .hint("a value is a scalar or a flat list: --type json or `dhlrs import ADDRESS -` makes bag nodes of it, --type text stores it as it stands")
+        .hint("a value must be a scalar or a flat list: --type json or `dhlrs import ADDRESS -` makes bag nodes of it, --type text stores it unchanged")
 }
 
-// Shows the beginning of a long text only.
+// Builds the error for an invalid value. Long input is truncated in the message.
 fn bad(text: &str, why: String) -> Failure {
     const SHOWN_CHARS_MAX: usize = 60;
     let mut shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
@@ -190,7 +190,7 @@ fn bad(text: &str, why: String) -> Failure {
     Failure::new(FailureKind::BadValue, format!("`{shown}` {why}"))
 }
 
-/// A VALUE of `--type json`.
+/// Parses a VALUE given with `--type json`.
 pub(crate) fn document(text: &str) -> Result<Document, Failure> {
     Document::parse(text).map_err(|cause| {
         Failure::new(FailureKind::BadValue, cause.to_string()).hint(

@@ -1,20 +1,29 @@
-//! STAMP on the command line: a time of day, or what `log` prints.
+//! Parses STAMP arguments: a date and time, an age, or a timestamp printed by `log`.
+
+use std::time::UNIX_EPOCH;
 
 use dhlrs_bag::Timestamp;
 use dhlrs_clock::Stamp;
 
 use crate::error::{Failure, FailureKind};
 
-/// Reads RFC 3339, which means all of that millisecond, or `WALL_MS.COUNTER`.
+/// Parses RFC 3339, `WALL_MS.COUNTER`, or an age such as `10m`. An RFC 3339 time includes all events in that millisecond.
 ///
 /// # Errors
 ///
-/// `Usage`; the hint has the forms that are read.
+/// `Usage`, with a hint that lists the accepted formats.
 pub fn parse_moment(text: &str) -> Result<Stamp, Failure> {
-    dhlrs_json::moment(text).ok_or_else(|| {
+    dhlrs_json::moment(text).or_else(|| ago(text)).ok_or_else(|| {
         let (first, last) = (Timestamp::from_ns(0), Timestamp::MAX);
-        let message = format!("not a time from {first} to {last}");
+        let message = format!("expected a time from {first} to {last}");
         Failure::new(FailureKind::Usage, message)
-            .hint("write RFC 3339, as in 2026-01-31T12:00:00Z, or a stamp that `dhlrs log` prints")
+            .hint("write RFC 3339, as in 2026-01-31T12:00:00Z, 10m for ten minutes ago, or a timestamp that `dhlrs log` prints")
     })
+}
+
+/// Parses an age such as `10m`. The unit is required, because a bare number could be meant as a revision.
+fn ago(text: &str) -> Option<Stamp> {
+    let age = dhlrs_json::duration(text).filter(|_| text.ends_with(char::is_alphabetic))?;
+    let then = UNIX_EPOCH.elapsed().ok()?.saturating_sub(age);
+    Stamp::new(then.as_millis().try_into().ok()?, u16::MAX)
 }

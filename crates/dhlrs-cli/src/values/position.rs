@@ -1,4 +1,4 @@
-//! `--position`: words that need no quotes, and the signs of the path language.
+//! Parses `--position`: keywords that need no shell quoting, or the symbols of the path syntax.
 
 use std::error::Error;
 
@@ -6,19 +6,19 @@ use dhlrs_bag::{Label, Position};
 
 use crate::error::{Failure, FailureKind};
 
-/// Reads `first`, `last`, `at:N`, `before:LABEL`, `after:LABEL`, or `<`, `>`, `#n`, `<label`, `>label`, `<#n`, `>#n`.
+/// Parses `first`, `last`, `at:N`, `before:LABEL`, `after:LABEL`, or `<`, `>`, `#n`, `<label`, `>label`, `<#n`, `>#n`.
 ///
 /// # Errors
 ///
-/// `Usage` with what is wrong; the hint has the forms that are read.
+/// `Usage`, with the cause and a hint that lists the accepted formats.
 pub fn parse_position(text: &str) -> Result<Position, Failure> {
     let sibling =
-        |label: &str| Label::new(label).map_err(|cause| wrong("not a label of a sibling", cause));
+        |label: &str| Label::new(label).map_err(|cause| wrong("invalid sibling label", cause));
     if let Some(index) = text.strip_prefix("at:") {
         let form = format!("#{index}");
         return form
             .parse()
-            .map_err(|cause| wrong("not an index after `at:`", cause));
+            .map_err(|cause| wrong("expected an index after `at:`", cause));
     }
     if let Some(label) = text.strip_prefix("before:") {
         return sibling(label).map(Position::BeforeLabel);
@@ -31,7 +31,7 @@ pub fn parse_position(text: &str) -> Result<Position, Failure> {
         "last" => Ok(Position::Last),
         signs => signs
             .parse()
-            .map_err(|cause| wrong("not a position", cause)),
+            .map_err(|cause| wrong("invalid position", cause)),
     }
 }
 

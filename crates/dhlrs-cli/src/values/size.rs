@@ -1,12 +1,12 @@
-//! `500KiB`, `20MiB`, `4GiB`; a bare number is bytes.
+//! Parses sizes such as `500KiB`, `20MiB` and `4GiB`. A bare number means bytes.
 
 use crate::error::{Failure, FailureKind};
 
-/// Reads a number of bytes that is not zero.
+/// Parses a non-zero size in bytes.
 ///
 /// # Errors
 ///
-/// `Usage`; the hint has the forms that are read.
+/// `Usage`, with a hint that lists the accepted formats.
 pub fn parse_bytes(text: &str) -> Result<u64, Failure> {
     let digits = text
         .find(|c: char| !c.is_ascii_digit())
@@ -26,8 +26,11 @@ pub fn parse_bytes(text: &str) -> Result<u64, Failure> {
         .and_then(|number| number.checked_mul(unit_bytes))
         .filter(|&bytes| bytes > 0)
         .ok_or_else(|| {
-            Failure::new(FailureKind::Usage, "not a size between 1B and 16777215TiB")
-                .hint("write a whole number with its unit: 500KiB, 20MiB, 4GiB")
+            Failure::new(
+                FailureKind::Usage,
+                "expected a size between 1B and 16777215TiB",
+            )
+            .hint("write an integer with its unit: 500KiB, 20MiB, 4GiB")
         })
 }
 

@@ -1,4 +1,4 @@
-//! What the program's ADDRESS names: a path or a pattern in a store, here or elsewhere.
+//! Parses ADDRESS arguments: a path or a pattern in a store on any node.
 
 use std::str::FromStr;
 
@@ -9,53 +9,53 @@ use dhlrs_path::{
 use crate::error::refusal::ESCAPE_HINT;
 use crate::error::{Failure, FailureKind};
 
-/// A store of a named node, or of the node at `--via` (`//STORE`, a shorthand of this program only).
+/// A store on a named node, or on the `--via` node (the shorthand `//STORE`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreTarget {
-    /// `None` is the node at `--via`.
+    /// The node that hosts the store. `None`: the `--via` node.
     pub node: Option<NodeName>,
     /// The store's name.
     pub store: StoreName,
 }
 
-/// `machine/process/store/path` or `//STORE/PATH`; may end in a query.
+/// A bag node's address: `machine/process/store/path` or `//STORE/PATH`, optionally followed by `?attribute`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PathTarget {
-    /// Where.
+    /// The store.
     pub store: StoreTarget,
-    /// What, with its query.
+    /// The path, including any `?attribute` query.
     pub path: Path<'static>,
 }
 
 /// Like [`PathTarget`], with a pattern as the path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PatternTarget {
-    /// Where.
+    /// The store.
     pub store: StoreTarget,
-    /// What, with its query.
+    /// The pattern, including any `?attribute` query.
     pub pattern: Pattern,
 }
 
-/// What `ls` takes.
+/// The argument of `ls`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ListTarget {
     /// `//`: all stores.
     Stores,
-    /// A bag.
+    /// The bag whose children are listed.
     Path(PathTarget),
 }
 
-/// What `watch` takes.
+/// The argument of `watch`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WatchTarget {
-    /// A bag node and everything below it; may have `#` steps and a query.
+    /// A bag node and everything below it. The path may contain `#` steps and end in `?attribute`.
     Path(PathTarget),
-    /// What the pattern matches.
+    /// The bag nodes that match a pattern.
     Pattern(PatternTarget),
 }
 
 impl StoreTarget {
-    /// The complete address, given the name of the node at `--via`.
+    /// Returns the complete store address, using the node name `via` to expand `//STORE`.
     #[must_use]
     pub fn at(&self, via: &NodeName) -> StoreAddress {
         StoreAddress::new(
@@ -66,7 +66,7 @@ impl StoreTarget {
 }
 
 impl WatchTarget {
-    /// The store of either.
+    /// The store that contains the path or pattern.
     #[must_use]
     pub const fn store(&self) -> &StoreTarget {
         match self {
@@ -141,20 +141,20 @@ impl FromStr for WatchTarget {
     }
 }
 
-// Cuts a text into its store and the path behind it.
+// Splits an address into its store and its path.
 fn split(text: &str) -> Result<(StoreTarget, &str), Failure> {
     let (node, rest) = match text.strip_prefix("//") {
         Some(rest) => (None, rest),
         None => {
             let Some((end, _)) = text.match_indices('/').nth(1) else {
-                return Err(wrong(text, "it ends before the store".to_owned()));
+                return Err(wrong(text, "the store name is missing".to_owned()));
             };
             let (node, rest) = (&text[..end], &text[end + 1..]);
             let node = node.parse().map_err(|cause| in_name(text, node, cause))?;
             (Some(node), rest)
         }
     };
-    // A query of the root may follow the store at once.
+    // A query for the root's attributes may directly follow the store name, as in `//main?owner`.
     let (store, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
     let store = store.parse().map_err(|cause| in_name(text, store, cause))?;
     Ok((
@@ -163,10 +163,10 @@ fn split(text: &str) -> Result<(StoreTarget, &str), Failure> {
     ))
 }
 
-/// The most characters of an address that are shown when something is wrong with it.
+/// The maximum number of characters of an address quoted in an error.
 const SHOWN_CHARS_MAX: usize = 60;
 
-// The beginning of a long text.
+// Truncates long input for display.
 fn shown(text: &str) -> String {
     let mut shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
     if shown.len() < text.len() {
@@ -192,20 +192,20 @@ fn in_path(text: &str, path: &str, cause: ParsePathError) -> Failure {
     };
     match cause.kind() {
         ParsePathErrorKind::Wildcard => {
-            failure.hint("only query and watch take patterns; write a star that belongs to a label as \\*")
+            failure.hint("only query and watch accept patterns; write a star that belongs to a label as \\*")
         }
         ParsePathErrorKind::Reserved if is_beside_a_star() => failure.hint(
-            "a star is a step of its own: * matches one step, ** any number of steps, and neither matches a part of a \
-             label; write a star that belongs to a label as \\*",
+            "a star must be a step of its own: * matches one step, ** any number of steps, and neither matches a part \
+             of a label; write a star that belongs to a label as \\*",
         ),
         ParsePathErrorKind::HashInPattern => {
-            failure.hint("name the bag nodes by label, or use a path without * for # steps")
+            failure.hint("specify the bag nodes by label, or use a path without * for # steps")
         }
         ParsePathErrorKind::Slash => {
             failure.hint("dots separate the steps of a path: '//main/orders.o1'")
         }
         ParsePathErrorKind::LabelTooLong | ParsePathErrorKind::NameTooLong => {
-            failure.hint("shorten it, and keep the long text as a value")
+            failure.hint("shorten the label, and keep the long text as a value")
         }
         ParsePathErrorKind::PathTooLong
         | ParsePathErrorKind::PatternTooLong
@@ -228,6 +228,6 @@ fn wrong(text: &str, why: String) -> Failure {
     .hint("write MACHINE/PROCESS/STORE/PATH, or '//STORE/PATH' for a store of the node at --via")
 }
 
-/// How a node's name is written.
+/// The hint for an invalid node name.
 pub(crate) const NODE_NAME_HINT: &str =
     "give the node a name with --name MACHINE/PROCESS: --name base/main";

@@ -40,7 +40,7 @@ pub(crate) async fn add(
 fn not_added(cause: Error) -> Failure {
     let hint = match cause.refusal() {
         _ if cause.outcome_unknown() => {
-            "the add may have been applied, and a second one would count too: read the value first"
+            "the add may have been applied, and a retry would add the amount again: read the value first"
         }
         _ if cause.refusal_cause() == Some(RefusalCause::AddToFloat) => {
             "`set` stores 1.5 as a float: set the number again with --type decimal"
@@ -49,10 +49,10 @@ fn not_added(cause: Error) -> Failure {
             "if the text is a number, set it again with --type int or --type decimal"
         }
         _ if cause.refusal_cause() == Some(RefusalCause::AddUnderPolicy) => {
-            "`dhlrs policy list '//STORE'` shows the bindings; a counter needs a path without one"
+            "`dhlrs policy list '//STORE'` shows the bindings; a counter needs a path without a policy"
         }
         Some(RefusalKind::Invalid) => {
-            "an add needs a bag node that is missing, null, an int or a decimal; `dhlrs get` shows this one"
+            "an add needs a bag node that is missing, null, an int or a decimal; `dhlrs get` shows the current value"
         }
         Some(RefusalKind::ThroughScalar) => {
             "remove the value above ADDRESS, or add at another path"
@@ -62,7 +62,7 @@ fn not_added(cause: Error) -> Failure {
     Failure::from(cause).hint(hint)
 }
 
-/// Whether the VALUE can be stored at all.
+/// Validates VALUE before connecting to a node.
 pub(crate) fn check_append(args: &AppendArgs) -> Result<(), Failure> {
     match args.value.as_str() {
         "-" => Ok(()),
@@ -71,7 +71,7 @@ pub(crate) fn check_append(args: &AppendArgs) -> Result<(), Failure> {
     }
 }
 
-/// A value as for `set`, or a JSON document as a bag.
+/// Parses a value as `set` does, or a JSON document as a bag.
 fn content(text: &str, value_type: Option<ValueType>) -> Result<Content, Failure> {
     let value = literal::parse(text, value_type).map(Content::from);
     if value_type.is_some() || (value.is_ok() && !text.trim_start().starts_with('{')) {
@@ -81,7 +81,7 @@ fn content(text: &str, value_type: Option<ValueType>) -> Result<Content, Failure
         Ok(bag) => Ok(bag.root().branch().into()),
         Err(cause) if text.trim_start().starts_with('{') => {
             Err(Failure::new(FailureKind::BadValue, cause.to_string()).hint(
-                "write a JSON object in single quotes, or store it as it stands with --type text",
+                "write a JSON object in single quotes, or store it unchanged with --type text",
             ))
         }
         Err(_) => value,
@@ -119,7 +119,7 @@ pub(crate) async fn append(
     let done = append.timeout(client.timeout()).await.map_err(|cause| {
         let hint = match cause.refusal() {
             _ if cause.outcome_unknown() => {
-                format!("the child may be there: dhlrs get '{address}'")
+                format!("the child may have been created: dhlrs get '{address}'")
             }
             Some(RefusalKind::ThroughScalar) => "ADDRESS must be a bag, or missing".to_owned(),
             _ => return Failure::from(cause),

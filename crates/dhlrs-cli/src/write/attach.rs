@@ -13,7 +13,7 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::progress::progress_bar;
 
-/// Whether the file can be read at all.
+/// Checks that the file is readable before connecting to a node.
 pub(crate) fn check(args: &AttachArgs) -> Result<(), Failure> {
     let opened = fs::File::open(&args.file).and_then(|file| file.metadata());
     match opened {
@@ -21,7 +21,7 @@ pub(crate) fn check(args: &AttachArgs) -> Result<(), Failure> {
         Ok(_) => {
             let failure =
                 Failure::new(FailureKind::File, "not a regular file").at(args.file.display());
-            Err(failure.hint("name a file; save the output of a pipe to a file first"))
+            Err(failure.hint("specify a file; save the output of a pipe to a file first"))
         }
         Err(cause) => Err(unreadable(&args.file, cause)),
     }
@@ -78,6 +78,6 @@ pub(crate) async fn attach(
 fn unreadable(path: &Path, cause: io::Error) -> Failure {
     Failure::new(FailureKind::File, format!("cannot be read: {cause}"))
         .at(path.display())
-        .hint("is there such a file, and may you read it?")
+        .hint("check that the file exists and is readable")
         .caused_by(cause)
 }

@@ -55,9 +55,9 @@ pub(crate) async fn mv(
     if from.store() != to.store() {
         return Err(Failure::new(
             FailureKind::Usage,
-            format!("{from} cannot be moved to {to}: that is another store"),
+            format!("{from} cannot be moved to {to}: the target is in another store"),
         )
-        .hint("export it and import it there, then remove it here"));
+        .hint("export the bag node, import it into the other store, then remove the original"));
     }
     let mut moving = client
         .store(&args.target.store)
@@ -74,8 +74,8 @@ pub(crate) async fn mv(
     }
     let done = moving.await.map_err(|error| match error.kind() {
         ErrorKind::Refused(RefusalKind::Missing) => Failure::from(error).hint(
-            "the bag node and the bag around its new place must exist: `dhlrs set '//STORE/BAG' null` makes one, \
-             `dhlrs ls` shows what is there",
+            "the bag node and its new parent bag must exist: `dhlrs set '//STORE/BAG' null` creates the parent, \
+             and `dhlrs ls` lists the existing bag nodes",
         ),
         _ => Failure::from(error),
     })?;
@@ -109,7 +109,7 @@ pub(crate) async fn rename(
     });
     if is_address {
         let message = format!(
-            "the new label is `{label}`, with its slashes, because rename takes a label and no address"
+            "the new label is `{label}`, with its slashes, because rename takes a label, not an address"
         );
         let hint = format!(
             "to move the bag node there: dhlrs mv {} {}",
@@ -121,7 +121,8 @@ pub(crate) async fn rename(
     Ok(Exit::Done)
 }
 
-// Where it is now; as it was where the path names it by something else than labels.
+// Returns the bag node's address after the rename. A path with steps other than labels, such as `#0`, is returned
+// unchanged.
 fn renamed(address: &Address, label: &str) -> String {
     let path = address.path();
     let now = path

@@ -1,4 +1,4 @@
-//! `expire`, and the renewals of `set --keep-alive`.
+//! The `expire` command, and the TTL renewals of `set --keep-alive`.
 
 use std::time::Duration;
 
@@ -50,18 +50,18 @@ pub(crate) async fn expire(
     out.line(&line).map(|()| Exit::Done)
 }
 
-/// An entry that lives as long as this process.
+/// A bag node whose TTL is renewed for as long as this process runs.
 pub(crate) struct KeptEntry<'a, W> {
     pub(crate) client: &'a Client,
     pub(crate) target: &'a PathTarget,
     pub(crate) ttl: Duration,
     pub(crate) json: bool,
-    /// Writes its value, with the time to live.
+    /// Writes the value with its TTL.
     pub(crate) write: W,
 }
 
 impl<W: Fn() -> F, F: Future<Output = Result<Revision, Failure>>> KeptEntry<'_, W> {
-    /// Writes it, renews it until `stop`, and removes it then.
+    /// Writes the bag node, renews its TTL until `stop`, and then removes it.
     pub(crate) async fn keep(&self, stop: Stop, out: &mut Output) -> Result<Exit, Failure> {
         let mut revision = self.register().await?;
         out.line(&written(
@@ -82,7 +82,7 @@ impl<W: Fn() -> F, F: Future<Output = Result<Revision, Failure>>> KeptEntry<'_, 
             .await
         {
             Err(cause) if cause.refusal() != Some(RefusalKind::PreconditionFailed) => {
-                Err(Failure::from(cause).hint("the entry expires by itself"))
+                Err(Failure::from(cause).hint("the entry expires automatically"))
             }
             _ => Ok(Exit::Done),
         }
@@ -96,7 +96,8 @@ impl<W: Fn() -> F, F: Future<Output = Result<Revision, Failure>>> KeptEntry<'_, 
         if !has_predecessor {
             return Ok(revision);
         }
-        // An equal value is no change, and the predecessor removes an unchanged entry when it stops.
+        // Set `_keeper` to force a change, because rewriting an equal value is a no-op. Otherwise an earlier
+        // `--keep-alive` process would see the bag node as unchanged, and remove it on exit.
         Ok(store
             .set(
                 format!("{path}?_keeper"),
@@ -128,16 +129,15 @@ impl<W: Fn() -> F, F: Future<Output = Result<Revision, Failure>>> KeptEntry<'_, 
                     return failure;
                 }
                 Err(failure) => Some(failure.to_string()),
-                Ok(is_renewed) => {
-                    (!is_renewed).then(|| "another writer has given it a longer life".to_owned())
-                }
+                Ok(is_renewed) => (!is_renewed)
+                    .then(|| "another writer has given the entry a longer TTL".to_owned()),
             };
             if std::mem::replace(&mut was_renewed, obstacle.is_none())
                 && let Some(why) = obstacle
             {
                 remark(
                     "not_renewed",
-                    &format!("{} is not renewed: {why}", self.target.path),
+                    &format!("{} could not be renewed: {why}", self.target.path),
                     "this command keeps trying",
                     self.json,
                 );
@@ -145,7 +145,8 @@ impl<W: Fn() -> F, F: Future<Output = Result<Revision, Failure>>> KeptEntry<'_, 
         }
     }
 
-    /// `revision` is that of this process's last write. Returns `false` if a renewal would cut short the value of another writer.
+    /// Renews the TTL. `revision` is the revision of this process's last write. Returns `false` if renewing would make another
+    /// writer's value expire early.
     async fn renew(&self, revision: &mut Revision) -> Result<bool, Failure> {
         let (store, path, timeout) = (self.store(), &self.target.path, self.client.timeout());
         let renewal = || {
@@ -164,7 +165,7 @@ impl<W: Fn() -> F, F: Future<Output = Result<Revision, Failure>>> KeptEntry<'_, 
                 remark(
                     "written_again",
                     &format!("{path} had expired or was removed"),
-                    "it is written again",
+                    "the entry is written again",
                     self.json,
                 );
                 Ok(true)

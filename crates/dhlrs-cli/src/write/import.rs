@@ -16,7 +16,7 @@ use crate::output::notes::{note, remark};
 use crate::output::progress::{follow_bytes, progress_bar};
 use crate::render::{counted, planned_line, remark_note};
 
-/// Whether the file can be read at all.
+/// Checks that the file is readable before connecting to a node.
 pub(crate) fn check(args: &ImportArgs) -> Result<(), Failure> {
     open(&args.file).map(drop)
 }
@@ -104,7 +104,7 @@ fn with_options(mut import: Import, args: &ImportArgs) -> Import {
 
 type Input = Box<dyn Read + Send>;
 
-// The input, and how long it is if that is known.
+// Opens the input, and returns its length if known.
 fn open(path: &FilePath) -> Result<(Input, Option<u64>), Failure> {
     if path == FilePath::new("-") {
         return Ok((Box::new(io::stdin()), None));
@@ -112,7 +112,7 @@ fn open(path: &FilePath) -> Result<(Input, Option<u64>), Failure> {
     let cannot = |cause: io::Error| {
         Failure::new(FailureKind::File, format!("cannot be read: {cause}"))
             .at(path.display())
-            .hint("name a JSON, YAML, TOML, CSV or XML file that you may read, or - for standard input")
+            .hint("specify a JSON, YAML, TOML, CSV or XML file that you may read, or - for standard input")
             .caused_by(cause)
     };
     let file = File::open(path).map_err(cannot)?;
@@ -196,7 +196,7 @@ fn print(
         .hint("correct them in the file, or remove conflicting bag nodes with `dhlrs rm`; then import the file again: bag nodes that are already there are merged"))
 }
 
-// The differences between the file and the tree, but for skipped nodes.
+// Describes how the imported tree differs from the file, apart from skipped bag nodes.
 fn note_lines(notes: &ReadNotes) -> Vec<String> {
     let said = [
         (

@@ -1,6 +1,10 @@
-//! `lock`: runs a command while it holds a lock.
+//! `lock`: runs a command while holding a lock.
 
+#[cfg(unix)]
+mod family;
 mod job;
+#[cfg(unix)]
+mod watchdog;
 
 use dhlrs::StoreLock;
 use dhlrs_wire::RefusalKind;
@@ -25,10 +29,10 @@ async fn hold(client: &Client, args: &LockArgs, json: bool) -> Result<i32, Failu
         .lock(&args.target.path)
         .ttl(args.ttl)
         .timeout(client.timeout());
-    let request = if args.no_wait {
-        request.no_wait()
-    } else {
-        request
+    let request = match args.wait {
+        Some(wait) => request.wait_at_most(wait),
+        None if args.no_wait => request.no_wait(),
+        None => request,
     };
     let taken = tokio::select! {
         taken = request => taken,
@@ -43,7 +47,7 @@ async fn hold(client: &Client, args: &LockArgs, json: bool) -> Result<i32, Failu
         remark(
             "not_released",
             &cause.to_string(),
-            "a lock that is not released expires",
+            "a lock that is not released expires after its TTL",
             json,
         );
     }
@@ -57,20 +61,34 @@ async fn run(lock: &StoreLock, args: &LockArgs) -> Result<i32, Failure> {
             FailureKind::File,
             format!("cannot run {}: {cause}", program.display()),
         )
-        .hint("name a program and its arguments; for a line of the shell, write: -- sh -c 'LINE'")
+        .hint(
+            "specify a program and its arguments; for a shell command line, write: -- sh -c 'LINE'",
+        )
     };
     let mut command = Command::new(&program);
     command
         .args(args.command.iter().skip(1))
         .env("DHLRS_LOCK", lock.holder().as_str())
         .env("DHLRS_LOCK_TOKEN", lock.token().to_string());
-    let mut job = Job::start(command).map_err(not_run)?;
+    // The last label is random. The others come from the user, and may contain line breaks.
+    let holder = lock.holder().as_str();
+    let mark = holder.rsplit_once('.').map_or(holder, |(_, label)| label);
+    let mut job = Job::start(command, mark.to_owned()).map_err(not_run)?;
     let cause = tokio::select! {
         biased;
         code = job.wait() => return code.map_err(not_run),
         cause = lock.lost() => cause,
     };
-    // A fifth of the time is left.
+    // The lock could not be renewed, and a fifth of its TTL remains. Allow half of that time for a graceful exit.
     job.end(args.ttl / 10).await;
-    Err(Failure::from(cause).hint("the command was ended; a longer --ttl bears longer outages"))
+    let hint = match cause.refusal() {
+        _ if cause.is_outage() => {
+            "the command was terminated; a longer --ttl tolerates longer outages"
+        }
+        Some(RefusalKind::PreconditionFailed) => {
+            "the command was terminated; check whether another writer has removed or replaced the lock"
+        }
+        _ => "the command was terminated",
+    };
+    Err(Failure::from(cause).hint(hint))
 }

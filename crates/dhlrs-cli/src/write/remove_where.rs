@@ -1,4 +1,4 @@
-//! `rm --where`.
+//! `rm --where`: removes the records that match a filter.
 
 use dhlrs::Hit;
 use serde_json::json;
@@ -12,7 +12,8 @@ use crate::read::search::{chosen, print_all, refused, remark_notes};
 use crate::render::counted;
 use crate::values::target::{PatternTarget, WatchTarget};
 
-/// A pattern without `--where` may be a slip, and a path has no matches.
+/// Requires a pattern and `--where` to be used together. A pattern without `--where` may be a typo, and a plain path
+/// has nothing to filter.
 pub(crate) fn check_removal(args: &RemoveArgs) -> Result<(), Failure> {
     let has_revision = args
         .unchanged
@@ -22,18 +23,18 @@ pub(crate) fn check_removal(args: &RemoveArgs) -> Result<(), Failure> {
     let (kind, message, hint) = match args.target {
         WatchTarget::Pattern(_) if args.choice.filters.is_empty() => (
             FailureKind::BadAddress,
-            "rm takes a pattern only with --where",
+            "rm accepts a pattern only with --where",
             "--where true removes all matches; write a star that belongs to a label as \\*",
         ),
         WatchTarget::Pattern(_) if has_revision || args.locked.if_locked.is_some() => (
             FailureKind::Usage,
-            "--where takes no revision and no lock",
-            "leave it out: each match is removed only if it is unchanged",
+            "--where cannot be combined with a revision or a lock",
+            "omit the precondition: each match is removed only if it is unchanged",
         ),
         WatchTarget::Path(_) if args.choice != ChoiceArgs::default() => (
             FailureKind::Usage,
-            "these options choose among the matches of a pattern",
-            "the records in a bag are '//main/orders.*'",
+            "these options require a pattern, whose matches they filter",
+            "to match the records in a bag, write '//main/orders.*'",
         ),
         _ => return Ok(()),
     };
@@ -73,7 +74,7 @@ pub(crate) async fn remove(
                 "{} had changed meanwhile",
                 counted(removed.changed, "record")
             ),
-            "run the command again to judge them anew",
+            "run the command again to re-evaluate the changed records",
             json,
         );
     }

@@ -1,4 +1,4 @@
-//! `set`: one value, and what its writer may not have meant.
+//! `set`: writes one value, and warns about likely mistakes.
 
 use dhlrs::Error;
 use dhlrs::builders::SetBuilder;
@@ -19,31 +19,31 @@ use crate::values::literal;
 use crate::values::target::PathTarget;
 use crate::write::expiry::KeptEntry;
 
-/// A value of this many bytes fits, however it is spelled.
+/// The maximum input size: enough for the largest value in its most verbose encoding.
 const SPELLED_BYTES_MAX: u64 = 8 * VALUE_BYTES_MAX as u64;
 
-/// Whether the VALUE can be stored at all, and the options have a use.
+/// Validates VALUE and the combination of options.
 pub(crate) fn check(args: &SetArgs) -> Result<(), Failure> {
-    // Clap asks for --stdin only where nothing speaks against it, and ADDRESS does.
+    // Clap skips `requires = "stdin"` if a conflicting argument, such as ADDRESS, is present.
     if args.in_flight.is_some() && !args.stdin {
         return Err(Failure::new(
             FailureKind::Usage,
             "--in-flight needs --stdin",
         )
         .hint(
-            "leave it out, or write many values from standard input: dhlrs set --stdin --in-flight 64",
+            "omit the option, or write many values from standard input: dhlrs set --stdin --in-flight 64",
         ));
     }
     if args.batch && !args.stdin {
         return Err(
             Failure::new(FailureKind::Usage, "--batch needs --stdin").hint(
-                "leave it out, or write many values from standard input: dhlrs set --stdin --batch",
+                "omit the option, or write many values from standard input: dhlrs set --stdin --batch",
             ),
         );
     }
     if args.keep_alive && args.ttl.is_some_and(|ttl| ttl.as_secs() == 0) {
         return Err(
-            Failure::new(FailureKind::Usage, "this time is too short to be renewed")
+            Failure::new(FailureKind::Usage, "this TTL is too short to be renewed")
                 .hint("--keep-alive needs a --ttl of at least 1s"),
         );
     }
@@ -57,14 +57,14 @@ pub(crate) fn check(args: &SetArgs) -> Result<(), Failure> {
     if is_document && args.condition.keep_branch {
         return Err(Failure::new(
             FailureKind::Usage,
-            "--type json does not take --keep-branch",
+            "--type json cannot be combined with --keep-branch",
         )
-        .hint("--if-missing replaces nothing"));
+        .hint("to avoid replacing existing data, use --if-missing"));
     }
     if args.update && !is_document {
         return Err(
             Failure::new(FailureKind::Usage, "--update needs --type json")
-                .hint("leave it out: a single value has no parts to keep"),
+                .hint("omit the option: a single value has no parts to keep"),
         );
     }
     match args.value.as_deref() {
@@ -132,7 +132,7 @@ async fn write(
     let set = request(client, target, text, args)?;
     let done = set.await.map_err(|cause| match cause.refusal() {
         Some(dhlrs::RefusalKind::TooLarge) if is_document && !args.parts => Failure::from(cause)
-            .hint("--parts writes a large document in several transactions; one value has at most 256 KiB"),
+            .hint("--parts writes a large document in several transactions; one value is limited to 256 KiB"),
         _ => not_written(cause, condition),
     })?;
     for bag in done.replaced().filter(|_| !is_document) {
@@ -141,7 +141,7 @@ async fn write(
     Ok(done.revision)
 }
 
-/// The write of one VALUE, with all options of the command.
+/// Builds the write request for one VALUE, with all the command's options.
 pub(crate) fn request(
     client: &Client,
     target: &PathTarget,
@@ -196,7 +196,7 @@ pub(crate) fn request(
     })
 }
 
-/// Why nothing was written.
+/// Converts the error of a failed write, adding a hint for `--keep-branch`.
 pub(crate) fn not_written(cause: Error, condition: Option<Condition>) -> Failure {
     let keeps = condition == Some(Condition::NoBranch)
         && cause.refusal_cause() == Some(RefusalCause::BagWithNodes);
@@ -207,7 +207,8 @@ pub(crate) fn not_written(cause: Error, condition: Option<Condition>) -> Failure
     }
 }
 
-/// Says so if a VALUE without `--type` is stored in another way than it looks. Returns whether it is.
+/// Prints a note if a VALUE without `--type` is stored in an unexpected form, such as `1.10` as 1.1. Returns whether a
+/// note was printed.
 pub(crate) fn remark_spelling(text: &str, json: bool) -> bool {
     let Some(message) = literal::surprise(text) else {
         return false;
@@ -217,7 +218,7 @@ pub(crate) fn remark_spelling(text: &str, json: bool) -> bool {
             r#"a list is written as '["a","b"]'; --type text stores a text as it is typed, without this note"#
         }
         false => {
-            "--type text stores it as it is typed, and --type decimal keeps the zeros of a number"
+            "--type text stores the value as it is typed, and --type decimal keeps the zeros of a number"
         }
     };
     remark("spelling", &message, hint, json);
@@ -233,23 +234,22 @@ pub(crate) fn remark_replaced(bag: &str, json: bool) {
     );
 }
 
-/// Tells somebody who may have meant one label, an address of a machine or a person, that it has become several. Whether
-/// there was a cause.
+/// Prints a note if the dots in an IP or email address have split it into several labels. Returns whether a note was printed.
 pub(crate) fn remark_dots(path: &Path<'_>, json: bool) -> bool {
     let Some((parts, meant)) = one_label_meant(path) else {
         return false;
     };
-    let message = format!("each part of `{parts}` is a bag node of its own");
-    let hint = format!("if it is one label, write its dots as \\. : '{meant}'");
+    let message = format!("each part of `{parts}` becomes a separate bag node");
+    let hint = format!("if you meant one label, write its dots as \\. : '{meant}'");
     remark("dots", &message, &hint, json);
     true
 }
 
-// The steps that look like one label with dots, and the path with that label: four numbers in a row, or an @ with something
-// behind it.
+// Finds steps that were probably meant as one label: four consecutive numbers, or a step with an @ and the step after it. Returns
+// those steps, and the path with their dots escaped.
 fn one_label_meant(path: &Path<'_>) -> Option<(String, String)> {
     const NUMBERS_MIN: usize = 4;
-    // `set --stdin` asks for each line.
+    // Fast path, because `set --stdin` calls this for every line.
     if path.depth() < NUMBERS_MIN && !path.as_str().contains('@') {
         return None;
     }
@@ -265,7 +265,7 @@ fn one_label_meant(path: &Path<'_>) -> Option<(String, String)> {
             begin..begin + more.count()
         }
         None => {
-            // Who has escaped a dot in it knows.
+            // Skip steps that contain an escaped dot: the user already knows the syntax.
             let begin = steps
                 .iter()
                 .position(|step| step.contains('@') && !step.contains('\\'))?;
@@ -278,7 +278,7 @@ fn one_label_meant(path: &Path<'_>) -> Option<(String, String)> {
     Some((parts.join("."), meant.join(".")))
 }
 
-// All of standard input, without the line end that `echo` adds.
+// Reads all of standard input, without the trailing newline that `echo` adds.
 pub(crate) async fn stdin() -> Result<String, Failure> {
     let mut bytes = Vec::new();
     tokio::io::stdin()
@@ -296,7 +296,7 @@ pub(crate) async fn stdin() -> Result<String, Failure> {
     if bytes.len() as u64 > SPELLED_BYTES_MAX {
         return Err(Failure::new(
             FailureKind::BadValue,
-            format!("standard input is over {SPELLED_BYTES_MAX} bytes; a value has at most {VALUE_BYTES_MAX}"),
+            format!("standard input is over {SPELLED_BYTES_MAX} bytes; a value is limited to {VALUE_BYTES_MAX}"),
         )
         .hint("put a large document below a bag with `dhlrs import ADDRESS FILE`"));
     }

@@ -1,4 +1,4 @@
-//! `set --stdin`: many writes on their way at once, in order, each acknowledged by a line.
+//! `set --stdin`: pipelines many writes in order, and prints a line for each acknowledgement.
 
 mod batches;
 mod gathering;
@@ -31,21 +31,23 @@ use crate::output::Output;
 use crate::values::literal;
 use crate::write::set::{remark_replaced, request};
 
-/// The outcome of a line.
+/// The outcome of writing one input line.
 struct Outcome {
     line: u64,
     address: String,
     bytes: usize,
     sent_at: Instant,
-    /// The store whose session the line was to open. `None`: it was open, or the store is at a node further away.
+    /// The store with which this line's write opens a request session. `None` if the session was already open, or the
+    /// store is not on the `--via` node.
     opens: Option<StoreName>,
     result: Result<Written, Error>,
 }
 
 type Write<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
 
-/// The sessions with the stores of the node at `--via`. An open session carries its writes through a restart. The line that
-/// opens one has to be repeated here, and no other line may overtake it.
+/// The request sessions with the stores on the `--via` node. An open session retries its writes across a node restart.
+/// The first write has no session yet, so this command must retry that write itself, and no later write may overtake
+/// it.
 #[derive(Default)]
 struct Sessions {
     open: BTreeSet<StoreName>,
@@ -65,7 +67,7 @@ pub(crate) async fn set_lines(
     let mut lines = Lines::new();
     let mut on_the_way: FuturesUnordered<Write<'_>> = FuturesUnordered::new();
     let has_documents = args.value_type == Some(literal::ValueType::Json);
-    // The write of a document may read first, so a later line could overtake it.
+    // Write documents one at a time: a document write may need a read first, so a later line could overtake it.
     let in_flight = if has_documents {
         Some(1)
     } else {
@@ -83,7 +85,7 @@ pub(crate) async fn set_lines(
             return Ok(report.worst);
         }
         tokio::select! {
-            // Acknowledgements are printed before more is sent.
+            // Print acknowledgements before sending more lines.
             biased;
             Some(outcome) = on_the_way.next() => {
                 flow.outcome(outcome, &mut report)?;
@@ -99,7 +101,7 @@ pub(crate) async fn set_lines(
                         report.refused(failure);
                         continue;
                     }
-                    // The lines that are on their way are still acknowledged.
+                    // Keep waiting for the acknowledgements of lines in flight.
                     end => {
                         if let Err(failure) = end {
                             report.refused(failure);
@@ -111,7 +113,8 @@ pub(crate) async fn set_lines(
                 match write(client, args, &mut flow.sessions, &mut report, lines.number, &line) {
                     Ok(mut write) => {
                         flow.window.enter(line.len());
-                        // Its place in the order is that of its first poll.
+                        // Poll the future once now, because writes are sent in the order in which their futures are
+                        // first polled.
                         match poll_fn(|context| Poll::Ready(write.as_mut().poll(context))).await {
                             Poll::Ready(outcome) => {
                                 flow.outcome(outcome, &mut report)?;
@@ -123,7 +126,7 @@ pub(crate) async fn set_lines(
                     Err(failure) => report.refused(failure.at(format_args!("line {}", lines.number))),
                 }
             }
-            // No answer came in time.
+            // A write has timed out.
             else => at_end |= !report.reconnects(client, lines.number).await,
         }
     }
@@ -169,7 +172,7 @@ fn write<'a>(
     Ok(Box::pin(write))
 }
 
-/// Decides whether a further line may be sent.
+/// Flow control: decides whether another line may be sent.
 struct Flow {
     has_documents: bool,
     sessions: Sessions,

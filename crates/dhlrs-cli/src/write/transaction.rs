@@ -1,4 +1,4 @@
-//! `transaction`: steps from standard input that apply together or not at all.
+//! `transaction`: applies the steps from standard input atomically.
 
 use std::io::{self, Read};
 
@@ -16,10 +16,10 @@ use crate::error::{Exit, Failure, FailureKind, broke_off};
 use crate::output::Output;
 use crate::render::written;
 
-/// The most bytes of all steps: a message, in the longest spelling of JSON.
+/// The maximum input size: the largest message in its most verbose JSON encoding.
 const INPUT_BYTES_MAX: usize = 8 * MESSAGE_BYTES_MAX;
 
-const STEP_HINT: &str = r#"write one step a line to standard input: {"op":"set","path":"orders.o1","value":1,"if":"missing"}"#;
+const STEP_HINT: &str = r#"write one step per line to standard input: {"op":"set","path":"orders.o1","value":1,"if":"missing"}"#;
 
 pub(crate) async fn transaction(
     client: &Client,
@@ -30,7 +30,7 @@ pub(crate) async fn transaction(
     let text = spawn_blocking(input).await;
     let text = text.map_err(|cause| broke_off("reading standard input", &cause))??;
     let mut steps = Vec::new();
-    // The line of each step.
+    // The input line number of each step.
     let mut lines: Vec<u64> = Vec::new();
     for (number, line) in (1..)
         .zip(text.lines())
@@ -40,7 +40,7 @@ pub(crate) async fn transaction(
             return Err(too_large(format!("more than {EDITS_MAX} steps")));
         }
         let step = parse_step(&args.target.path, line, &steps).map_err(|cause| {
-            // The parser sees one line, and calls it line 1.
+            // Each line is parsed separately, so the parser always reports line 1.
             let why = cause
                 .to_string()
                 .replace(" at line 1 column ", " at column ");
@@ -61,7 +61,7 @@ pub(crate) async fn transaction(
             client,
             args: &args,
         },
-        // As in Rust, later commands may name the items by numbers.
+        // Keep numeric paths such as `list.0` valid for the items of written lists, as the Rust API does.
         options: WriteOptions {
             is_typed: true,
             ..WriteOptions::default()
@@ -111,11 +111,12 @@ fn input() -> Result<String, Failure> {
 }
 
 fn too_large(what: String) -> Failure {
-    Failure::new(FailureKind::BadInput, format!("the transaction has {what}"))
-        .hint("split it; `dhlrs import` and `dhlrs set --stdin` write any number of values")
+    Failure::new(FailureKind::BadInput, format!("the transaction has {what}")).hint(
+        "split the transaction; `dhlrs import` and `dhlrs set --stdin` write any number of values",
+    )
 }
 
-/// The refusal, with the line of its step.
+/// Converts a refusal to a `Failure`, adding the input line number of the refused step.
 fn refused(cause: Error, line: Option<&u64>) -> Failure {
     let message = line.map(|line| format!("line {line}: {}", cause.message()));
     let failure = Failure::from(cause);

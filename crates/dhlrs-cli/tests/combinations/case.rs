@@ -26,7 +26,7 @@ pub(crate) const OBSTACLES: &[Obstacle] = &[
 
 const ROWS: usize = 5;
 
-/// Two entries of different rows, each as its row and its place in that row.
+/// Two entries from different rows, each given as its row and its index in that row.
 type Pair = [(usize, usize); 2];
 
 #[derive(Clone, Copy, Debug)]

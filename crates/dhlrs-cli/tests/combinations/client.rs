@@ -165,8 +165,8 @@ impl Client {
 }
 
 impl Doors {
-    /// Sends an HTTP request. The server's timeouts are short for a busy machine, so the request must be safe to repeat.
-    /// `headers` are whole lines.
+    /// Sends an HTTP request. It must be safe to retry, because the server may time out on a busy machine. `headers` are whole
+    /// lines.
     pub(crate) async fn request(
         &self,
         method: &str,

@@ -11,7 +11,7 @@ use crate::waiting::PATIENCE;
 /// The limits of `docs/reference/limits.md`.
 pub(crate) const VALUE_BYTES_MAX: usize = 256 << 10;
 pub(crate) const LIST_ITEMS_MAX: usize = 4096;
-/// A time to live that outlasts a case.
+/// A TTL that outlasts a case.
 const LONG_TTL_MS: u64 = 3_600_000;
 
 row!(Content {
@@ -35,13 +35,13 @@ pub(crate) enum Step {
     Apply(Write),
     /// Reads the record, changes it by the write, and writes the whole of it back.
     Save(Write),
-    /// The write exceeds a limit of some ways or stores. It is applied whole, or refused.
+    /// The write exceeds a limit of some interfaces or stores. It is either applied in full or refused.
     Try(Write),
     /// The write must be refused.
     Refuse(Write),
     /// Like `Save`, but asks to write only the difference.
     Update(Write),
-    /// Gives this bag node the shortest time to live, and waits for its removal.
+    /// Gives this bag node the shortest TTL, and waits for its removal.
     Lapse(&'static str),
 }
 

@@ -13,7 +13,7 @@ use crate::waiting::{PATIENCE, ensure, until};
 use crate::way_in::call;
 use crate::way_out::WayOut;
 
-/// More than the events that make a Mark due.
+/// Enough events to trigger a compaction point (`Mark`).
 const MARK_VALUES: usize = 1_050;
 
 row!(Event {
@@ -125,7 +125,7 @@ async fn reimport(run: &mut Run, options: &[&str]) -> Result {
     Ok(())
 }
 
-/// Writes beside the record until the home node has applied another Mark.
+/// Writes next to the record until the home node has applied another compaction point.
 async fn mark(run: &mut Run) -> Result {
     run.site.sync().await?;
     let (home, root) = (&run.site.home().store, &run.site.peer().store);
@@ -161,7 +161,7 @@ async fn restore(run: &mut Run) -> Result {
     run.site.sync().await?;
     run.check().await?;
     if store == Store::Rooted {
-        // After three Marks, the peer has dropped the events that the backup lacks.
+        // After three compaction points, the peer has dropped the events that the backup lacks.
         for _ in 0..run.case.seed % 4 {
             mark(run).await?;
         }

@@ -1,5 +1,5 @@
-//! A server with 1 GiB of memory takes writes at, and at ten times, each limit. Each is applied or refused, and the next
-//! write by the same way succeeds.
+//! A server with 1 GiB of memory receives writes at each limit, and at ten times the limit. Each write is applied or refused, and
+//! the next write through the same interface succeeds.
 
 use std::fs;
 use std::process::Command;
@@ -58,7 +58,7 @@ impl Load {
 
     fn suits(self, way: WayIn) -> bool {
         match self {
-            // Only these ways make the server parse JSON.
+            // Only these interfaces make the server parse JSON.
             Self::DenseMessage | Self::DenseBody => matches!(way, WayIn::Http | WayIn::Topic),
             // `set --stdin` makes a write of each line.
             Self::Edits | Self::TenTimesTheEdits => way != WayIn::CommandLine,

@@ -55,7 +55,7 @@ pub(crate) fn ranked(stored: &Json) -> Json {
     children.into_iter().collect()
 }
 
-/// The bags of a writer that knows no lists, and labels items by their places.
+/// The content as written by a client without list support, which labels items by their indexes.
 pub(crate) fn numbered(content: &Json) -> Json {
     match content {
         Json::Array(items) if is_bag(content) => {

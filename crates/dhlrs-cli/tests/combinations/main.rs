@@ -1,8 +1,8 @@
-//! The same writes by each way in, to each kind of store, through each event, and seen by each way out.
+//! Runs the same writes across combinations of write interface, store kind, intervening event and read interface.
 //!
 //! A [`case::Case`] takes one entry from each of five rows: `way_in`, `store`, `content`, `event` and `way_out`. After each
-//! write, the store and the way out must show the plain tree of `model`. A new feature adds an entry to its row, and the pairs
-//! that it rules out to `case::OBSTACLES`.
+//! write, the store and the read interface must match the plain tree in `model`. For a new feature, add an entry to its row, and
+//! add any unsupported pairs to `case::OBSTACLES`.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 /// Declares the entries of a row, and lists them in `ALL`.

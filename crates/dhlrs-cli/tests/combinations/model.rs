@@ -10,7 +10,7 @@ pub(crate) const RECORD: &str = "data.record";
 /// The only key of an attachment. Its value is the hash.
 pub(crate) const BLOB: &str = "?blob";
 
-/// The intent of a writer. Each way in has its own words for it.
+/// An abstract write, which each write interface translates into its own requests.
 #[derive(Clone, Debug)]
 pub(crate) enum Write {
     /// Writes a value, an attribute or a whole bag.
@@ -27,7 +27,7 @@ pub(crate) enum Write {
     Move(String, usize, usize),
     /// Attaches a file with this text.
     Attach(String, String),
-    /// Sets a time to live in ms.
+    /// Sets a TTL in ms.
     Expire(String, u64),
 }
 

@@ -79,7 +79,7 @@ fn only_the_impossible_pairs_do_not_occur() {
         // Only a strong store has a leader.
         "File, NewLeader",
         "Policy, NewLeader",
-        // Only a store with a root has Marks.
+        // Only a store with a root key has compaction points.
         "Deadline, Mark",
     ];
     assert_eq!(absent, impossible.map(str::to_owned).into());

@@ -1,4 +1,4 @@
-//! With a fault planted in the store, cases of the short form fail.
+//! The short set of cases detects faults that are injected into the store.
 
 use dhlrs_store::{JoinFault, WriteFault};
 
@@ -9,7 +9,7 @@ use crate::run::run;
 #[test]
 fn an_unchecked_size_is_found() {
     WriteFault::SizeUnchecked.plant();
-    fails("Rust,Owned,NearLimit,None,Read,1", "takes no writes");
+    fails("Rust,Owned,NearLimit,None,Read,1", "accepts no writes");
 }
 
 #[test]

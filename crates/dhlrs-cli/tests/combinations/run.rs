@@ -25,7 +25,7 @@ pub(crate) struct Run {
     pub(crate) site: Site,
 }
 
-/// Runs all nodes of the case on this thread, so a fault that is planted here reaches them, and no other case.
+/// Runs all nodes of the case on this thread, so that an injected fault affects only this case.
 pub(crate) fn run(case: Case) -> Result {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -130,7 +130,7 @@ impl Run {
         Ok(())
     }
 
-    /// The store must show an acknowledged write at once, and the way out in the end.
+    /// An acknowledged write must be visible in the store immediately, and through the read interface eventually.
     pub(crate) async fn check(&mut self) -> Result {
         let stored = until(async || read(&self.site.home().store, RECORD).await).await?;
         stored.must_equal(&self.model, "the store")?;

@@ -24,7 +24,7 @@ pub(crate) const BROKER: &str = "memory://broker";
 
 /// The node that takes the writes of the case, as long as it runs.
 pub(crate) const HOME: usize = 0;
-/// The second copy. It has the root key.
+/// The second replica. It holds the root key.
 pub(crate) const PEER: usize = 1;
 /// A third replica, which only meets [`HOME`].
 pub(crate) const VISITOR: usize = 2;
@@ -69,7 +69,7 @@ impl Store {
     }
 }
 
-/// The nodes with a copy of the store `main`. Their links are in memory, and their data is on disk.
+/// The nodes with a replica of the store `main`. Their links are in memory, and their data is on disk.
 pub(crate) struct Site {
     case: Case,
     bus: MemoryBus,
@@ -121,7 +121,7 @@ impl Site {
         let mut node = Client::node()
             .identity(identity(CLIENT))
             .transport("memory", self.bus.endpoint("client")?);
-        // Linked with two replicas, the client would be a way around a partition.
+        // If it were linked to two replicas, the client would provide a route around a partition.
         let store = self.case.store;
         for at in (0..store.copies()).filter(|at| *at == HOME || store == Store::Strong) {
             node = node.connect(format!("memory://n{at}"));
@@ -351,7 +351,7 @@ fn identity(at: usize) -> Identity {
     Identity::from_seed([at as u8 + 20; 32])
 }
 
-/// The other copies have the store, and the client only the branch of the test.
+/// The other replicas may access the whole store, and the client only the test's branch.
 fn access_lines(at: usize) -> String {
     let copies = (HOME..=VISITOR)
         .filter(|other| *other != at)

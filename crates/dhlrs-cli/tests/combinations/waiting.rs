@@ -7,7 +7,7 @@ use crate::Result;
 /// The longest wait for one answer or condition.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
 
-/// Repeats an attempt until it succeeds. After [`PATIENCE`], returns its last error.
+/// Retries an attempt until it succeeds. After [`PATIENCE`], returns its last error.
 pub(crate) async fn until<T>(mut attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
     let began = Instant::now();
     loop {

@@ -1,4 +1,4 @@
-//! The row of ways in: each one says a write in its own words, and waits for the outcome.
+//! The write interfaces. Each translates a write into its own requests, and waits for the outcome.
 
 use std::io::Cursor;
 use std::time::Duration;
@@ -26,7 +26,7 @@ fact At2(v = "") at "main/data.record.{a}.{b}"
 fact At3(v = "") at "main/data.record.{a}.{b}.{c}"
 fact Attributes(colour = "?colour", size = "?size") at "main/data.record"
 "#;
-/// A way without answers writes a new number here after each write. The number arrives after the write.
+/// An interface without acknowledgements writes a new number here after each write. The number arrives after the write.
 const RECEIPT: &str = "data.receipt";
 
 row!(WayIn {
@@ -71,7 +71,8 @@ impl WayIn {
         Ok(())
     }
 
-    /// `seen` is the record before the write. A way that has no add writes the sum, and one that has no bags their values.
+    /// `seen` is the record before the write. An interface without `add` writes the sum. One without bags writes each value
+    /// separately.
     pub(crate) async fn write(
         self,
         client: &Client,
@@ -88,7 +89,8 @@ impl WayIn {
         Ok(Outcome::Applied)
     }
 
-    /// A way without edits of items writes the whole list. One that cannot keep the rest of a record writes the changed fields.
+    /// An interface that cannot edit items writes the whole list. One that cannot preserve the rest of a record writes only the
+    /// changed fields.
     fn in_own_verbs(self, seen: &Tree, write: &Write) -> Vec<Write> {
         let has_items = !matches!(self, Self::Http | Self::Import | Self::Topic | Self::Rule);
         if let Some(list) = write.list().filter(|_| !has_items) {
@@ -105,7 +107,7 @@ impl WayIn {
         }
     }
 
-    /// The way that attaches a file or sets a deadline for a way that cannot.
+    /// The interface to use for this write: a fallback if this one cannot attach files or set TTLs.
     fn way_for(self, write: &Write) -> Self {
         match (self, write) {
             (Self::Transaction | Self::Import, Write::Attach(..) | Write::Expire(..)) => {
@@ -274,7 +276,7 @@ async fn command_line(
                     _ => _ = client.command(doors, &["rm", &at], "").await?,
                 }
             }
-            // The content decides, so that a case repeats.
+            // The choice depends only on the content, so that a case is reproducible.
             let words = &["set", "--stdin", "--batch"][..2 + lines.len() % 2];
             client.command(doors, words, &lines).await
         }

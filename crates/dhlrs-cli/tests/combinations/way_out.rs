@@ -1,4 +1,4 @@
-//! The row of ways out: each one rebuilds the record from what it is given.
+//! The read interfaces. Each rebuilds the record from the data that it receives.
 
 use std::time::Duration;
 
@@ -97,9 +97,9 @@ impl WayOut {
 
 pub(crate) struct Observer {
     case: Case,
-    /// `None`: the way out is no watch.
+    /// `None`: the read interface is not a watch.
     watch: Option<Watch>,
-    /// `None`: the way out is no live query.
+    /// `None`: the read interface is not a live query.
     results: Option<FollowedSearch>,
     /// The bag nodes of the record, by the changes of the watch or the last result.
     watched: Tree,
@@ -241,7 +241,7 @@ fn rows_of(hit: &Hit) -> Vec<ReadRow> {
     rows
 }
 
-/// The part of a record that the way out promises to carry.
+/// The part of a record that the read interface guarantees to deliver.
 fn promised(case: Case, record: &Tree) -> Tree {
     match (case.way_out, case.event) {
         (WayOut::Topic, _) => Tree(values_only(&record.without_attributes().0)),

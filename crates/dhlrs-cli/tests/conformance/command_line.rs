@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use serde_json::{Value as Json, json};
 
 use crate::server::{PROGRAM, Server};
-use crate::step::{FILE_FIELDS, Failure, Op, Outcome, Step, last_label, text};
+use crate::step::{FILE_FIELDS, Failure, Op, Outcome, Step, hours, last_label, text};
 use crate::suite;
 
 #[test]
@@ -56,7 +56,7 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
             ask(&["transaction", &format!("//{store}")], &lines.join("\n"))
         }
         Op::Query | Op::Labels | Op::More => {
-            // A pattern without any option is no query.
+            // Without any option, a pattern is not treated as a record query.
             let limit = step.option("limit").unwrap_or_else(|| "1000".to_owned());
             let filter = step
                 .option("where")
@@ -92,7 +92,20 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
             Ok(json!({"$file": Json::from_iter(fields)}))
         }
         Op::Resave => set(&ask(&["export", at], "")?.to_string()),
-        Op::Expire => ask(&["expire", at, &format!("{value}ms")], ""),
+        Op::Expire => ask(&["expire", at, &step.ttl()], ""),
+        Op::HoursLeft => Ok(hours(ask(&["expire", at], "")?["ttl_ms"].as_u64())),
+        Op::Lock => {
+            let wait = step.option("wait_ms").map(|ms| match ms.as_str() {
+                "0" => "--no-wait".to_owned(),
+                _ => format!("--wait={ms}ms"),
+            });
+            let target = format!("//{store}/{}", step.option("writes").unwrap());
+            let script = r#""$0" --via "$1" --identity=identity --json set "$2" - --type=json --if-locked "$DHLRS_LOCK""#;
+            let mut words = vec!["lock", at];
+            words.extend(wait.as_deref());
+            words.extend(["--", "sh", "-c", script, PROGRAM, &server.url, &target]);
+            ask(&words, &value)
+        }
         Op::HasDeadline => Ok(ask(&["expire", at], "")?["ttl_ms"].is_number().into()),
     }
 }

@@ -2,12 +2,13 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::time::Instant;
 
 use serde_json::Value as Json;
 use url::form_urlencoded::byte_serialize;
 
 use crate::server::Server;
-use crate::step::{Failure, Op, Outcome, Step, text};
+use crate::step::{Failure, Op, Outcome, Step, hours, text};
 use crate::suite;
 
 #[test]
@@ -55,7 +56,7 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::Move => ask("POST", "move", ""),
         Op::Remove | Op::RemoveWhere => ask("DELETE", "", ""),
         Op::Transaction => ask("POST", "", &value),
-        // A pattern without any option is no query.
+        // Without any option, a pattern is not treated as a record query.
         Op::Query | Op::Labels => {
             Ok(step.column(ask("GET", "args=%7B%7D", "")?["rows"].as_array().unwrap()))
         }
@@ -64,7 +65,24 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::Fetch => send("GET", "attachment", "").map(Json::from),
         Op::Describe => ask("GET", "files", ""),
         Op::Resave => ask("PUT", "files", &send("GET", "files", "")?),
-        Op::Expire => ask("POST", &format!("expire={value}ms"), ""),
+        Op::Expire => ask("POST", &format!("expire={}", step.ttl()), ""),
+        Op::HoursLeft => Ok(hours(ask("GET", "ttl", "")?["ttl_ms"].as_u64())),
+        Op::Lock => {
+            let wait_ms = u128::from(step.options["wait_ms"].as_u64().unwrap_or(60_000));
+            let began = Instant::now();
+            let left_ms = || wait_ms.saturating_sub(began.elapsed().as_millis());
+            let acquire = || format!("acquire&ttl=60s&wait={}ms", left_ms());
+            while let Err(failure) = ask("PUT", &acquire(), r#"{"holder-1":"HTTP"}"#) {
+                if failure.kind != "precondition_failed" || left_ms() == 0 {
+                    return Err(failure);
+                }
+            }
+            let condition = format!("lock={}.holder-1", encoded(&step.path));
+            let target = encoded(&step.option("writes").unwrap());
+            let target = format!("/v2/stores/{store}/{target}?{condition}");
+            request(server, "PUT", &target, &media_type, &value)?;
+            ask("DELETE", &condition, "")
+        }
         Op::HasDeadline => Ok(ask("GET", "ttl", "")?["ttl_ms"].is_number().into()),
     }
 }

@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use tokio::runtime::Runtime;
 
 use crate::server::Server;
-use crate::step::{FILE_FIELDS, Failure, Op, Step, last_label, text};
+use crate::step::{FILE_FIELDS, Failure, Op, Step, hours, last_label, text};
 use crate::suite;
 
 #[test]
@@ -18,6 +18,7 @@ fn all_cases_pass() {
     let runtime = Runtime::new().unwrap();
     let node = Node::builder("client/main".parse().unwrap()).connect(&server.url);
     let node = runtime.block_on(Box::pin(node.start())).unwrap();
+    runtime.block_on(node.connected(suite::PATIENCE)).unwrap();
     suite::passes(&|store, step| {
         let store = node.handle(&format!("{}/{store}", server.name).parse().unwrap());
         runtime
@@ -91,6 +92,18 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
             .expire(path, value.as_u64().map(Duration::from_millis))
             .await
             .map(done),
+        Op::HoursLeft => {
+            let left = store.time_to_live(path).await?;
+            Ok(hours(left.map(|left| left.as_secs() * 1_000)))
+        }
+        Op::Lock => {
+            let wait = step.options["wait_ms"].as_u64();
+            let wait = wait.map_or(Duration::MAX, Duration::from_millis);
+            let lock = store.lock(path).wait_at_most(wait).await?;
+            let write = store.set_from(step.option("writes").unwrap(), value);
+            write.if_locked(lock.holder()).await?;
+            lock.release().await.map(done)
+        }
         Op::HasDeadline => Ok(store.time_to_live(path).await?.is_some().into()),
     }
 }

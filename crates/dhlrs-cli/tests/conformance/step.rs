@@ -49,6 +49,8 @@ pub(crate) enum Op {
     Resave,
     Expire,
     HasDeadline,
+    Lock,
+    HoursLeft,
 }
 
 #[derive(Debug, Deserialize)]
@@ -73,6 +75,13 @@ impl Step {
             .iter()
             .filter_map(|name| Some((*name, self.option(name)?)))
             .collect()
+    }
+
+    /// The argument of `expire` as a word.
+    pub(crate) fn ttl(&self) -> String {
+        self.value
+            .as_u64()
+            .map_or_else(|| "never".to_owned(), |ms| format!("{ms}ms"))
     }
 
     /// The list to which an item moves.
@@ -105,6 +114,11 @@ pub(crate) fn text(value: &Json) -> String {
     value
         .as_str()
         .map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// The result of `hours_left`.
+pub(crate) fn hours(ms: Option<u64>) -> Json {
+    ms.map(|ms| ms.div_ceil(3_600_000)).into()
 }
 
 pub(crate) fn last_label(path: &str) -> &str {

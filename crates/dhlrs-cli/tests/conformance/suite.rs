@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 use crate::step::{Failure, Op, Outcome, Step, text};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../conformance");
-const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(20);
 
 /// Executes a step at the store with this name.

@@ -8,6 +8,7 @@ mod members;
 mod principals;
 mod proxy;
 mod reloading;
+mod returns;
 mod table;
 
 use std::fs;
@@ -88,7 +89,11 @@ fn removing_never_widens_and_keeps_the_other_lines() {
         2,
         &["one right"],
     );
-    says(&office.run("access add anna admin main"), 2, &["no places"]);
+    says(
+        &office.run("access add anna admin main"),
+        2,
+        &["cannot have scopes"],
+    );
     says(
         &office.run("access add ana read main"),
         1,
@@ -195,7 +200,7 @@ fn an_added_store_opens_again_after_a_crash() {
         &["of the kind `owned`"],
     );
     says(
-        &office.run("store add x=replicated,attachments=all"),
+        &office.run("store add x=owned,sync=5s"),
         2,
         &["serve --store"],
     );
@@ -211,8 +216,8 @@ fn allow_cannot_widen_the_file() {
     let (world, key) = (World::new(), Identity::from_seed([3; 32]).key());
     world.file("keys", format!("{key} read main\n"));
     for (allowed, said) in [
-        ("any".to_owned(), "cannot stand beside"),
-        (key.to_string(), "can have no line"),
+        ("any".to_owned(), "cannot be combined with"),
+        (key.to_string(), "cannot be listed"),
     ] {
         says(
             &world.dhlrs(&words(&format!(
@@ -291,7 +296,7 @@ fn a_member_edits_the_files_of_the_others_and_names_the_absent_one() {
     }
     members[2].signal("-KILL");
     let removed = site.dhlrs_at(&members[0], &["access", "rm", key.trim()]);
-    says(&removed, 1, &["some members lack"]);
+    says(&removed, 1, &["some members have not received"]);
     assert!(
         removed
             .out
@@ -349,7 +354,7 @@ fn a_slip_in_an_edit_is_refused_or_noted() {
         office
             .run(&format!("access add {} read main", office.key("identity")))
             .err
-            .contains("no admin any more")
+            .contains("no longer an admin")
     );
 }
 

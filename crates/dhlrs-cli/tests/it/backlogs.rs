@@ -220,7 +220,10 @@ fn a_restored_target_is_a_gap_until_a_repair_that_outlasts_a_restart() {
     target.kill();
 
     let waiting = gate.dhlrs(&world, &["forward", "repair", "//main", "--timeout", "3s"]);
-    assert!(waiting.err.contains("goes on by itself"), "{waiting:?}");
+    assert!(
+        waiting.err.contains("continues automatically"),
+        "{waiting:?}"
+    );
     assert!(waiting.ok().ends_with("repairing\n"));
     gate.kill();
     let gate = gateway(&world, "gate", &["--forward", PLAIN]);
@@ -320,6 +323,6 @@ fn mistaken_options_are_refused_or_noted() {
     assert!(
         gate.terminate()
             .err
-            .contains("`exact` is a part of the path")
+            .contains("`exact` is interpreted as part of the path")
     );
 }

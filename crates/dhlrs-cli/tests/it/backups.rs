@@ -1,5 +1,7 @@
 //! `backup`, `restore` and `--keep-history`.
 
+mod content;
+mod reactions;
 mod under_load;
 
 use std::{
@@ -161,7 +163,7 @@ fn each_kind_of_store_returns_to_a_time_a_revision_and_a_backup() {
 }
 
 #[test]
-fn a_restore_leaves_locks_alone_and_drops_past_deadlines() {
+fn a_restore_leaves_locks_alone_and_renews_past_deadlines() {
     let host = Host::with("");
     let revision = host.run("dhlrs set //main/long 1 --ttl 1h >&2; dhlrs lock //main/then.l -- dhlrs set //main/short 1 --ttl 1ms").ok();
     host.run("dhlrs wait //main/short --missing --timeout 60s; dhlrs rm //main/long")
@@ -169,10 +171,11 @@ fn a_restore_leaves_locks_alone_and_drops_past_deadlines() {
     let restored = host.run(&format!(
         "dhlrs lock //main/now.l -- dhlrs restore //main --from data --at {revision}"
     ));
-    says(&restored, 0, &["now.l, then.l", "1 past deadline"]);
+    says(&restored, 0, &["now.l, then.l", "renewed: 1 past deadline"]);
     assert!(!restored.err.contains("not held"));
     host.run("dhlrs get //main/then.l").fails(1);
-    assert_eq!(host.run("dhlrs expire //main/short").ok(), "never\n");
+    host.run("dhlrs wait //main/short --missing --timeout 60s")
+        .ok();
     assert_ne!(host.run("dhlrs expire //main/long").ok(), "never\n");
 }
 
@@ -206,7 +209,7 @@ fn a_backup_begins_one_incarnation_and_has_the_key_the_rules_and_the_files() {
     says(
         &host.run("dhlrs restore //alarms --from copy"),
         2,
-        &["follows others"],
+        &["is derived from other stores"],
     );
     host.run("dhlrs serve --data full --listen ws://127.0.0.1:0")
         .fails(3);
@@ -266,6 +269,62 @@ fn a_restore_undoes_deadlines_and_guesses_no_time() {
     says(
         &host.run("dhlrs backup data data/stores/copy"),
         2,
-        &["lies in"],
+        &["is inside"],
     );
+}
+
+#[test]
+fn an_expired_key_of_a_map_gets_its_time_to_live_anew() {
+    let host = Host::with("STRONG");
+    let key = "//main/maps.codes.k";
+    let expires = Timestamp::from_ns(now().as_ns() + 3_000_000_000);
+    host.run(&format!(
+        "dhlrs set {key} 7; dhlrs set '{key}?expires' {expires} --type timestamp"
+    ))
+    .ok();
+    let was_ahead = now() < expires;
+    let gone = format!("dhlrs wait {key} --missing --timeout 60s");
+    let restored = host.run(&format!("{gone}; dhlrs restore {key} --from data"));
+    if was_ahead {
+        says(&restored, 0, &["renewed: 1 past deadline"]);
+        host.run(&gone).ok();
+    }
+}
+
+#[test]
+fn no_difference_names_the_last_changes_and_a_state_can_go_to_another_path() {
+    for options in ["", "--store main=replicated"] {
+        let host = Host::with(options);
+        host.run("dhlrs set //main/stock.tea 4; dhlrs set '//main/stock?unit' kg; dhlrs set //main/stock.tea 0 --reason typo; dhlrs set //main/other 1").ok();
+        let restore =
+            |more: &str| host.run(&format!("dhlrs restore //main/stock --from data {more}"));
+        let same = restore("--at 1ms");
+        says(&same, 0, &["branch: revision 3 at 2", "typo", "--at 2 is"]);
+        says(&restore("--at 10d"), 1, &["oldest state"]);
+        restore("--at 2 --to old.stock").ok();
+        let read = "dhlrs get //main/stock.tea; dhlrs get //main/old.stock.tea; dhlrs get '//main/old.stock?unit'";
+        assert_eq!(host.run(read).ok(), "0\n4\nkg\n");
+        says(&restore("--to //second/stock"), 2, &["another store"]);
+        says(&restore("--to //main"), 2, &["that contains the branch"]);
+    }
+}
+
+#[test]
+fn a_restore_names_the_removal_the_time_and_replaced_content() {
+    let host = Host::with("");
+    host.run("dhlrs set //main/pens.red 4; dhlrs rm //main/pens; for n in 1 2 3 4 5; do dhlrs set //main/pens.p$n 1; done; dhlrs set //main/box 1").ok();
+    let restore = |more: &str| host.run(&format!("dhlrs restore --from data //main/{more}"));
+    says(
+        &restore("pens"),
+        0,
+        &["insert pens.p5;", "remove pens", "--at 1 is"],
+    );
+    let fresh = restore("pens --at 1 --to drawer");
+    says(&fresh, 0, &["rules react"]);
+    assert!(!fresh.err.contains("former content"));
+    assert!(fresh.ok().contains("from revision 1 of 2"));
+    says(&restore("pens --to box"), 0, &["former content of box"]);
+    for mistake in ["pans", "pens --at 3d"] {
+        says(&restore(mistake), 1, &["back to the empty store"]);
+    }
 }

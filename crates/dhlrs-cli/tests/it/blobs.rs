@@ -65,7 +65,7 @@ fn a_photo_goes_from_one_end_of_the_mesh_to_the_other() {
     assert!(out.out.contains(&hash), "{}", out.out);
     assert!(out.err.contains("attach"), "{}", out.err);
 
-    // A damaged copy is none: nobody else has it now.
+    // A damaged copy is treated as missing, and no other node has the file now.
     let base = field(&world, "base/main", &data, &far);
     let again = world.path("again.jpg");
     let out = base.dhlrs(&world, &["fetch", address, text(&again)]);
@@ -136,7 +136,7 @@ fn what_was_killed_or_interrupted_goes_on_when_it_is_run_again() {
     until("some pieces", || partial_bytes(&here) > 1 << 20);
     camp.kill();
     let stopped = sending.stop();
-    assert!(stopped.fails(130).contains("run it again"));
+    assert!(stopped.fails(130).contains("run the command again"));
     let held = partial_bytes(&here);
     assert!(held > 1 << 20 && held < 48 << 20, "{held}");
     let camp = field(&world, "camp/main", &here, &[]);
@@ -150,7 +150,7 @@ fn what_was_killed_or_interrupted_goes_on_when_it_is_run_again() {
     let fetch = ["fetch", "//field/a", text(&copy)];
     let coming = begin(&base, &fetch);
     until("some pieces", || partial_bytes(&there) > 1 << 20);
-    assert!(coming.stop().fails(130).contains("run it again"));
+    assert!(coming.stop().fails(130).contains("run the command again"));
     assert!(!copy.exists() && !world.path("copy.incomplete").exists());
     assert!(partial_bytes(&there) > 1 << 20);
     base.dhlrs(&world, &fetch).ok();

@@ -71,7 +71,7 @@ fn a_success_is_final_whatever_its_body_is() {
     assert_eq!(hook.posts().len(), 2);
     let log = node.terminate().err;
     for bytes in [262_144, 20] {
-        let warning = format!("its answer is cut after {bytes} bytes");
+        let warning = format!("its answer was truncated after {bytes} bytes");
         assert_eq!(log.matches(&warning).count(), 1, "{log}");
     }
 }
@@ -167,7 +167,7 @@ fn failing_and_failed_calls_degrade_the_status_until_they_are_gone() {
     });
     let log = node.terminate().err;
     assert_eq!(
-        log.matches("has failed, and is repeated").count(),
+        log.matches("has failed, and is retried").count(),
         1,
         "{log}"
     );

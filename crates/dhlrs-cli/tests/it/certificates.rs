@@ -1,4 +1,4 @@
-//! Certificates of one's own: what the help says works, and what is wrong is told in plain words.
+//! Self-signed certificates: the command in the help works, and errors are explained clearly.
 
 use std::process::Command;
 
@@ -77,8 +77,8 @@ fn what_is_wrong_with_a_certificate_is_told_in_plain_words() {
         (
             2,
             "file",
-            "the key in key.pem is not that of the certificate in other.pem",
-            "belong together",
+            "the key in key.pem does not match the certificate in other.pem",
+            "matching PEM files",
         ),
     );
     let get = |ca: &str, said: &str| {

@@ -1,11 +1,13 @@
 //! `serve --cluster` and `cluster`, with real processes.
 
 mod deploys;
+mod holders;
 pub(crate) mod hosts;
 mod kills;
 mod linked_rules;
 pub(crate) mod member;
 mod messages;
+mod primitives;
 #[path = "../../../dhlrs-sim/tests/it/chained_rules/program.rs"]
 mod program;
 mod rules;

@@ -62,9 +62,13 @@ fn a_cell_of_another_type_is_refused_with_its_line_and_cause() {
     let desk = Desk::new();
     for (cell, types, cause) in [
         ("2,5", "v=float", "--decimal-comma"),
-        ("2.5", "v=float --decimal-comma", "only group thousands"),
+        (
+            "2.5",
+            "v=float --decimal-comma",
+            "only be a thousands separator",
+        ),
         ("2.5 kg", "v=float", "without a unit"),
-        ("2.000", "v=int", "whole number"),
+        ("2.000", "v=int", "64-bit integer"),
         ("n/a", "v=int", "leave the cell empty"),
         ("01/02/2026", "v=timestamp", "2026-01-31"),
     ] {
@@ -88,7 +92,7 @@ fn a_cell_of_another_type_is_refused_with_its_line_and_cause() {
     says(
         &desk.import("p.json", "{}", "//main/t --types auto"),
         2,
-        &["for tables"],
+        &["only to tables"],
     );
     desk.run("get //main/t").fails(1);
 }
@@ -98,7 +102,7 @@ fn numbers_and_times_that_can_be_read_in_two_ways_draw_a_note() {
     let desk = Desk::new();
     for (cell, types, typed, note) in [
         ("2,5", "auto", r#"text "2,5""#, "--decimal-comma"),
-        ("3.400", "auto", "float 3.4", "groups thousands"),
+        ("3.400", "auto", "float 3.4", "is a thousands separator"),
         ("3.400,5", "auto --decimal-comma", "float 3400.5", "v=float"),
         (
             "2026-05-01 08:30",
@@ -218,6 +222,6 @@ fn a_point_that_is_read_as_thousands_draws_a_note_and_a_key_keeps_its_spelling()
     says(
         &desk.import("t.yaml", "lamp:\n  lit:false\n", "//main/v"),
         0,
-        &["line 2", "space behind the colon"],
+        &["line 2", "space after the colon"],
     );
 }

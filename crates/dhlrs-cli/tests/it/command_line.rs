@@ -1,4 +1,4 @@
-//! What the command line takes, and that `--help` shows only what it takes.
+//! Command-line parsing, including every example in `--help`.
 
 use std::time::Duration;
 
@@ -148,7 +148,7 @@ fn a_condition_is_given_once() {
     refuses(
         &["set", "//main/a", "1", "--if-rev", "x"],
         FailureKind::Usage,
-        "not a revision",
+        "invalid revision",
     );
 }
 
@@ -212,7 +212,7 @@ fn mistakes_are_told_with_a_remedy() {
     refuses(
         &["get", "//main/a.*"],
         FailureKind::BadAddress,
-        "only query and watch take patterns",
+        "only query and watch accept patterns",
     );
     refuses(&["set", "//main/a"], FailureKind::Usage, "VALUE");
     refuses(

@@ -1,5 +1,9 @@
 //! `serve --config`: the flags' long names in a file; the command line wins.
 
+mod sighup;
+#[cfg(target_os = "linux")]
+mod systemd;
+
 use std::fs;
 
 use dhlrs_cli::{
@@ -90,10 +94,10 @@ fn mistakes_name_the_file_and_the_key() {
     refuses("lisen = \"x\"", "listen");
     refuses("config = \"x\"", "`config` is not an option");
     refuses("restored = \"yes\"", "`restored` needs true or false");
-    refuses("name = [\"a/b\"]", "`name` needs a text");
+    refuses("name = [\"a/b\"]", "`name` needs a string");
     refuses(
         "listen = [1.5]",
-        "`listen` needs a text, or a list of texts",
+        "`listen` needs a string, or a list of strings",
     );
     refuses("name = \"nobody\"", "--name");
     refuses("name = ", "not TOML");

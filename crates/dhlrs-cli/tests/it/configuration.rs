@@ -38,7 +38,7 @@ ratio = 0.25
 name = \"p2\"
 ";
 
-/// A text as editors and Windows save it.
+/// The text in the encodings that editors and Windows use.
 fn savings(text: &str) -> [Vec<u8>; 4] {
     let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -131,7 +131,7 @@ fn a_file_that_is_not_read_is_refused_with_its_cause() {
         (
             "a.yaml",
             "a: 1\nb: 2\na: 3\n",
-            "line 3: the key `a` stands twice",
+            "line 3: the key `a` appears twice",
         ),
         ("a.yaml", "a: 1\nb: !vault x\n", "line 2: the tag `!vault`"),
         ("a.yaml", "a: {{ name }}\n", "needs quotes"),

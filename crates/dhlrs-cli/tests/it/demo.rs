@@ -1,4 +1,4 @@
-//! The whole program: a base, two teams, a courier, a crash, and what it says about it.
+//! The demo from end to end: a base, two teams, a courier, a crash, and the output.
 
 use std::{
     fs,
@@ -20,7 +20,7 @@ struct Told {
     stderr: String,
 }
 
-// Every temporary file of the demo goes to `scratch`, so that what it leaves there is seen.
+// The demo's temporary files all go to `scratch`, so that leftovers can be detected.
 fn demo(scratch: &Path, arguments: &[&str]) -> ChildProcess {
     Command::new(env!("CARGO_BIN_EXE_dhlrs"))
         .arg("demo")
@@ -147,7 +147,7 @@ fn says_what_is_wrong_with_a_file_before_it_begins() {
     refuses(
         r#"[{"id":1},{"name":"x"}]"#,
         &["--key", "id"],
-        &["/1", "without the key `id`", "--key"],
+        &["/1", "is missing the key `id`", "--key"],
     );
     refuses(
         r#"[{"id":1},{"id":1}]"#,
@@ -189,7 +189,7 @@ fn says_which_of_its_processes_has_ended() {
     let told = demo.finish().unwrap();
     let stderr = String::from_utf8(told.stderr).unwrap();
     assert_eq!(told.status.code(), Some(1), "{stderr}");
-    let what = format!("demo/north (process {middle}) has ended with signal: 9");
+    let what = format!("demo/north (process {middle}) has exited with signal: 9");
     assert!(stderr.contains(&what), "{what:?} is not in\n{stderr}");
     assert_eq!(left_in(scratch.path()), Vec::<String>::new());
 }
@@ -209,7 +209,7 @@ fn ends_with_all(signal: &str, code: Option<i32>) {
     let stderr = log.finish();
     let all_ended = || pids.iter().all(|pid| !is_alive(pid)).then_some(());
     assert!(poll(END_TIME_MAX, all_ended).is_some(), "{pids:?} live on");
-    // Nobody is left to remove it after SIGKILL.
+    // After SIGKILL, no process is left to remove the directory.
     if code.is_some() {
         assert_eq!(stderr, "error: interrupted\n");
         assert_eq!(left_in(scratch.path()), Vec::<String>::new());

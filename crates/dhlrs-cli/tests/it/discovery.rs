@@ -52,7 +52,7 @@ fn ls_without_a_store_lists_the_stores_of_all_nodes_that_are_reached() {
     let done = near.dhlrs(&world, &["ls", "--timeout", "300ms"]);
     assert!(
         done.err
-            .contains("note: the stores of far/main are not known"),
+            .contains("note: cannot list the stores of far/main"),
         "{done:?}"
     );
     assert_eq!(done.ok().lines().count(), 2);
@@ -116,7 +116,7 @@ fn help_lists_each_command_once_below_a_heading() {
     let help = world.dhlrs(&["--help"]).ok();
     let (commands, _) = help.split_once("Options:").unwrap();
     for heading in [
-        "Begin:",
+        "Get started:",
         "Read:",
         "Write:",
         "Replicated stores:",
@@ -144,7 +144,7 @@ fn a_directory_with_other_files_is_told_before_more_are_added() {
     let world = World::new();
     fs::create_dir(world.path("photos")).unwrap();
     world.file("photos/well.jpg", "");
-    let told = "note: photos has other files in it, and no data of dhlrs yet";
+    let told = "note: photos contains other files, and no dhlrs data yet";
     let first = world.serve(&["--data", "photos"]).terminate();
     assert!(first.err.contains(told), "{first:?}");
     let again = world.serve(&["--data", "photos"]).terminate();
@@ -183,7 +183,7 @@ fn a_data_directory_that_is_deleted_under_a_node_is_noticed() {
         let done = server.dhlrs(&world, &["set", address, "2"]);
         assert!(done.fails(4).contains("not found"), "{done:?}");
         assert_eq!(server.dhlrs(&world, &["get", address]).ok(), "1\n");
-        // The way out that it tells works as it stands.
+        // The suggested fix works exactly as printed.
         let store = &address[..address.len() - 2];
         let file = format!("{}.json", &store[2..]);
         let export = ["export", store, "--typed", "--output", &file];

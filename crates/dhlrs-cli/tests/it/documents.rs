@@ -7,11 +7,11 @@ struct Case {
     name: &'static str,
     document: &'static str,
     key: Option<&'static str>,
-    /// What `get` prints of some nodes.
+    /// The expected output of `get` for some bag nodes.
     nodes: &'static [(&'static str, &'static str)],
-    /// What the import says besides.
+    /// The expected notes of the import.
     said: &'static str,
-    /// What comes out, if it is another document.
+    /// The expected export, if it differs from the input.
     exported: Option<&'static str>,
 }
 
@@ -259,8 +259,11 @@ fn an_export_says_what_it_changed() {
         &world,
         &["export", "//main", "--key", "id", "--format", "xml"],
     );
-    assert!(done.fails(2).contains("--key is for JSON"), "{done:?}");
-    // What `get` prints keeps its shape.
+    assert!(
+        done.fails(2).contains("--key applies only to JSON"),
+        "{done:?}"
+    );
+    // The output of `get` keeps its shape.
     let numbered = world.file("numbered.json", r#"[{"a":1}]"#);
     server
         .dhlrs(&world, &["import", "//main/n", text(&numbered)])
@@ -294,7 +297,7 @@ fn what_was_empty_yesterday_gets_its_content_today() {
             r#"[{"boat":"Mira","loads":[{"t":4},{"t":5}]},{"boat":"Ola","loads":[{"t":1}]}]"#;
         let both: serde_json::Value = serde_json::from_str(both).unwrap();
         assert_eq!(shown("days"), both, "{store}");
-        // An empty list that is all there is takes nothing away either.
+        // A file that contains only an empty list removes nothing either.
         import(&world, &server, &at("days"), "none.json", "[]");
         assert_eq!(shown("days"), both, "{store}");
         import(&world, &server, store, "none.json", "[]");
@@ -372,7 +375,7 @@ fn a_document_type_with_entities_is_refused() {
     for (document, said) in [
         (
             "<!DOCTYPE r [<!ENTITY e \"x\">]><r><a>&e;</a></r>",
-            "declares entities",
+            "must not declare entities",
         ),
         (
             "<!DOCTYPE r SYSTEM \"r.dtd\"><r><a>&e;</a></r>",
@@ -380,7 +383,7 @@ fn a_document_type_with_entities_is_refused() {
         ),
         (
             "<!DOCTYPE r SYSTEM \"file:///r.dtd\"><r><a/></r>",
-            "a file of this machine",
+            "a local file",
         ),
     ] {
         let file = world.file("refused.xml", document);

@@ -1,4 +1,4 @@
-//! Nodes of releases, which lack guards, shares or delayed jobs. `cargo xtask compat` runs these tests.
+//! Nodes of earlier releases, which lack subtree preconditions, shares or delayed jobs. `cargo xtask compat` runs these tests.
 
 use std::{env, process::Command, time::Duration};
 
@@ -130,8 +130,7 @@ async fn refuses_a_guarded_write_and_takes_the_plain_ones_behind_it() {
         if n % 3 == 0 {
             let error = answer.unwrap_err();
             assert!(!error.outcome_unknown());
-            let said =
-                "the write has a guard, and old/p cannot decode the request: upgrade dhlrs there";
+            let said = "the write has a precondition, and old/p cannot decode the request: upgrade dhlrs there";
             assert_eq!(error.message(), said);
         } else {
             revision += 1;

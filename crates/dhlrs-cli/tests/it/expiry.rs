@@ -37,7 +37,11 @@ fn copies_have_no_deadline_and_follow_the_removal() {
         3,
         &["rm --where"],
     );
-    says(&host.run("dhlrs lock //field/a -- true"), 3, &["no locks"]);
+    says(
+        &host.run("dhlrs lock //field/a -- true"),
+        3,
+        &["does not support expiry or locks"],
+    );
     host.run("dhlrs add //main/a 1 --ttl 1h; dhlrs wait //copy/a --timeout 60s")
         .ok();
     assert_eq!(host.run("dhlrs expire //copy/a").ok(), "never\n");
@@ -81,7 +85,7 @@ fn a_lock_passes_the_exit_code_on_and_fences_its_former_holder() {
         3,
         &["another holder"],
     );
-    says(&host.run("dhlrs lock //main/n -- true"), 3, &["is data"]);
+    says(&host.run("dhlrs lock //main/n -- true"), 3, &["holds data"]);
     says(
         &host.run("dhlrs lock //main/l -- ./missing"),
         2,
@@ -137,9 +141,58 @@ fn a_stopped_command_keeps_the_lock_until_its_children_have_ended() {
     says(
         &host.run("dhlrs lock //main/l.inner -- true"),
         3,
-        &["would end with it"],
+        &["would expire with it"],
     );
     holder.signal("-TERM");
     assert_eq!(holder.end().code, 143);
     host.run("dhlrs get //main/done").ok();
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn at_a_terminal_the_children_end_with_the_lock_or_its_holder() {
+    if skip_without(&["script"]) {
+        return;
+    }
+    let host = Host::with("");
+    let worker = "trap '' TERM; $1; sleep 50; echo survived";
+    host.world.file("worker", worker);
+    let lose = "(sh worker true &); sh worker 'dhlrs rm //main/lost'; true";
+    host.world.file("lost", lose);
+    let kill = r#"sh worker "kill -KILL $PPID"; true"#;
+    host.world.file("killed", kill);
+    for job in ["lost", "killed"] {
+        // `cat` ends with the last process that has its pipe.
+        let line = format!("dhlrs lock //main/{job} --ttl 4s -- sh {job} | cat; echo ended");
+        let shown = host.run(&format!("script -qc '{line}' /dev/null")).ok();
+        assert!(shown.contains("ended"), "{shown}");
+        assert!(!shown.contains("survived"), "{shown}");
+    }
+}
+
+#[test]
+fn fencing_tokens_rise_after_a_start_from_a_backup() {
+    let world = crate::world::World::new();
+    let token = |options: &[&str]| -> u64 {
+        let node = world.serve(options);
+        let print = ["--", "printenv", "DHLRS_LOCK_TOKEN"];
+        let words = [&["--via", &node.url, "lock", "//main/kiln"][..], &print].concat();
+        world.dhlrs(&words).ok().trim().parse().unwrap()
+    };
+    token(&["--data", "live"]);
+    world.dhlrs(&["backup", "live", "saved"]).ok();
+    let lost = token(&["--data", "live"]);
+    // The jump of the revisions outlasts a restart.
+    token(&["--data", "saved"]);
+    assert!(token(&["--data", "saved"]) > lost);
+}
+
+#[test]
+fn a_wait_can_be_zero_and_a_removed_lock_is_no_outage() {
+    let host = Host::with("");
+    host.run("dhlrs lock //main/gate --wait 0 -- dhlrs lock //main/gate --wait 0s -- true")
+        .fails(3);
+    let done =
+        host.run("dhlrs lock //main/gate --ttl 20s -- sh -c 'dhlrs rm //main/gate; sleep 60'");
+    assert!(done.err.contains("removed or replaced"), "{done:?}");
 }

@@ -1,4 +1,4 @@
-//! What happens to a node or to this machine, told like a mistake: one message, what to do, an exit code.
+//! Node and machine faults are reported like user errors: with one message, a hint and an exit code.
 
 use std::{
     io::{Read, Write},
@@ -152,13 +152,13 @@ async fn a_disk_that_is_full_in_memory() {
     };
     disk.set_capacity_bytes(Some(0));
     let refused = node().start().await.unwrap_err();
-    means(refused, &[3], "disk_full", "make room");
+    means(refused, &[3], "disk_full", "free some space");
     disk.set_capacity_bytes(None);
     let node = node().start().await.unwrap();
     let main = node.store("main").await.unwrap();
     main.set("a", 1).await.unwrap();
     disk.set_capacity_bytes(Some(0));
-    // It was on its way to the disk, so nobody can be sure.
+    // The write was already being logged, so its outcome is unknown.
     let unsure = main.set("b", 1).await.unwrap_err();
     means(unsure, &[5], "outcome_unknown", "read the address");
     let refused = main.set("b", 2).await.unwrap_err();
@@ -193,7 +193,7 @@ fn a_disk_that_is_full() {
             "--data",
             text(&data),
         ],
-        (3, "disk_full", text(&data), "make room"),
+        (3, "disk_full", text(&data), "free some space"),
     );
     std::fs::remove_file(&fill).unwrap();
     let server = world.serve(&["--data", text(&data)]);
@@ -202,7 +202,7 @@ fn a_disk_that_is_full() {
     let large = "x".repeat(100_000);
     let words = server.words(&["set", "//main/b", "-", "--json"]);
     let done = world.dhlrs_with(&words, large.as_bytes());
-    // It was on its way to the disk, so nobody can be sure.
+    // The write was already being logged, so its outcome is unknown.
     assert!(matches!(done.code, 4 | 5), "{done:?}");
     assert_eq!(
         server.dhlrs(&world, &["get", "//main/a"]).ok(),
@@ -244,7 +244,7 @@ fn an_export_that_breaks_off_is_called_incomplete() {
         .dhlrs(&world, &["import", "//main", "large.json"])
         .ok();
 
-    // A pipe in the place of the file lets the export wait in its middle.
+    // Replacing the file with a pipe makes the export block midway.
     let draft = world.path("out.json.incomplete");
     let made = std::process::Command::new("mkfifo")
         .arg(&draft)

@@ -1,4 +1,4 @@
-//! What `feeds`, `log` and `drafts` print.
+//! The output of `feeds`, `log` and `drafts`.
 
 use dhlrs_cli::parse_moment;
 use dhlrs_cli::render::{
@@ -296,8 +296,10 @@ fn a_moment_is_a_stamp_or_all_of_a_millisecond() {
         end(1_700_000_000_123)
     );
     assert_eq!(parse_moment("1970-01-01T00:00:00Z").unwrap(), end(0));
+    assert!(parse_moment("2h").unwrap() < parse_moment("10m").unwrap());
     for text in [
         "",
+        "12",
         "now",
         "1700000000123",
         "1969-12-31T23:59:59Z",

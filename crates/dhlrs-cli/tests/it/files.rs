@@ -1,4 +1,4 @@
-//! Files as people have them: what `import` makes of each, or what it says is wrong.
+//! Imports of real-world files: the resulting tree, or the error message.
 
 use serde_json::Value as Json;
 
@@ -68,7 +68,7 @@ pub(crate) fn utf16(text: &str, to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     marked.encode_utf16().flat_map(to_bytes).collect()
 }
 
-// Of a text whose characters all are in that code page.
+// Encodes a string that contains only Latin-1 characters.
 fn latin1(text: &str) -> Vec<u8> {
     text.chars()
         .map(|char| u8::try_from(u32::from(char)).unwrap())
@@ -327,12 +327,12 @@ fn tables_that_are_written_in_another_way_or_are_none() {
         (
             "rows.csv",
             "id,name,n\n\"1,Ana,5\"\n\"2,Eva,6\"\n",
-            ["line 2", "take these quotes away"],
+            ["line 2", "remove these quotes"],
         ),
         (
             "lines.csv",
             "\"id;name\"\n\"1;Ana\"\n",
-            ["line 2", "take these quotes away"],
+            ["line 2", "remove these quotes"],
         ),
         (
             "backslash.csv",

@@ -130,10 +130,13 @@ fn the_timeout_ends_the_process_group_and_the_last_try() {
 fn wrong_options_are_refused() {
     let world = World::new();
     for (options, words) in [
-        ("--function-options f:tries=0", "no number from 1"),
+        ("--function-options f:tries=0", "must be a number from 1"),
         ("--function-options f:at-once=257", "to 256"),
         ("--function-options f:ordered,at-once=2", "one by one"),
-        ("--function-options f:ordered=false", "no option"),
+        (
+            "--function-options f:ordered=false",
+            "not a function option",
+        ),
         (
             "--function-options f:tries=1 --function-options f:ordered",
             "twice",

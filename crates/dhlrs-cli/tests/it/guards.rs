@@ -20,7 +20,7 @@ async fn add_to(url: &str, field: &str) {
     for _ in 0..UPDATES {
         let update = store.update("record", |record: Option<BTreeMap<String, u32>>| {
             let mut record = record.unwrap_or_default();
-            // All writers share the total, so a write without a guard would lose some.
+            // All writers share the total, so updates would be lost without compare-and-swap.
             for field in [field, "total"] {
                 *record.entry(field.to_owned()).or_default() += 1;
             }

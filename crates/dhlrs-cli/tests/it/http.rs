@@ -35,11 +35,12 @@ fn unsafe_and_mistaken_options_say_what_to_do() {
         ("--http 192.0.2.1:7480 --http-plain", "--http-tokens FILE"),
         ("--http 192.0.2.1:7480 --http-tokens tokens", "--http-plain"),
         ("--http 127.0.0.1:0 --http-tokens open", "chmod 600"),
+        ("--http 127.0.0.1:0 --http-tokens .", "is a directory"),
         ("--http 127.0.0.1:0 --http-tokens none", "cannot be read"),
         ("--http example.org", "127.0.0.1:7480"),
         ("--http 127.0.0.1:0 --http-origin *", "SCHEME://HOST"),
         ("--http-tokens tokens", "--http"),
-        ("--http 0 --http-files none", "is no folder"),
+        ("--http 0 --http-files none", "is not a directory"),
         (
             "--http 0 --http-files . --data new/../new/data",
             "contains --data",

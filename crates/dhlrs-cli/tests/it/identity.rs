@@ -42,7 +42,7 @@ fn a_file_that_others_may_read_is_refused() {
     let folder = TempDir::new().unwrap();
     let path = folder.path().join("identity");
     load_or_make(&path).unwrap();
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o604)).unwrap();
     let failure = load_or_make(&path).unwrap_err();
     assert_eq!(failure.kind(), FailureKind::Identity);
     assert!(

@@ -1,4 +1,4 @@
-//! What an import does to nodes that are there already, and what it says of that.
+//! Imports over existing bag nodes, and the notes that they print.
 
 use crate::world::{Done, Server, World, text};
 
@@ -18,7 +18,7 @@ fn a_branch_that_gives_way_to_a_value_is_told() {
     let tuesday = r#"{"s1":"offline","s2":"offline","s3":{"t":1}}"#;
     let done = import(&world, &server, tuesday, &[]);
     let told = "note: day.s1 was a bag: the value replaced 2 nodes in it; also replaced: 1 other bag; import to \
-                another address to keep what is there\n";
+                another address to keep the existing data\n";
     assert!(done.err.starts_with(told), "{done:?}");
     let refused = "skipped: day.s3: holds a scalar and has no children\n";
     assert!(done.err.contains(refused), "{done:?}");
@@ -58,7 +58,7 @@ fn numbered_records_that_meet_others_are_told() {
     import(&world, &server, &lists.replace("new", "old"), &[]);
     let done = import(&world, &server, lists, &[]);
     assert_eq!(done.err, told("3 records were merged into existing ones"));
-    // Nor what else has a number.
+    // Nor do other numeric labels cause a note.
     let years = r#"{"log":[{"n":1}],"years":{"2020":{"n":1},"2021":{"n":2}}}"#;
     let many = r#"{"log":[{"n":1},{"n":2},{"n":3}]}"#;
     import(&world, &server, many, &[]);
@@ -80,7 +80,7 @@ fn a_text_in_utf_8_that_declares_another_encoding_is_told() {
     );
     let words = ["import", "//main", text(&file)];
     let done = server.dhlrs(&world, &words);
-    let told = "note: the text is valid UTF-8 and is read as such, although it declares windows-1252; --encoding windows-1252 reads it as declared\n";
+    let told = "note: the text is valid UTF-8 and is read as such, although it declares windows-1252; --encoding windows-1252 reads the file in its declared encoding\n";
     assert_eq!(done.err, told);
     let shown = || server.dhlrs(&world, &["get", "//main/name"]).ok();
     assert_eq!(shown(), "José\n");

@@ -46,7 +46,7 @@ fn a_store_its_mirror_and_its_rules_have_their_indexes_after_each_start() {
 fn a_wrong_index_is_refused_with_its_remedy() {
     let world = World::new();
     for (index, words) in [
-        ("pots.*:litres", "names no store"),
+        ("pots.*:litres", "store name is missing"),
         ("main/pots:litres", "STORE/BAG.*:FIELD"),
         ("main/pots.**:litres", "one bag"),
         ("main/pots.*:litres,colour", "one field"),

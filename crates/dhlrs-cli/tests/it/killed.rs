@@ -25,7 +25,7 @@ struct Progress {
     stop: AtomicBool,
 }
 
-/// What became of a write.
+/// The outcome of a write.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Fate {
     Acknowledged(u64),
@@ -107,7 +107,7 @@ async fn until(progress: &[&Progress], acknowledged: u64) {
     tokio::time::timeout(PATIENCE, all).await.unwrap();
 }
 
-// As soon as there is a way again.
+// Waits until there is a route again, and returns the store's revision.
 async fn revision(store: &StoreHandle) -> Revision {
     loop {
         if let Ok(Some(reading)) = store.get("").await {
@@ -148,7 +148,7 @@ async fn what_was_acknowledged_is_there_once_when_it_is_back() {
     assert_eq!(again.incarnation, before.incarnation);
     assert!(again.number >= newest, "{again} is before {newest}");
 
-    // Those who are two hops away go on in the same session.
+    // The writers that are two hops away continue in the same session.
     let so_far = far_progress.acknowledged.load(Ordering::Relaxed);
     until(&[&far_progress], so_far + 200).await;
     far_progress.stop.store(true, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! Each limit that the program states: what is exactly as large is taken, one more is refused.
+//! For each documented limit, input exactly at the limit is accepted, and anything larger is refused.
 
 use crate::world::{Server, World};
 

@@ -15,7 +15,7 @@ fn the_middle_one_carries_what_the_far_ones_are_asked() {
         "--connect",
         &right.url,
     ]);
-    // The middle one has connected to both once it knows a way to them.
+    // The middle node is connected to both ends once it has a route to each.
     for far in ["left/main", "right/main"] {
         let known = (0..500).any(|_| {
             middle

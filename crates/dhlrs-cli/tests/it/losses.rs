@@ -41,7 +41,7 @@ fn a_watch_waits_for_a_node_and_tells_when_it_is_lost() {
     server.kill();
     assert_eq!(watch.note(), "the connection was lost; trying again");
     let server = world.serve(&serve);
-    assert_eq!(watch.note(), "connected again; the watch goes on");
+    assert_eq!(watch.note(), "connected again; the watch continues");
     server.dhlrs(&world, &["set", "//main/a", "1"]).ok();
     assert!(watch.line().ends_with("insert a - -> 1"));
     let done = watch.stop();
@@ -109,7 +109,7 @@ fn a_limit_on_the_size_of_files_is_a_full_disk() {
     let words = server.words(&["set", "//main/large", "-"]);
     let done = world.dhlrs_with(&words, &text);
     done.fails(5);
-    // What was begun of it is cut off, and there is room for less.
+    // The partial write is truncated, which leaves room for a smaller one.
     let written = (0..500).any(|_| server.dhlrs(&world, &["set", "//main/small", "1"]).code == 0);
     assert!(written);
     assert_eq!(server.dhlrs(&world, &["ls", "//main"]).ok(), "small\t1\n");

@@ -1,4 +1,4 @@
-//! What the program does: its parts in this process, its commands as processes of their own.
+//! Tests of the program: its parts run in this process, and its commands as child processes.
 #![expect(
     clippy::unwrap_used,
     clippy::panic,
@@ -22,9 +22,11 @@ mod cluster;
 mod columns;
 mod command_line;
 mod commands;
+mod compacted;
 mod config;
 mod configuration;
 mod demo;
+mod deployments;
 mod desk;
 mod discovery;
 mod documents;
@@ -60,6 +62,7 @@ mod released;
 mod replacing;
 mod replicas;
 mod rooted;
+mod roster;
 mod rows;
 mod rule_texts;
 mod rules;

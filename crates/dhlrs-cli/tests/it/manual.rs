@@ -1,6 +1,6 @@
 //! The code of the README and of the pages under `docs/`, as it is written.
 //!
-//! The `sh` blocks of a section run in one shell and in a folder of their own. Only their ports are changed. The test
+//! The `sh` blocks of a section run in one shell and in their own directory. Only their ports are changed. The test
 //! neither waits nor retries between two commands. The words behind the fence say what happens to a block:
 //!
 //! - `sh`: the shell runs it.
@@ -39,7 +39,7 @@ const PROGRAMS: [&str; 3] = ["curl", "openssl", "redis-cli"];
 /// Sections that run at the same time. They mostly wait for their nodes.
 const SECTIONS_AT_ONCE: usize = 4;
 
-/// The folder, the ports and the broker of one section.
+/// The directory, the ports and the broker of one section.
 struct Site {
     world: World,
     /// A free port for each of `PORTS`.
@@ -189,7 +189,7 @@ fn without_space(text: &str) -> String {
     text.split_whitespace().collect()
 }
 
-/// The pages or programs in a folder of the repository, by their names.
+/// The pages or programs in a directory of the repository, by name.
 fn texts(folder: &str) -> BTreeMap<String, String> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let mut texts = BTreeMap::new();

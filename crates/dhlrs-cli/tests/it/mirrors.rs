@@ -78,7 +78,7 @@ fn an_absent_original_makes_no_not_true_and_reactions_wait_for_it() {
     assert!(
         desk.dhlrs(&world, &["get", "//bank/paid"])
             .fails(4)
-            .contains("no whole copy")
+            .contains("no complete copy")
     );
     relay.resume();
     until("healthy rules", || {
@@ -186,7 +186,7 @@ fn with_or_a_mirror_outlives_20_kills() {
     fails_over(20);
 }
 
-/// Rules that conclude `Out.K` from each bag node `K` at this place.
+/// Rules that conclude `Out.K` from each bag node `K` at this path.
 fn copying(place: &str) -> String {
     format!(
         r#"fact In(n) at "{place}.{{k}}"
@@ -206,7 +206,7 @@ fn engines_that_read_each_other_are_told_of_their_circle() {
         until("a circle", || {
             node.dhlrs(&world, &["mirror", "//other"])
                 .out
-                .contains("in a circle")
+                .contains("in a cycle")
         });
         let done = node.dhlrs(&world, &["mirror", "//other"]);
         assert!(
@@ -218,7 +218,7 @@ fn engines_that_read_each_other_are_told_of_their_circle() {
             "{done:?}"
         );
     }
-    assert!(a.terminate().err.contains("in a circle"));
+    assert!(a.terminate().err.contains("in a cycle"));
 }
 
 #[test]
@@ -271,16 +271,16 @@ fn mistakes_say_what_to_do() {
     for (stores, said) in [
         ("copy=mirror:hub", "write NAME=mirror:MACHINE/PROCESS/STORE"),
         ("copy=mirror:hub/p/main,evry=1s", "no option `evry`"),
-        ("copy=mirror:hub/p/main/a.#2", "consists of labels"),
+        ("copy=mirror:hub/p/main/a.#2", "must consist of labels"),
         ("copy=mirror:own/p/copy", "cannot be a mirror of itself"),
         ("copy=mirror:hub/p/main copy", "given twice"),
         (
             "copy=mirror:hub/p/main/inn r=rules:c.rules",
-            "the mirror copy has only inn",
+            "the mirror copy contains only inn",
         ),
         (
             "copy=mirror:hub/p/main r=rules:w.rules",
-            "run this rule beside the original",
+            "run this rule on the node of the source store",
         ),
         ("copy r=rules:w.rules,reacts=//copy", "needs a strong store"),
     ] {
@@ -301,16 +301,16 @@ fn mistakes_say_what_to_do() {
     assert!(
         node.dhlrs(&world, &["mirror", "//main"])
             .fails(3)
-            .contains("is no mirror")
+            .contains("is not a mirror")
     );
     assert!(
         node.dhlrs(&world, &["mirror", "//r"])
             .fails(3)
-            .contains("is no mirror")
+            .contains("is not a mirror")
     );
     let load = world.dhlrs(&["rules", "load", "//r", "w.rules", "--via", &node.url]);
     assert!(
-        load.code != 0 && load.err.contains("writes to the mirror copy"),
+        load.code != 0 && load.err.contains("cannot write to the mirror copy"),
         "{load:?}"
     );
     let status = world.dhlrs(&["rules", "status", "//copy", "--via", &node.url]);

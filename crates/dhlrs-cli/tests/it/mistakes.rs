@@ -1,4 +1,4 @@
-//! What a newcomer gets wrong: each mistake has one message, which says what to do, and an exit code.
+//! Common user errors: each produces one message, a hint and an exit code.
 
 mod links;
 mod mix_ups;
@@ -30,7 +30,7 @@ pub(crate) fn tells(done: &Done, (code, kind, said, remedy): Mistake<'_>) {
     assert!(all.contains(remedy), "{remedy:?} in {done:?}");
 }
 
-// Without a node: what can be told before one is asked.
+// Checks an error that is detected without connecting to a node.
 pub(crate) fn alone(world: &World, words: &[&str], mistake: Mistake<'_>) {
     tells(&world.dhlrs(&[&["--json"], words].concat()), mistake);
 }
@@ -115,7 +115,10 @@ fn words_that_cannot_be_understood() {
     assert_eq!((bare.code, bare.out.as_str()), (2, ""), "{bare:?}");
     assert!(bare.err.starts_with("One reactive tree"), "{bare:?}");
     let help = world.dhlrs(&["help", "rename"]).ok();
-    assert!(help.starts_with("Gives a bag node another label"), "{help}");
+    assert!(
+        help.starts_with("Changes the label of a bag node"),
+        "{help}"
+    );
     for (words, said, remedy) in [
         (&["get", "main/a"][..], "main/a", "'//STORE/PATH'"),
         (&["get", "//main/a..b"], "byte 2", "\\"),
@@ -127,7 +130,7 @@ fn words_that_cannot_be_understood() {
         (
             &["get", &format!("//main/{}", "x".repeat(300))],
             "xxx…`",
-            "shorten it",
+            "shorten the label",
         ),
         (
             &["get", &format!("//main/{}x", "x.".repeat(70))],
@@ -146,13 +149,13 @@ fn words_that_cannot_be_understood() {
         (&["set", "//main/a", "[[1]]"], "list", "dhlrs import"),
         (
             &["set", "//main/a", "9223372036854775808"],
-            "64 bits",
+            "64-bit integer",
             "--type decimal",
         ),
         (
             &["set", "//main/a", "ten", "--type", "int"],
             "ten",
-            "whole number",
+            "64-bit integer",
         ),
         (
             &["set", "//main/a", "noon", "--type", "timestamp"],
@@ -207,7 +210,7 @@ fn files_that_cannot_be_used() {
     alone(
         &world,
         &["key", "--identity", "."],
-        (2, "identity", "cannot be read", "name a file"),
+        (2, "identity", "cannot be read", "specify a file"),
     );
     alone(
         &world,
@@ -216,7 +219,7 @@ fn files_that_cannot_be_used() {
     );
     assert!(!world.path("no").exists(), "a typing error makes nothing");
     let made = world.dhlrs(&["key", "--identity", "new"]);
-    assert_eq!(made.err, "a new key was made: new\n");
+    assert_eq!(made.err, "a new key was generated: new\n");
     let again = world.dhlrs(&["key", "--identity", "new"]);
     assert_eq!((again.out, again.err.as_str()), (made.out, ""));
     let mut unnamed = world.command(&["key"]);
@@ -233,7 +236,7 @@ fn files_that_cannot_be_used() {
     alone(
         &world,
         &["key", "--identity", text(&loose)],
-        (2, "identity", "others may read it", "chmod 600"),
+        (2, "identity", "other users can read the file", "chmod 600"),
     );
     alone(
         &world,
@@ -391,7 +394,7 @@ fn nodes_that_do_not_start() {
     );
     serve(
         &["--data", "file"],
-        (2, "file", "not a directory", "--data wants a directory"),
+        (2, "file", "not a directory", "--data needs a directory"),
     );
     // Not even root may.
     serve(
@@ -409,7 +412,7 @@ fn nodes_that_do_not_start() {
             3,
             "corrupt",
             "FORMAT: this file is missing",
-            "every file of it",
+            "the whole directory",
         ),
     );
     std::fs::write(&format, known).unwrap();
@@ -420,7 +423,7 @@ fn nodes_that_do_not_start() {
     mode(0o644);
     serve(
         &["--data", "data"],
-        (2, "identity", "others may read", "chmod 600"),
+        (2, "identity", "other users can read", "chmod 600"),
     );
     mode(0o600);
     std::fs::write(world.path("data/identity"), "no key").unwrap();
@@ -459,7 +462,7 @@ fn what_a_node_refuses() {
     );
     refused(
         &["set", "//main/a", "2", "--if-missing"],
-        (3, "precondition_failed", "a", "read it again"),
+        (3, "precondition_failed", "a", "read the current value"),
     );
     refused(
         &["set", "//main/z", "1", "--position", "before:y"],
@@ -479,7 +482,7 @@ fn what_a_node_refuses() {
     );
     refused(
         &["mv", "//main/b.c", "//main/no.such.c"],
-        (1, "missing", "no.such: missing", "null` makes one"),
+        (1, "missing", "no.such: missing", "null` creates the parent"),
     );
     refused(
         &["mv", "//main/b.c", "//main/a.c"],
@@ -491,7 +494,10 @@ fn what_a_node_refuses() {
         &["rename", "//main", "x"],
         &["mv", "//main", "//main/b.x"],
     ] {
-        refused(words, (3, "invalid", "the root: takes no value", "--help"));
+        refused(
+            words,
+            (3, "invalid", "the root: cannot have a value", "--help"),
+        );
     }
     refused(
         &["rename", "//main/z", "y"],
@@ -509,7 +515,7 @@ fn what_a_node_refuses() {
     let long = "x".repeat(300);
     refused(
         &["set", "//main/a", "1", "--reason", &long],
-        (3, "too_large", "reason of 300 bytes", "send less"),
+        (3, "too_large", "reason too long: 300 bytes", "send less"),
     );
     let large = vec![b'x'; 300 * 1_024];
     let words = server.words(&["set", "//main/large", "-", "--json"]);
@@ -547,14 +553,14 @@ fn what_a_node_refuses() {
             "{\"a\":1,\"a\":2}",
             None,
             "/a",
-            "labels of a bag are unique",
+            "labels of a bag must be unique",
         ),
         (
             "g.csv",
             "a,a\n1,2\n",
             None,
             "two columns",
-            "labels of a bag are unique",
+            "labels of a bag must be unique",
         ),
         (
             "h.xml",
@@ -589,7 +595,7 @@ fn what_is_about_feeds_is_checked_before_a_node_is_asked() {
     let done = world.dhlrs(&["emit", "//field", "till.count", "{"]);
     assert!(done.fails(2).contains("not JSON"), "{done:?}");
     let done = world.dhlrs(&["log", "//field/a?colour"]);
-    assert!(done.fails(2).contains("names an attribute"), "{done:?}");
+    assert!(done.fails(2).contains("refers to an attribute"), "{done:?}");
     let twice = ["serve", "--store", "a", "--store", "a=replicated"];
     let done = world.dhlrs(&twice);
     assert!(done.fails(2).contains("given twice"), "{done:?}");

@@ -1,4 +1,4 @@
-//! A replicated store is moved by `export` and `import`: everything arrives, or a note says what does not.
+//! Moves a replicated store with `export` and `import`. A note reports any data that is not transferred.
 
 use crate::replicas::{field, until_equal};
 use crate::world::World;
@@ -54,4 +54,34 @@ fn an_export_says_that_it_leaves_out_records() {
     assert!(done.err.contains("leaves out 2 records"), "{done:?}");
     assert!(done.err.contains("`dhlrs record show 'm/p/forms' --json`"));
     done.ok();
+}
+
+#[test]
+fn reads_note_reports_and_their_export_imports_as_documents() {
+    let world = World::new();
+    let node = world.serve(&["--store", "forms=replicated"]);
+    let run = |line: &str| node.dhlrs(&world, &Vec::from_iter(line.split(' ')));
+    assert_eq!(run("get //forms").err, "");
+    run("record create //forms pump.7 check").ok();
+    run("record set //forms pump.7 bar 2.5").ok();
+    run("record note //forms tank leaks").ok();
+    for line in [
+        "get //forms",
+        "get //forms/tank",
+        "query //forms/**.bar",
+        "query //forms/* --count",
+    ] {
+        let done = run(line);
+        assert!(done.err.contains("has 2 reports"), "{line}: {done:?}");
+    }
+    let exported = run("record export //forms").ok();
+    for _ in 0..2 {
+        let import = node.words(&["import", "//forms/checks", "-"]);
+        world.dhlrs_with(&import, exported.as_bytes()).ok();
+    }
+    let checks: serde_json::Value =
+        serde_json::from_str(&run("export //forms/checks").ok()).unwrap();
+    assert_eq!(checks["pump.7"]["fields"]["bar"], 2.5);
+    assert_eq!(checks["pump.7"]["form"], "check");
+    assert_eq!(checks["tank"]["notes"], serde_json::json!(["leaks"]));
 }

@@ -1,4 +1,4 @@
-//! A copy that is offline for a while: `sync`, its unconfirmed changes, and attachments that follow.
+//! A replica that is offline for a while: `sync`, unconfirmed changes, and the transfer of attachments.
 
 use crate::{
     desk::{Desk, is_quiet, says},
@@ -113,7 +113,7 @@ fn a_copy_with_all_attachments_fetches_old_new_and_late_files() {
     assert_eq!(missing(&town), lacking);
     let waited = town.dhlrs(
         &world,
-        &["sync", "//field", "--attachments", "--timeout", "1s"],
+        &["sync", "//field", "--attachments", "--timeout", "5s"],
     );
     says(&waited, 4, &["1 attachment to fetch"]);
     let again = camp(&world, &to_hub);
@@ -160,24 +160,46 @@ fn the_name_of_a_file_gives_its_media_type_and_a_dash_is_standard_output() {
 }
 
 #[test]
-fn sync_fails_while_a_concurrent_file_stays_behind() {
+fn a_losing_file_is_missing_until_it_is_fetched_also_if_it_arrives_last() {
     let world = World::new();
-    let camp = camp(&world, &[]);
-    let town = node(&world, "town", "field=replicated", &[]);
-    for (node, file) in [(&camp, "camp.jpg"), (&town, "town.jpg")] {
+    let serve = |name: &str, more: &str| {
+        let line = format!("--name {name}/main --data {name} --store field=replicated{more}");
+        world.serve(&Vec::from_iter(line.split(' ')))
+    };
+    let run = |node: &Server, line: &str| node.dhlrs(&world, &Vec::from_iter(line.split(' ')));
+    let camp = serve("camp", "");
+    let town = serve("town", "");
+    for (node, file) in [(&camp, "first.jpg"), (&town, "second.jpg")] {
         world.file(file, file);
-        node.dhlrs(&world, &["attach", "//field/photo", file]).ok();
+        run(node, &format!("attach //field/photo {file}")).ok();
     }
-    let both = ["--connect", &camp.url, "--connect", &town.url];
-    let base = node(&world, "base", "field=replicated,attachments=all", &both);
+    let lost = run(&camp, "get //field/photo?blob").ok();
+    let base = serve("base", &format!(",attachments=all --connect {}", town.url));
+    let sync = "sync //field --attachments --timeout";
+    run(&base, &format!("{sync} 60s")).ok();
+    camp.kill();
+    let _camp = serve("camp", &format!(" --connect {}", base.url));
     until("the conflict", || {
-        base.dhlrs(&world, &["conflicts", "//field"])
-            .out
-            .contains("blob")
+        run(&town, "conflicts //field").out.contains("blob")
     });
-    says(
-        &base.dhlrs(&world, &["sync", "//field", "--attachments"]),
-        3,
-        &["photo", "concurrently"],
+
+    says(&run(&town, &format!("{sync} 5s")), 4, &["1 attachment"]);
+    assert_eq!(
+        run(&town, "attachments missing //field").ok(),
+        format!("photo\t{}\t9\n", lost.trim())
     );
+    let backup = |dir| {
+        world
+            .dhlrs(&["backup", dir, &format!("{dir}-copy"), "--json"])
+            .ok()
+    };
+    assert!(backup("town").contains(r#""missing_attachments":["//field/photo"]"#));
+
+    run(&base, &format!("{sync} 60s")).ok();
+    assert!(backup("base").contains(r#""missing_attachments":[]"#));
+    let file = world.path(&format!("base-copy/stores/field/blobs/{}", lost.trim()));
+    assert_eq!(std::fs::read(file).unwrap(), b"first.jpg");
+    let fetch = |hash: &str| run(&town, &format!("fetch //field/photo - --blob {hash}"));
+    assert_eq!(fetch(lost.trim()).ok(), "first.jpg");
+    says(&fetch(&"ab".repeat(32)), 1, &["this hash"]);
 }

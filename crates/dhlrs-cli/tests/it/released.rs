@@ -280,7 +280,7 @@ fn a_call_that_a_rule_has_made_is_not_made_again() {
         release.exports_the_same(&office, "office", "wells");
         release.exports_the_same(&office, "office", "alarms");
 
-        // The call for a second well shows that the rule runs. A repeated call for the first one would be due before it.
+        // The call for a second well shows that the rule runs. A duplicate call for the first well would have come before it.
         release.ask(&office, &["set", "//wells/wells.w2.level", "0"]);
         let noted = || fs::read_to_string(release.world.path("noted")).unwrap_or_default();
         until("the call for the second well is done", || {
@@ -313,7 +313,7 @@ fn records_of_calls_count_as_before_and_an_unknown_zone_stops_no_rule() {
     until("the calls are done", || records("fired") == 3);
     assert_eq!(records("failed"), 1);
 
-    // Only the call without an answer is repeated, and it has its key of then.
+    // Only the unanswered call is retried, and it keeps its original key.
     let booked = fs::read_to_string(release.world.path("booked")).unwrap();
     assert_eq!(booked.lines().count(), 2, "{booked}");
     assert!(

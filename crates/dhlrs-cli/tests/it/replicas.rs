@@ -1,4 +1,4 @@
-//! Replicated stores, by the program: written offline, equal in the end, and what can be asked about them.
+//! Replicated stores on the command line: offline writes, convergence, and the commands that inspect them.
 
 use std::{fs, path::Path, thread::sleep, time::Duration, time::Instant};
 
@@ -132,7 +132,7 @@ fn two_that_wrote_offline_end_equal_and_tell_what_happened() {
     let shown = team.dhlrs(&world, &["feeds", "//field"]).ok();
     assert!(shown.contains("peer     base/main"), "{shown}");
 
-    // The log, and what there was before the last write.
+    // The log, and the state before the last write.
     set(&world, &team, "//field/orders.o1.status", "\"paid\"");
     until_equal(&world, &[&base, &team]);
     let log = base
@@ -200,7 +200,7 @@ fn what_is_written_at_the_ends_of_a_line_passes_through_the_middle() {
     assert!(watch.note().starts_with("watching from"));
     let b = field(&world, "b/main", &middle_dir, &["--listen", &url]);
     until_equal(&world, &[&a, &b, &c]);
-    // A remote change is told like a local one.
+    // A remote change is reported like a local one.
     let lines: Vec<String> = (0..10).map(|_| watch.line()).collect();
     assert!(
         lines.iter().all(|line| line.contains(" insert a")),
@@ -321,7 +321,7 @@ fn records_that_two_fill_in_are_the_same_on_both() {
     assert!(few.fails(2).contains("ID FIELD VALUE"), "{few:?}");
     let nameless = record(&team, &["create", "//field", "", "form"]);
     let said = nameless.fails(2);
-    assert!(said.contains("not the id of a record"), "{nameless:?}");
+    assert!(said.contains("not a valid record id"), "{nameless:?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Stores with a root, by the program: who writes, and what goes on while the root is away or moves.
+//! Stores with a root key: write access, and the behaviour while the root-key node is offline or being moved.
 
 use serde_json::Value as Json;
 
@@ -11,19 +11,19 @@ fn root_key(world: &World) -> String {
     key.trim().to_owned()
 }
 
-fn serve(world: &World, name: &str, store: &str, more: &[&str]) -> Server {
+pub(crate) fn serve(world: &World, name: &str, store: &str, more: &[&str]) -> Server {
     let dir = world.path(name.split('/').next().unwrap());
     let words = ["--name", name, "--data", text(&dir), "--store", store];
     let fast = ["--gossip-interval", "500ms"];
     world.serve(&[&words, fast.as_slice(), more].concat())
 }
 
-fn keeper(world: &World, name: &str, more: &[&str]) -> Server {
+pub(crate) fn keeper(world: &World, name: &str, more: &[&str]) -> Server {
     let key = ["--root-key", "root.key"];
     serve(world, name, "field=replicated", &[&key, more].concat())
 }
 
-fn json(world: &World, node: &Server, words: &[&str]) -> Json {
+pub(crate) fn json(world: &World, node: &Server, words: &[&str]) -> Json {
     let out = node.dhlrs(world, &[words, &["--json"]].concat()).ok();
     serde_json::from_str(&out).unwrap()
 }
@@ -44,8 +44,8 @@ fn until_writes(world: &World, node: &Server) {
     until("it may write", || standing(world, node) == "granted");
 }
 
-/// The option that opens the store elsewhere, the node with the root key, and one that may write and has what was set.
-fn base_and_team(world: &World) -> (String, Server, Server) {
+/// Returns the `--store` value for further replicas, the root-key node, and a synced node that has a grant.
+pub(crate) fn base_and_team(world: &World) -> (String, Server, Server) {
     let store = format!("field=replicated,root={}", root_key(world));
     let base = keeper(world, "base/main", &[]);
     let team = serve(world, "team/main", &store, &["--connect", &base.url]);
@@ -156,7 +156,7 @@ fn the_roots_key_moves_to_another_machine() {
     }
 }
 
-/// Nobody has said that the root has moved. It would have written the first record of another control log.
+/// The root key has moved without `--restored`. Unless the node listens to its peers first, it starts a second control log.
 #[test]
 fn a_root_that_knows_nothing_listens_first() {
     let world = World::new();
@@ -276,7 +276,7 @@ fn a_root_that_lives_for_a_moment_compacts_before_it_ends() {
     base.kill();
     keeper(&world, "base/main", &[]).terminate();
 
-    // Without the root key, this process writes no Mark itself.
+    // Without the root key, this process writes no compaction point itself.
     let base = serve(&world, "base/main", &store, &[]);
     let shown = base.dhlrs(&world, &["control", "show", "//field"]).ok();
     assert!(shown.contains("compacted up to record 2"), "{shown}");

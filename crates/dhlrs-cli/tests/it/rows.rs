@@ -1,4 +1,4 @@
-//! What `get`, `ls`, `query` and `tree` print.
+//! The output of `get`, `ls`, `query` and `tree`.
 
 use dhlrs_bag::{Attributes, List, Value};
 use dhlrs_cli::render::{NodeView, TreeDrawing, list_line, match_json, row_json};

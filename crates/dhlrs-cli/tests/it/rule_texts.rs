@@ -1,4 +1,4 @@
-//! A text of rules says what it changes, and what it cannot use.
+//! Loading a rule file reports its effects, and any data that the rules cannot use.
 
 use crate::{
     replicas::until,

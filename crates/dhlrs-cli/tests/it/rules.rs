@@ -19,7 +19,7 @@ fn wells_rules() -> &'static str {
     rest.split_once("EOF\n").unwrap().0
 }
 
-/// The files of the example, and a function that keeps what it is told in `sent`.
+/// Writes the example's files, and a function that saves its input in `sent`.
 fn wells(world: &World) {
     world.file("wells.rules", wells_rules());
     let script = world.file("sms.sh", "#!/bin/sh\ncat >> sent\necho >> sent\n");
@@ -72,7 +72,7 @@ fn rules_explain_themselves() {
     let missing = ask(&["rules", "why", "//alarms/Dry.w9"]);
     assert_eq!(missing.code, 1, "{missing:?}");
 
-    // Another text shows what it changes before it is in force.
+    // New rules can be previewed before they are loaded.
     let lower = wells_rules().replace("level < 2", "level < 6");
     world.file("lower.rules", &lower);
     let trial = ask(&["rules", "load", "//alarms", "lower.rules", "--dry-run"]).ok();

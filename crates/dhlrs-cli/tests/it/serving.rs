@@ -1,4 +1,4 @@
-//! A node starts, says where it is, keeps what it was given, and stops.
+//! A node starts, prints its URL, persists its data, and stops.
 
 use crate::world::{World, text};
 
@@ -30,7 +30,7 @@ fn a_directory_keeps_stores_key_and_incarnation() {
     let done = server.terminate();
     assert_eq!((done.code, done.err.as_str()), (0, ""));
 
-    // The store is found, though nobody names it now.
+    // The store is reopened although no option mentions it.
     let server = world.serve(&words);
     assert_eq!((&server.key, &server.name), (&key, &name));
     let again = server

@@ -60,7 +60,7 @@ fn arguments_in_the_wrong_place_get_the_right_line() {
             "export //main lib.json",
             "dhlrs export '//main' --output lib.json",
         ),
-        ("get //main --connect ws://127.0.0.1:1", "--via names"),
+        ("get //main --connect ws://127.0.0.1:1", "--via specifies"),
     ] {
         says(&desk.run(line), 2, &[hint]);
     }
@@ -127,7 +127,7 @@ fn the_file_behind_standard_output_is_not_replaced() {
         Done::of(desk.world.shell(&line).spawn().unwrap())
     };
     std::os::unix::fs::symlink("/dev/fd/1", desk.world.path("out")).unwrap();
-    says(&export("out"), 2, &["write - in its place"]);
+    says(&export("out"), 2, &["use - as the file name"]);
     is_quiet(&export("-"));
     assert_eq!(
         fs::read_to_string(desk.world.path("journal")).unwrap(),

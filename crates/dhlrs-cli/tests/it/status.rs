@@ -1,4 +1,4 @@
-//! What `status` prints.
+//! The output of `status`.
 
 use dhlrs_cli::render::{status_json, status_text};
 use dhlrs_wire::{

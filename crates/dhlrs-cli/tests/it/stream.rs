@@ -29,7 +29,7 @@ fn each_line_is_acknowledged_or_refused_by_itself() {
     assert!(done.fails(2).contains("line 1: "), "{done:?}");
     assert_eq!(done.out.lines().count(), 1, "it goes on");
     let done = code("no tab\n//main/c\t2\n");
-    assert!(done.fails(2).contains("no tab"), "{done:?}");
+    assert!(done.fails(2).contains("expected a tab"), "{done:?}");
     let done = code("//main/a.below\t1\n//main/c\t3\n");
     assert!(
         done.fails(3).contains("line 1: m/p/main/a.below: "),

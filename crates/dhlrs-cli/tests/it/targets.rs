@@ -48,15 +48,15 @@ fn reads_complete_addresses_and_the_shorthand() {
 
 #[test]
 fn a_mistake_is_named_with_its_place_and_remedy() {
-    refuses("orders.o1", &["ends before the store", "'//STORE/PATH'"]);
-    refuses("c/main", &["ends before the store"]);
+    refuses("orders.o1", &["store name is missing", "'//STORE/PATH'"]);
+    refuses("c/main", &["store name is missing"]);
     refuses("//", &["in ``", "empty"]);
     refuses("//ma in/x", &["in `ma in`", "byte 2"]);
     refuses("///x", &["in ``"]);
     refuses("c/ma*n/s/x", &["in `c/ma*n`"]);
     refuses("//main/a..b", &["in `a..b`", "byte 2"]);
     refuses("//main/a/b", &["dots separate"]);
-    refuses("//main/*.x", &["only query and watch take patterns"]);
+    refuses("//main/*.x", &["only query and watch accept patterns"]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! What a terminal gets: text is shown there and not obeyed, and people get names beside keys.
+//! Terminal output: control characters are escaped, and keys are shown with node names.
 
 use crate::world::World;
 
@@ -18,7 +18,7 @@ fn text_of_others_is_shown_and_not_obeyed() {
         "a pipe gets the bytes"
     );
 
-    // Errors repeat the text of users, and labels may turn the text around them.
+    // Errors quote user input, and labels can contain bidirectional overrides.
     let missing = server.words(&["get", "//main/\u{202e}b"]);
     let shown = world.on_terminal(&missing);
     assert!(shown.contains("\\u202eb: there is nothing"), "{shown}");

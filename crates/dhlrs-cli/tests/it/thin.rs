@@ -1,4 +1,4 @@
-//! Commands beside a thin WebSocket. The tests `radio` of `dhlrs` have the long transfers, in simulated time.
+//! Commands over a slow WebSocket link. The `radio` tests of `dhlrs` cover long transfers, in simulated time.
 
 use dhlrs_process_testkit::Relay;
 

@@ -1,4 +1,4 @@
-//! Whole trees go in and come out as they were.
+//! Whole trees survive a round trip through import and export.
 
 use std::fmt::Write as _;
 

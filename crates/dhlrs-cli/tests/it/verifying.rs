@@ -1,4 +1,4 @@
-//! `verify` says what is wrong in a data directory and where, and touches nothing without `--cut`.
+//! `verify` reports and locates damage in a data directory, and changes nothing without `--cut`.
 
 use std::{fs, path::PathBuf};
 

@@ -188,7 +188,7 @@ fn a_watch_ends_where_a_backup_was_put_back_without_a_word() {
     for revision in 4..7 {
         assert!(watch.line().starts_with(&format!("{revision} value a")));
     }
-    // The watch must not come back before the store has written past its place.
+    // The watch must not reconnect before the store has written past the watch's position.
     watch.signal("-STOP");
     server.kill();
     std::fs::remove_dir_all(world.path("data")).unwrap();

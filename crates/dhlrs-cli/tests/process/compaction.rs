@@ -1,4 +1,4 @@
-//! A store that is written over and cleared for ever, in a store with a root: what it takes, and what a newcomer needs.
+//! Continuously overwrites and clears a store with a root key. Measures its resource use, and the transfer to a new replica.
 //!
 //! CONTRIBUTING.md has the command for the full size.
 
@@ -22,9 +22,9 @@ const EVENTS: usize = 30_000;
 const ROW: usize = 5_000;
 /// Paths that they are spread over.
 const PATHS: usize = 500;
-/// What a process or its directory may grow by between the last figures, beside a tenth: a log has pieces of 16 MiB.
+/// The allowed growth of a process or its directory between the last measurements, on top of 10 %. Log segments are 16 MiB.
 const GROWTH_KIB_MAX: u64 = 32 * 1024;
-/// Of the paths that are left, the last events, and what greeting takes.
+/// The allowed transfer to a new replica: the remaining paths, the latest events and the handshake.
 const NEWCOMER_BYTES_MAX: u64 = 1024 * 1024;
 /// How long compaction may take to catch up.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -91,7 +91,7 @@ fn until(what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
-/// A row of sets, after which what the row before has left is gone.
+/// Writes one round of values, and removes the values of the previous round.
 fn write_row(node: &Served, row: usize) {
     let lines: String = (0..ROW)
         .map(|n| format!("//field/row{}.n{}\t{n}\n", row % 2, n % PATHS))

@@ -21,7 +21,7 @@ use crate::served::Served;
 const ROUNDS: usize = 300;
 /// Attackers at the same time.
 const ATTACKERS: usize = 4;
-/// What the process may grow by, from the end of the first rounds to the end of the last.
+/// The allowed memory growth from the end of the first rounds to the end of the last.
 const GROWTH_KIB_MAX: u64 = 8 * 1024;
 
 #[test]

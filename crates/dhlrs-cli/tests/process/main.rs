@@ -1,4 +1,4 @@
-//! The program as a process among others: what it does to the system, and what others do to it.
+//! Process-level tests: resource use, crashes and hostile peers.
 #![expect(
     clippy::expect_used,
     clippy::panic,

@@ -1,4 +1,4 @@
-//! What replicas promise, in numbers: bytes on a wire, kills without loss.
+//! Measures the guarantees of replication: bytes on the wire, and no data loss after kills.
 //!
 //! CONTRIBUTING.md has the command for the full size.
 
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 /// One look after the other.
 const GLANCE: Duration = Duration::from_millis(50);
 
-/// A process with a copy of the store `field` that calls another one.
+/// A process with a replica of the store `field`, optionally connected to another process.
 pub(crate) fn replica(name: &str, calls: Option<&str>) -> Arc<Home> {
     let mut words = vec!["--store", "field=replicated", "--gossip-interval", "500ms"];
     words.extend(["--authors-max", "10000"]);
@@ -34,7 +34,7 @@ pub(crate) fn feeds(node: &Served) -> Json {
     serde_json::from_str(&node.run(&["--json", "feeds", "//field"])).unwrap()
 }
 
-/// Waits until all show the same, and have heard from their peers that nothing is on its way.
+/// Waits until all replicas are equal, and their peers report nothing in flight.
 #[track_caller]
 pub(crate) fn until_equal(nodes: &[&Served]) {
     let begin = Instant::now();

@@ -42,7 +42,7 @@ fn a_kill_takes_nothing_from_a_store_with_deferred_syncs_and_all_from_one_in_mem
             .collect();
         served.run_with(&["set", "--stdin", "--in-flight", "1"], &lines);
         served.run(&["set", "//view/page", "home"]);
-        // Only Linux tells a kill from a power cut, and keeps the incarnation.
+        // Only on Linux can the node distinguish a kill from a power cut, and keep the incarnation.
         let get = &["--json", "get", "//tank/level"][usize::from(!cfg!(target_os = "linux"))..];
         let before = served.run(get);
         served.kill();

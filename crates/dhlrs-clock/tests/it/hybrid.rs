@@ -25,7 +25,8 @@ fn an_exhausted_counter_advances_the_wall() {
     assert_eq!(clock.now(at(5)).unwrap(), Stamp::new(6, 0).unwrap());
 }
 
-/// What others write takes effect up to there: if that were the limit, they could use up all that is left below it.
+/// Remote writes are accepted up to a maximum timestamp. Without headroom above it, peers could exhaust the remaining
+/// timestamps.
 #[test]
 fn above_the_last_stamp_of_others_there_is_room_for_a_second() {
     let mut clock = HybridClock::new();

@@ -1,4 +1,4 @@
-//! What the time is where clocks may be wrong.
+//! Estimating the current time when clocks may be wrong.
 
 #![expect(deprecated, reason = "programs may use it")]
 

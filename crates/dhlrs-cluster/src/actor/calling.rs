@@ -5,6 +5,7 @@ use std::sync::Arc;
 use dhlrs_bag::Snapshot;
 use dhlrs_path::Path;
 use dhlrs_raft::{CallError, MemberId};
+use dhlrs_store::cluster_layout::member_of;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -16,10 +17,11 @@ use crate::layout::locks::session_of;
 use crate::layout::{LOCKS, SESSIONS, path_of};
 use crate::member::MemberHandle;
 use crate::process::phase::Phase;
-use crate::process::session::{member_of, offers};
+use crate::process::session::offers;
 use crate::process::shard::RETRY_TIME;
 
-/// The most callers that a call names. A longer cycle ends when its last call has waited too long.
+/// The maximum length of the caller chain in a call. A longer cycle is broken only when its last
+/// call times out.
 const CALLERS_MAX: usize = 32;
 
 /// The address of one actor.
@@ -48,11 +50,11 @@ impl ActorRef {
         }
     }
 
-    /// Calls a method with encoded arguments. A call that may have run is never repeated.
+    /// Calls a method with encoded arguments. A call that may have run is never retried.
     ///
     /// # Errors
     ///
-    /// Those of a write, [`NoHost`](ClusterErrorKind::NoHost) and [`Cycle`](ClusterErrorKind::Cycle).
+    /// The errors of a write, [`NoHost`](ClusterErrorKind::NoHost) and [`Cycle`](ClusterErrorKind::Cycle).
     pub async fn call<R: DeserializeOwned>(
         &self,
         method: &str,
@@ -80,7 +82,8 @@ impl ActorRef {
                 process.refuse_from(Phase::Finishing).await?;
             }
             let host = self.host(&process.first.copy()?.0, &lock, dhlrs_raft::random()?);
-            // A process that finishes offers no actors, but its running methods may need one.
+            // A process that is closing no longer offers to host actors, but its running methods may still need to call
+            // an actor.
             let host =
                 host.or((process.phase() == Phase::Finishing).then(|| process.member().id()));
             let answer = match host {
@@ -110,7 +113,7 @@ impl ActorRef {
             }
         }
         let message = format!(
-            "no process has run the actor {} within {} s: does one call `host::<{}>()`?",
+            "no process has run the actor {} within {} s: does any process call `host::<{}>()`?",
             self.id,
             CALL_TIME_MAX.as_secs(),
             self.id.actor
@@ -118,7 +121,7 @@ impl ActorRef {
         Err(ClusterError::new(ClusterErrorKind::NoHost, message))
     }
 
-    /// The actors of this cluster that wait for the present task. Fails if this actor is one of them.
+    /// Returns the actors of this cluster that wait for the current task. Fails if this actor is one of them.
     fn callers(&self) -> Result<Vec<ActorId>, ClusterError> {
         let callers = SCOPE.try_with(|scope| {
             let kept = if scope.mailbox.is_awaited() {
@@ -149,7 +152,7 @@ impl ActorRef {
         ))
     }
 
-    /// The holder of the actor's lock, or else any member that offers its type.
+    /// Returns the holder of the actor's lock, or else any member that offers to host the actor's type.
     fn host(&self, tree: &Snapshot, lock: &Path<'_>, random: u64) -> Option<MemberId> {
         let sessions = tree.root().child(SESSIONS)?;
         if let Some(claim) = tree.stored_node(lock).and_then(|lock| lock.child_at(0))
@@ -176,7 +179,7 @@ impl ActorRef {
     }
 }
 
-/// Cancels a call when it is dropped. `call` is `None` once the call has its answer.
+/// A guard that cancels a call on drop. `call` is `None` once the call has been answered.
 struct CancelsOnDrop<'a> {
     hosts: &'a Hosts,
     host: MemberId,

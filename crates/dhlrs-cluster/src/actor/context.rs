@@ -17,13 +17,13 @@ pub(crate) fn is_in_method() -> bool {
     SCOPE.try_with(|_| ()).is_ok()
 }
 
-/// The surroundings of the method that the present task runs.
+/// The context of the method that the current task is running.
 pub(crate) struct Scope {
     pub(crate) hosts: Arc<Hosts>,
     pub(crate) hosted: Arc<Hosted>,
     pub(crate) actor: ActorId,
     pub(super) mailbox: Arc<Mailbox>,
-    /// The actors whose methods wait for this one, the outermost first.
+    /// The actors whose methods wait for this method, the outermost first.
     pub(super) callers: Vec<ActorId>,
 }
 
@@ -36,18 +36,18 @@ pub struct HostOptions {
 }
 
 impl HostOptions {
-    /// No deadline, and no value.
+    /// Creates options with no deadline and no context value.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Ends a method at its first `await` after this time. The state is then as before the call, and the next call runs.
+    /// Cancels a method at its first `await` after this time. The actor's state is rolled back, and the next call runs.
     pub fn deadline(mut self, deadline: Duration) -> Self {
         self.deadline = Some(deadline);
         self
     }
 
-    /// The value for [`ActorContext::value`](crate::ActorContext::value), such as a pool of connections.
+    /// Sets the value returned by [`ActorContext::value`](crate::ActorContext::value), such as a pool of connections.
     pub fn value(mut self, value: impl Any + Send + Sync) -> Self {
         self.value = Some(Arc::new(value));
         self

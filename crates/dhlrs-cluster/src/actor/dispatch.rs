@@ -17,18 +17,19 @@ use crate::actor::{ActorAnswer, ActorId, CALL_TIME_MAX, Cancellation};
 use crate::process::Process;
 use crate::process::phase::Phase;
 
-/// The most actors that run in one process.
+/// The maximum number of actors in one process.
 const ACTORS_MAX: usize = 100_000;
-/// The time between two looks at the actors that have work.
+/// The interval between checks of busy actors.
 const SWEEP_TIME: Duration = Duration::from_millis(250);
-/// A cancellation gets no answer, so its sender waits only until it has left.
+/// A cancellation gets no answer, so its sender waits only until the cancellation is sent.
 const CANCELLATION_TIME: Duration = Duration::from_millis(1);
 
 struct Dispatcher {
     process: Arc<Process>,
     hosts: Arc<Hosts>,
     mailboxes: BTreeMap<ActorId, Arc<Mailbox>>,
-    /// The actors that may have work, each with the arrival of the last call that was reported as stuck.
+    /// The actors that may have work. Each value is the arrival time of the actor's last call that was reported as
+    /// stuck, if any.
     busy: BTreeMap<ActorId, Option<Instant>>,
     actors: JoinSet<()>,
     tasks: BTreeMap<task::Id, ActorId>,
@@ -120,12 +121,14 @@ impl Dispatcher {
             }
             (Some(mailbox), _) => mailbox,
             (None, None) => return letter.answer(ActorAnswer::NotHere),
-            // Its last method still runs.
+            // The actor's last method is still running.
             (None, _) if self.mailboxes.contains_key(&id) => {
                 return letter.answer(ActorAnswer::NotHere);
             }
             (None, _) if self.actors.len() >= ACTORS_MAX => {
-                return letter.refuse(format!("the host runs {ACTORS_MAX} actors already"));
+                return letter.refuse(format!(
+                    "the host has reached its limit of {ACTORS_MAX} actors"
+                ));
             }
             (None, Some(hosted)) => {
                 let mailbox = self.mailboxes.entry(id.clone()).or_default().clone();
@@ -165,12 +168,12 @@ impl Dispatcher {
             };
             if let Some(Running { method, arrived }) = mailbox.running().filter(Running::is_stuck) {
                 let message = format!(
-                    "the method {method} of the actor {id} still runs {} s after its call",
+                    "the method {method} of the actor {id} is still running {} s after its call",
                     CALL_TIME_MAX.as_secs()
                 );
                 if reported.replace(arrived) != Some(arrived) {
                     self.process
-                        .warn(&format!("{message}; HostOptions::deadline would end it"));
+                        .warn(&format!("{message}; HostOptions::deadline would cancel it"));
                 }
                 problems.push(Problem::new(ProblemKind::ActorStuck, message));
             }
@@ -180,7 +183,8 @@ impl Dispatcher {
             .show_problems(ProblemKind::ActorStuck, problems.into_iter());
     }
 
-    /// Sends the waiting calls to the next host. When the process leaves, it also ends the methods that still run.
+    /// Sends the waiting calls to the next host. When the process leaves, also cancels the methods that are still
+    /// running.
     fn close(&mut self) {
         let is_leaving = self.process.phase() == Phase::Leaving;
         for (id, mailbox) in self
@@ -190,7 +194,7 @@ impl Dispatcher {
         {
             mailbox.close(None);
             if let Some(Running { method, .. }) = mailbox.running().filter(|_| is_leaving) {
-                self.process.warn(&format!("closes in the method {method} of the actor {id}: a longer drain timeout would let it end"));
+                self.process.warn(&format!("closing during the method {method} of the actor {id}: a longer drain timeout would let it finish"));
             }
         }
         if is_leaving {

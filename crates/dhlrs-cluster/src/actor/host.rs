@@ -1,4 +1,4 @@
-//! The types of actors that this process may run, and the calls that it has under way.
+//! The types of actors that this process may run, and the process's calls in flight.
 
 use std::any::TypeId;
 use std::collections::BTreeMap;
@@ -22,17 +22,18 @@ use crate::mutex::lock;
 use crate::process::phase::Phase;
 use crate::process::session::offers;
 
-/// The most messages of this process that wait for the dispatcher.
+/// The capacity of the dispatcher's queue of local messages.
 const MESSAGES_MAX: usize = 16 * ACTOR_CALLS_MAX;
 
 pub(crate) struct Hosts {
     types: Mutex<BTreeMap<&'static str, Arc<Hosted>>>,
     to_dispatcher: mpsc::Sender<Local>,
-    /// It has a receiver for each running method, and for each call that waits for its answer.
+    /// Tracks outstanding work: there is one receiver for each running method, and for each call that waits for its
+    /// answer.
     work: watch::Sender<()>,
 }
 
-/// A type of actors.
+/// An actor type that this process hosts.
 pub(crate) struct Hosted {
     id: TypeId,
     pub(super) run: fn(Instance) -> BoxFuture<'static, ()>,
@@ -42,7 +43,7 @@ pub(crate) struct Hosted {
 }
 
 impl Hosted {
-    /// The runtime of the program or, if the member has outlived it, the present one.
+    /// Returns the application's runtime, or the current runtime if the application's runtime has shut down.
     pub(super) fn runtime(&self) -> Handle {
         // A runtime that has ended cancels each new task at once.
         let probe = self.runtime.spawn(std::future::pending::<()>());
@@ -56,10 +57,10 @@ impl Hosted {
     }
 }
 
-/// A message of this process to its dispatcher.
+/// A message from this process to its dispatcher.
 pub(crate) enum Local {
     Call(Letter),
-    /// It is to be sent to this host.
+    /// A cancellation to send to this host.
     Cancel(MemberId, Cancellation),
 }
 
@@ -100,7 +101,7 @@ impl Hosts {
         );
     }
 
-    /// A close waits until the result is dropped. Look at the phase only afterwards.
+    /// Closing waits until the returned guard is dropped. Check the phase only after calling this.
     pub(super) fn begin_work(&self) -> watch::Receiver<()> {
         self.work.subscribe()
     }
@@ -109,7 +110,7 @@ impl Hosts {
         self.work.closed().await;
     }
 
-    /// Drops the values of the program. They may hold clones of the cluster.
+    /// Drops the context values that the application supplied, because they may hold clones of the cluster.
     pub(crate) fn clear(&self) {
         let types = std::mem::take(&mut *lock(&self.types));
         drop(types);
@@ -122,7 +123,8 @@ impl fmt::Debug for Hosts {
     }
 }
 
-/// Lets this process run actors of a type, and waits until its session says so. Without options, those of before stay.
+/// Lets this process host actors of a type, and waits until its session advertises the type. If no options are given,
+/// the previous options remain.
 pub(crate) async fn offer<A: Actor>(
     member: &MemberHandle,
     hosts: &Hosts,
@@ -153,7 +155,7 @@ fn register<A: Actor>(
     let options = match (types.get(A::NAME), options) {
         (Some(known), _) if known.id != TypeId::of::<A>() => {
             return Err(ClusterError::config(format!(
-                "this process hosts another type of actor that is called {}: rename one",
+                "this process already hosts another type of actor that is called {}: rename one of the types",
                 A::NAME
             )));
         }

@@ -4,22 +4,20 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_bag::{Bag, Content, Precondition};
-use dhlrs_path::Path;
-use dhlrs_wire::Revision;
+use dhlrs_bag::Content;
 use futures_util::FutureExt;
 use tokio::time::timeout;
 
 use crate::actor::context::{SCOPE, Scope};
 use crate::actor::host::{Hosted, Hosts};
 use crate::actor::mailbox::Mailbox;
+use crate::actor::stored::{Stored, load_on_trial};
 use crate::actor::{Actor, ActorAnswer, ActorCall, ActorId};
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{ACTORS, Key, only_if, set, value_of};
-use crate::lock::{Held, Place, fenced_error};
+use crate::lock::Place;
 use crate::process::Process;
 
-/// An actor without a call for this long is stopped.
+/// The host stops an actor that receives no call for this long.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(60);
 
 pub(super) struct Instance {
@@ -31,7 +29,7 @@ pub(super) struct Instance {
 }
 
 impl Instance {
-    /// Runs for as long as this process holds the actor's lock, and its calls succeed.
+    /// Runs for as long as this process holds the actor's lock, and the actor's calls succeed.
     pub(super) async fn run<A: Actor>(self) {
         let failure = self.serve::<A>().await.err();
         self.mailbox.close(
@@ -49,7 +47,8 @@ impl Instance {
             return Ok(());
         };
         let (mut stored, mut state) = Stored::load::<A>(held, &self.id.name)?;
-        // Only the session is watched: a look at the claim after each change of the store would cost each actor its share.
+        // Watch only the session. Checking the claim after every change of the store would add a
+        // cost per actor.
         while let Some(Ok(Some(letter))) = stored
             .held
             .claim
@@ -76,7 +75,8 @@ impl Instance {
         Ok(())
     }
 
-    /// Runs a method, and writes the state. After an error, the state is not the stored one.
+    /// Runs a method, and saves its changes. After an error, the state in memory may differ from
+    /// the stored state.
     async fn execute<A: Actor>(
         &self,
         stored: &mut Stored,
@@ -108,7 +108,7 @@ impl Instance {
         .await
         else {
             let what =
-                format!("was ended after {deadline:?}; the state is as it was before the call");
+                format!("was cancelled after {deadline:?}; the state is as it was before the call");
             let error = failure(ClusterErrorKind::OutcomeUnknown, &what);
             self.process.warn(error.message());
             return Err(error);
@@ -116,71 +116,16 @@ impl Instance {
         let result = result
             .map_err(|_| refuse("has panicked; the state is as it was before the call"))??;
         let content = Content::from_type(&*state)?;
-        if let Some(why) = obstacle_to_loading::<A>(&content) {
+        if !stored.is_changed(&content) {
+            stored.confirm().await?;
+            return Ok(result);
+        }
+        if let Some(Err(why)) = load_on_trial::<A>(&content) {
             return Err(refuse(&format!(
-                "has made a state that could not be loaded again, so the one before stays: {why}"
+                "has produced a state that could not be loaded again, so the previous state is kept: {why}"
             )));
         }
-        stored.save(content).await?;
+        stored.save::<A>(content).await?;
         Ok(result)
-    }
-}
-
-/// `None`: the content can be loaded, or the store refuses it anyway.
-fn obstacle_to_loading<A: Actor>(content: &Content) -> Option<ClusterError> {
-    let mut scratch = Bag::new();
-    scratch.set("state", content.clone()).ok()?;
-    value_of::<A>(scratch.root().child_at(0)?).err()
-}
-
-/// The place of an actor's state, and the lock that fences it.
-struct Stored {
-    held: Held,
-    key: Key,
-    path: Path<'static>,
-    /// A revision at which the store had the actor's state. `None`: it had none.
-    revision: Option<Revision>,
-}
-
-impl Stored {
-    fn load<A: Actor>(held: Held, name: &str) -> Result<(Self, A), ClusterError> {
-        let key = Key::of_text(name);
-        let path = Path::from_labels([ACTORS, A::NAME, &key.label])?;
-        // The local copy has the claim, and thus each write of the holders before.
-        let (tree, revision) = held.claim.process.first.copy()?;
-        let state: Option<A> = tree.stored_node(&path).map(value_of).transpose()?;
-        let revision = state.as_ref().map(|_| revision);
-        Ok((
-            Self {
-                held,
-                key,
-                path,
-                revision,
-            },
-            state.unwrap_or_default(),
-        ))
-    }
-
-    /// Fails if somebody else has changed the state.
-    async fn save(&mut self, content: Content) -> Result<(), ClusterError> {
-        let write = set(
-            self.path.clone(),
-            Some(content),
-            Some(self.key.attributes()?),
-        );
-        let (store, fence) = (&self.held.claim.process.first.store, self.held.fence());
-        let write = match self.revision {
-            Some(revision) => store
-                .transaction(vec![fence, write.into()])
-                .guard(&self.path, revision),
-            None => store.transaction(vec![fence, only_if(Precondition::Missing, write)]),
-        };
-        match write.await.map_err(|error| fenced_error(error, 1)) {
-            // The method has run, and may have had effects beside its state. So the call must not simply be repeated.
-            Err(error) if error.is_transient() || error.kind() == ClusterErrorKind::Closed => Err(
-                ClusterError::caused_by(ClusterErrorKind::OutcomeUnknown, error),
-            ),
-            written => written.map(|written| self.revision = Some(written.revision)),
-        }
     }
 }

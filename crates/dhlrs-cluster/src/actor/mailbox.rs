@@ -1,4 +1,4 @@
-//! The calls that wait for one actor. The member's threads look after them, also while a method blocks.
+//! The calls that wait for one actor. The member's threads manage them, even while a method blocks.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -12,12 +12,13 @@ use crate::actor::{ACTOR_CALLS_MAX, ActorAnswer, ActorCall, CALL_TIME_MAX};
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::mutex::lock;
 
-/// A call is refused after this wait. Its caller then still listens, and learns that the call has not run.
+/// A queued call is refused after this time. The time is shorter than the caller's timeout, so the caller learns that
+/// the call has not run.
 const WAIT_TIME_MAX: Duration = Duration::from_secs(28);
-/// The same behind a method whose caller has timed out.
+/// The maximum wait behind a method whose caller has timed out.
 const STUCK_WAIT_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// A call at its host.
+/// A call that has arrived at the actor's host.
 pub(crate) struct Letter {
     pub(super) call: ActorCall,
     caller: Caller,
@@ -48,7 +49,7 @@ impl Letter {
     }
 
     pub(super) fn fail(self, error: &ClusterError) {
-        // The end of this process is not the end of the caller's.
+        // An error that is fatal for this process is not fatal for the caller's process.
         let kind = match error.kind() {
             ClusterErrorKind::Closed => ClusterErrorKind::NoHost,
             kind => kind,
@@ -60,7 +61,7 @@ impl Letter {
         self.answer(ActorAnswer::Failed(ClusterErrorKind::Overloaded, message));
     }
 
-    /// For a caller in this process, this is known before its cancellation arrives.
+    /// Whether the caller has stopped waiting. For a local caller, this is known before the cancellation arrives.
     fn is_given_up(&self) -> bool {
         matches!(&self.caller, Caller::Here(caller) if caller.is_closed())
     }
@@ -75,18 +76,18 @@ pub(super) struct Mailbox {
 #[derive(Default)]
 struct State {
     waiting: VecDeque<Letter>,
-    /// `None`: the actor starts, or waits for a call.
+    /// `None`: the actor is starting, or is waiting for a call.
     running: Option<Running>,
     /// The id of the running call. `None`: its caller has given up.
     awaited: Option<u64>,
     is_closed: bool,
 }
 
-/// The method that runs.
+/// The currently running method.
 #[derive(Clone)]
 pub(super) struct Running {
     pub(super) method: String,
-    /// When its call arrived.
+    /// When the method's call arrived.
     pub(super) arrived: Instant,
 }
 
@@ -110,7 +111,7 @@ impl State {
         for letter in self.waiting.drain(..expired) {
             let cause = self.running.as_ref().map_or_else(
                 || "is busy".to_owned(),
-                |running| format!("still runs {}", running.method),
+                |running| format!("is still running {}", running.method),
             );
             let message = format!(
                 "{} has not begun, because the actor {} {cause}",
@@ -128,7 +129,7 @@ impl Mailbox {
             letter.answer(ActorAnswer::NotHere);
         } else if state.waiting.len() == ACTOR_CALLS_MAX {
             let message = format!(
-                "{ACTOR_CALLS_MAX} calls wait for the actor {}",
+                "mailbox full: {ACTOR_CALLS_MAX} calls wait for the actor {}",
                 letter.call.to
             );
             letter.refuse(message);
@@ -149,7 +150,7 @@ impl Mailbox {
         lock(&self.state).awaited.is_some()
     }
 
-    /// Waits for the next call whose caller still waits. It counts as running from now on. `None`: the mailbox is closed.
+    /// Waits for the next call whose caller still waits. Marks that call as running. `None`: the mailbox is closed.
     pub(super) async fn next(&self) -> Option<Letter> {
         loop {
             {
@@ -189,7 +190,8 @@ impl Mailbox {
         lock(&self.state).is_closed
     }
 
-    /// Takes no further call. The waiting ones get the error or, without one, go to the next host.
+    /// Stops accepting calls. Queued calls fail with the error if one is given, and otherwise go to
+    /// the next host.
     pub(super) fn close(&self, error: Option<&ClusterError>) {
         let mut state = lock(&self.state);
         state.is_closed = true;

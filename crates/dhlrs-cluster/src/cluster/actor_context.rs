@@ -1,4 +1,4 @@
-//! The context that an actor's method can take.
+//! The context that an actor's method can accept as an argument.
 
 use std::any::{Any, type_name};
 use std::fmt;
@@ -8,7 +8,8 @@ use crate::actor::context::{HostOptions, SCOPE};
 use crate::cluster::Cluster;
 use crate::error::ClusterError;
 
-/// The optional first argument of an actor's method: `context: &ActorContext<Pool>`. Callers leave it out.
+/// The optional first argument of an actor's method: `context: &ActorContext<Pool>`. Callers of the proxy omit this
+/// argument.
 pub struct ActorContext<V = ()> {
     name: String,
     cluster: Cluster,
@@ -22,13 +23,13 @@ impl<V> ActorContext<V> {
         &self.name
     }
 
-    /// The member that hosts it.
+    /// Returns the cluster member that hosts this actor.
     #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
-    /// The [value of the host](HostOptions::value).
+    /// Returns the [context value](HostOptions::value) that the host supplied.
     #[must_use]
     pub fn value(&self) -> &V {
         &self.value
@@ -36,11 +37,11 @@ impl<V> ActorContext<V> {
 }
 
 impl<V: Any + Send + Sync> ActorContext<V> {
-    /// The context of the method that the present task runs.
+    /// Returns the context of the method that the current task is running.
     ///
     /// # Errors
     ///
-    /// [`Config`](crate::ClusterErrorKind::Config) outside a host.
+    /// [`Config`](crate::ClusterErrorKind::Config) if called outside an actor host.
     #[doc(hidden)]
     pub fn present() -> Result<Self, ClusterError> {
         let context = SCOPE.try_with(|scope| {
@@ -64,7 +65,7 @@ impl<V: Any + Send + Sync> ActorContext<V> {
         })
     }
 
-    /// The value for a context of this type. Each host has `()`.
+    /// Returns the value for a context of this type. The value `()` is available at every host.
     ///
     /// # Errors
     ///

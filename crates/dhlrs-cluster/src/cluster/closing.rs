@@ -1,4 +1,4 @@
-//! The end of a member: it finishes its work, gives back its jobs, hands over its vote, and stops.
+//! Closes a member: it finishes its work, requeues its jobs, hands over its vote, and stops.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -20,13 +20,15 @@ use crate::process::phase::Phase;
 use crate::process::session::{end_session, flush_writes};
 use crate::process::shard::RETRY_TIME;
 
-/// The end of the drain timeout, in which Raft and the node stop.
+/// The last part of the drain timeout, reserved for stopping Raft and the node.
 const STOP_TIME: Duration = Duration::from_millis(800);
 const NODE_END_TIME_MAX: Duration = Duration::from_millis(500);
-/// The time for which a host of actors turns away the callers that have not seen the end of its session yet.
+/// How long a closing actor host keeps answering calls with a rejection. Some callers may not know yet that the host's
+/// session has ended.
 const LAST_CALLS_TIME: Duration = Duration::from_millis(200);
 
-/// Runs a member until it is closed, or `failure` ends. `is_closed` yields the time for which it stays for the other voters.
+/// Runs a member until it is closed, or `failure` completes. `is_closed` yields how long to keep voting so that the
+/// other voters keep a quorum.
 pub(crate) async fn supervise(
     process: Arc<Process>,
     hosts: Arc<Hosts>,
@@ -84,7 +86,7 @@ async fn leave(process: &Process, hosts: &Hosts, tasks: &mut JoinSet<()>) {
     let _ = timeout(time * 2 / 5, hosts.at_rest()).await;
     process.phase.send_replace(Phase::Leaving);
     process.claims.cancel_pops();
-    // Without a majority, the writes would only wait.
+    // Without a quorum, the writes could not commit.
     let status = process.member().status();
     if status.leads || status.leader.is_some() || status.voters_alive * 2 > status.voters {
         let give_up = async {
@@ -100,7 +102,7 @@ async fn leave(process: &Process, hosts: &Hosts, tasks: &mut JoinSet<()>) {
     }
     tasks.shutdown().await;
     if process.claims.has_unreturned_jobs() {
-        process.warn("closes before its jobs have returned: each loses a try, and that of a cancelled `pop` may be lost");
+        process.warn("closing before this process's jobs have returned to their queues: each job uses up one try, and the job of a cancelled `pop` may be lost");
     }
     process.session.send_replace(None);
     let last_calls = sleep(if has_hosted {
@@ -115,7 +117,8 @@ async fn leave(process: &Process, hosts: &Hosts, tasks: &mut JoinSet<()>) {
     .await;
 }
 
-/// Returns the jobs of this process. After the end of its session, the leader would count a try for each.
+/// Requeues the jobs of this process before its session ends. Otherwise the leader would count each job as a failed
+/// attempt.
 async fn return_jobs(process: &Process) -> Result<(), ClusterError> {
     return_dropped_jobs(process).await;
     if !process.claims.has_taken_jobs() {

@@ -1,4 +1,4 @@
-//! The maps of the cluster `default`, for programs that name no cluster.
+//! The maps of the cluster `default`, for programs that specify no cluster.
 
 use tokio::sync::Mutex;
 
@@ -8,12 +8,12 @@ use crate::error::ClusterError;
 use crate::map::DHashMap;
 
 impl<K, V> DHashMap<K, V> {
-    /// The map with this name in the cluster `default`, which the process joins once, as [`Cluster::new`] does. The cluster
-    /// runs until the process ends, or until [`finish`](Self::finish).
+    /// Opens the map with this name in the cluster `default`, which the process joins once, as [`Cluster::new`] does.
+    /// The cluster runs until the process ends, or until [`finish`](Self::finish).
     ///
     /// # Errors
     ///
-    /// Those of [`Cluster::new`].
+    /// The errors of [`Cluster::new`].
     pub async fn new(name: &str) -> Result<Self, ClusterError> {
         static DEFAULT: Mutex<Option<Cluster>> = Mutex::const_new(None);
         let mut default = DEFAULT.lock().await;

@@ -33,7 +33,7 @@ use crate::tasks::delays::wake_delayed;
 use crate::tasks::housekeeping::keep_house;
 use crate::tasks::status::{is_ready, report_changes};
 
-/// The default bound of a backlog at a member whose disk is in memory.
+/// The default size limit of a backlog at a member whose disk is in memory.
 const MEMORY_BACKLOG_BYTES_MAX: u64 = 256 << 20;
 
 /// A member whose directory is open, and whose node has not started.
@@ -45,27 +45,27 @@ pub struct Prepared {
     identity: Identity,
     names: ClusterNames,
     stores: Vec<StoreName>,
-    /// The outlets of each store. It is empty until the builder of the node is made.
+    /// The outlets of each store. Empty until the node's builder has been created.
     outlets: Vec<BTreeSet<String>>,
     node_name: NodeName,
     directory: Directory,
 }
 
 impl Prepared {
-    /// Checks the configuration, takes a directory, and reads its logs.
+    /// Checks the configuration, locks a data directory, and reads its logs.
     ///
     /// # Errors
     ///
-    /// Those of [`Cluster::new`].
+    /// The errors of [`Cluster::new`].
     pub async fn open(config: ClusterConfig) -> Result<Self, ClusterError> {
         let (settings, name) = (config.settings()?, &config.name);
         let bad_name = |why: &dyn std::fmt::Display| {
-            ClusterError::config(format!("{name:?} is not a cluster name: {why}"))
+            ClusterError::config(format!("{name:?} is not a valid cluster name: {why}"))
         };
         let names = ClusterNames::new(name).map_err(|error| bad_name(&error))?;
         if name.starts_with('.') || name.contains('\\') || name.len() > 200 {
             return Err(bad_name(
-                &"it names a directory, so it has at most 200 bytes, no backslash, and no dot in front",
+                &"it is used as a directory name, so it must have at most 200 bytes, no backslash, and no leading dot",
             ));
         }
         let further = (1..config.shards).map(|shard| format!("{name}-{shard}"));
@@ -83,8 +83,8 @@ impl Prepared {
         if config.disk.is_none() && settings.data.join(NODE_FOLDER).join(FORMAT).is_file() {
             let data = settings.data.display();
             return Err(ClusterError::config(format!(
-                "{data} is the directory of one member, and a data directory is two levels above that: move it to \
-                 DATA/{name}/1, and name DATA"
+                "{data} is the directory of one member, but the data directory must be two levels higher: move it \
+                 to DATA/{name}/1, and specify DATA"
             )));
         }
         let (parent, disk, wanted) = (
@@ -126,7 +126,7 @@ impl Prepared {
         &self.node_name
     }
 
-    /// The builder of the member's node, with its strong stores and the configured extension.
+    /// Returns the builder of the member's node, with its strong stores and the configured extension.
     pub fn node_builder(&mut self) -> NodeBuilder {
         let mut builder =
             Node::builder(self.node_name.clone()).require_auth(self.config.requires_auth);
@@ -155,7 +155,7 @@ impl Prepared {
             };
             if let Some(pattern) = options.sent_patterns().find(covers_sessions) {
                 let warning = format!(
-                    "{store}: the pattern {pattern} also sends the sessions and locks of the members: name the bags with your data"
+                    "{store}: the pattern {pattern} would also send the sessions and locks of the members: match only the bags with your data"
                 );
                 self.config.reporter.warn(&warning);
             }
@@ -169,23 +169,24 @@ impl Prepared {
     ///
     /// # Errors
     ///
-    /// Those of [`Cluster::new`].
+    /// The errors of [`Cluster::new`].
     pub async fn start(self, builder: NodeBuilder) -> Result<Cluster, ClusterError> {
         let cluster = self.spawn(builder).await?;
         cluster.ready().await?;
         Ok(cluster)
     }
 
-    /// Starts the member, and does not wait for the others.
+    /// Starts the member, and does not wait for the other members.
     ///
     /// # Errors
     ///
-    /// Those of [`Cluster::new`].
+    /// The errors of [`Cluster::new`].
     pub async fn spawn(self, builder: NodeBuilder) -> Result<Cluster, ClusterError> {
         self.spawn_boxed(builder).await
     }
 
-    /// The box keeps the code of Raft in this crate. Each caller's crate would compile a plain future again, for seconds.
+    /// Boxing the future keeps the Raft code in this crate. An unboxed future would be compiled again in each calling
+    /// crate, which takes seconds.
     fn spawn_boxed(
         self,
         builder: NodeBuilder,
@@ -208,7 +209,7 @@ impl Prepared {
             .all(|outlet| outlets.insert(outlet))
         {
             return Err(ClusterError::config(
-                "two shards have the same forward or topic, and would undo or repeat each other's work: choose one by `options.has_name`",
+                "two shards have the same forward or topic, and would undo or repeat each other's work: select one shard with `options.has_name`",
             ));
         }
         let mut node = builder.identity(self.identity).start().await?;
@@ -246,11 +247,12 @@ impl Prepared {
         }
         if shards.len() != self.stores.len() {
             return Err(ClusterError::config(
-                "the function for the store's options must return the options that it gets",
+                "the function for the store's options must return the options that it receives",
             ));
         }
         let first = shards.remove(0);
-        // Under the node's own name, renewals have their own request session, and wait for no other write.
+        // Address the store by the node's own name, so that session renewals use a separate request session and never
+        // wait behind other writes.
         let own_store = node.handle(&StoreAddress::new(
             self.node_name.clone(),
             first.store.address().store().clone(),
@@ -271,6 +273,7 @@ impl Prepared {
             turns: dhlrs_node::UpdateQueues::default(),
             problems: Mutex::default(),
             key_warning: Once::new(),
+            searched_maps: Mutex::default(),
             phase: watch::Sender::default(),
             is_isolated: config.is_isolated,
             reporter: config.reporter,
@@ -295,7 +298,8 @@ impl Prepared {
         tasks.spawn(wake_delayed(process.clone()));
         let watched = process.clone();
         let hosting = host_actors(process.clone(), hosts.clone(), calls);
-        // These go on while the member closes: its heir may still have to connect, and callers need answers.
+        // These tasks keep running while the member closes: its successor may still have to connect, and callers need
+        // answers.
         let failure = async move {
             let stopped = select_all(
                 watched
@@ -315,7 +319,7 @@ impl Prepared {
     }
 }
 
-/// 0: the store has no outlets.
+/// Returns a hash of the store's forwards and topics (its outlets), or 0 if there are none.
 fn outlets_hash(outlets: &BTreeSet<String>) -> u64 {
     let hash = |line: &String| {
         blake3::hash(line.as_bytes())
@@ -327,7 +331,8 @@ fn outlets_hash(outlets: &BTreeSet<String>) -> u64 {
     outlets.iter().map(hash).fold(0, u64::wrapping_add)
 }
 
-/// Waits until the process has a cluster session, has confirmed each store, and has its place in each group.
+/// Waits until the process is ready. It must have a cluster session, each store must be confirmed as up to date, and
+/// its role as voter or learner must be settled in each Raft group.
 pub(crate) async fn become_ready(process: &Process) {
     const LOOK_TIME: Duration = Duration::from_millis(20);
     let _ = process

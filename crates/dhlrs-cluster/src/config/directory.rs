@@ -10,10 +10,10 @@ use dhlrs_storage::{DataDir, OsVfs, StorageErrorKind, Vfs};
 
 use crate::error::{ClusterError, ClusterErrorKind};
 
-/// The most members of one cluster that share a data directory.
+/// The maximum number of members of one cluster that share a data directory.
 const DIRECTORIES_MAX: u8 = 16;
 
-/// The directory that this process holds.
+/// The directory that this process has locked.
 #[derive(Debug)]
 pub(crate) struct Directory {
     pub(crate) number: u8,
@@ -24,8 +24,8 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// Takes the first directory in `parent` that no process holds, one with files if possible, and reads its logs.
-    /// It blocks.
+    /// Locks the first unlocked member directory in `parent`, and reads the logs there. A directory with files is
+    /// preferred. This function blocks.
     pub(crate) fn take<V: Vfs>(
         vfs: &V,
         parent: &Path,
@@ -57,7 +57,7 @@ impl Directory {
             });
         }
         let message = format!(
-            "{DIRECTORIES_MAX} processes hold the directories in {}: give this one another data directory",
+            "{DIRECTORIES_MAX} processes already use the directories in {}: give this process another data directory",
             parent.display()
         );
         Err(ClusterError::new(ClusterErrorKind::Storage, message))
@@ -74,25 +74,26 @@ pub struct Recovery {
     pub was_rolled_back: bool,
 }
 
-/// Makes the member in `dir`, such as `.dhlrs/shop/1`, the only voter of a new cluster with its data. Writes that this member
-/// lacks are lost. Stop all members first, and start the others with empty directories afterwards. It blocks.
+/// Makes the member in `dir`, such as `.dhlrs/shop/1`, the only voter of a new cluster. The new cluster starts with
+/// this member's data. Writes that this member lacks are lost. Stop all members first, and start the other members with
+/// empty directories afterwards. This function blocks.
 ///
 /// # Errors
 ///
-/// [`Storage`](ClusterErrorKind::Storage) if a process holds the directory, or its log is damaged;
-/// [`Config`](ClusterErrorKind::Config) if it is not the directory of a member.
+/// [`Storage`](ClusterErrorKind::Storage) if a process has locked the directory, or its log is damaged;
+/// [`Config`](ClusterErrorKind::Config) if `dir` is not the directory of a member.
 pub fn recover(dir: impl AsRef<Path>) -> Result<Recovery, ClusterError> {
     let (vfs, path) = (OsVfs::new().for_logs(false), dir.as_ref());
     let dir = match DataDir::open_existing(vfs.clone(), path) {
         Err(error) if error.kind() == StorageErrorKind::Missing => {
             return Err(ClusterError::config(format!(
-                "{} is not the directory of a member: name one such as .dhlrs/NAME/1",
+                "{} is not the directory of a member: specify one such as .dhlrs/NAME/1",
                 path.display()
             )));
         }
         dir => dir.map_err(RaftError::from)?,
     };
-    // Lock tokens are revisions, and must go on rising even if this member lacks the last ones.
+    // Fencing tokens are revisions, and must keep increasing even if this member lacks the latest revisions.
     let now_us = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default()

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use tracing::subscriber::NoSubscriber;
 
-/// The receiver of changes of the state, and of problems.
+/// The destination for reports of state changes and problems.
 #[derive(Clone, Default)]
 pub(crate) enum Reporter {
     /// `tracing` if there is a subscriber, and stderr otherwise.
     #[default]
     Usual,
-    /// Only warnings, in the output of the test.
+    /// Prints only warnings, to the test output.
     Test,
     To(Arc<dyn Fn(&str) + Send + Sync>),
 }

@@ -1,15 +1,16 @@
-//! The one identity that all members of a cluster have.
+//! The identity that all members of a cluster share.
 
 use dhlrs_node::Identity;
 
 use crate::error::ClusterError;
 use crate::layout::random_label;
 
-/// The fewest characters of a secret. The public key lets an observer test guesses.
+/// The minimum length of a secret in characters. A short secret is unsafe, because an observer can test guesses against
+/// the public key.
 pub const SECRET_CHARS_MIN: usize = 32;
 
-/// The identity of the members that have this secret. A client with it may connect to each of them. White space around the
-/// secret does not count.
+/// Derives the members' identity from the cluster secret. A client with this identity may connect to any member.
+/// Leading and trailing white space in the secret is ignored.
 ///
 /// # Errors
 ///
@@ -19,7 +20,7 @@ pub fn identity_of_secret(secret: &str) -> Result<Identity, ClusterError> {
     let chars = secret.chars().count();
     if chars < SECRET_CHARS_MIN {
         return Err(with_suggestion(&format!(
-            "the secret has {chars} characters, and needs at least {SECRET_CHARS_MIN}"
+            "the secret has {chars} characters, but needs at least {SECRET_CHARS_MIN}"
         )));
     }
     Ok(Identity::from_seed(blake3::derive_key(
@@ -28,13 +29,14 @@ pub fn identity_of_secret(secret: &str) -> Result<Identity, ClusterError> {
     )))
 }
 
-/// The identity of a cluster without a secret. Anybody can derive it, so it only keeps clusters on one machine apart.
+/// The identity of a cluster without a secret. Any process can derive this identity from the name, so it only keeps
+/// clusters on one machine apart.
 pub(crate) fn identity_of_name(name: &str) -> Identity {
     Identity::from_seed(blake3::derive_key("dhlrs cluster name 1", name.as_bytes()))
 }
 
 pub(crate) fn no_secret() -> ClusterError {
-    with_suggestion("a cluster beyond this machine needs a secret")
+    with_suggestion("a cluster that is reachable from other machines needs a secret")
 }
 
 fn with_suggestion(mistake: &str) -> ClusterError {
@@ -43,7 +45,7 @@ fn with_suggestion(mistake: &str) -> ClusterError {
         .collect::<Result<String, _>>()
     {
         Ok(secret) => ClusterError::config(format!(
-            "{mistake}. Give all processes the same one, for example: export DHLRS_SECRET={secret}"
+            "{mistake}. Give all processes the same secret, for example: export DHLRS_SECRET={secret}"
         )),
         Err(error) => error,
     }

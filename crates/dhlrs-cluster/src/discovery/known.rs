@@ -1,20 +1,22 @@
-//! The addresses that a member dials. DNS and the LAN forget an address in an outage, when it is needed most.
+//! Remembers the addresses that a member dials, because DNS and LAN discovery forget an address during an outage, when
+//! the address is needed most.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The most addresses that are dialled.
+/// The maximum number of dialled addresses.
 const ADDRESSES_MAX: usize = 256;
-/// The time for which the cluster must be whole without an address before it is forgotten.
+/// How long to remember an address that discovery no longer lists. All voters must have been reachable without that
+/// address for this whole time.
 const UNLISTED_TIME_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 pub(super) struct KnownAddresses {
-    /// When each URL was last listed.
+    /// When each URL was last listed by discovery.
     listed: BTreeMap<String, Instant>,
-    /// Since when all voters have been there. `None`: one is missing.
+    /// The time since which all voters have been present. `None`: a voter is missing.
     whole_since: Option<Instant>,
 }
 

@@ -12,21 +12,21 @@ use crate::error::ClusterError;
 const SERVICE: &str = "_dhlrs._tcp.local.";
 /// The property that holds a hash of the cluster's name, because a name may be longer than a property.
 const CLUSTER: &str = "cluster";
-/// The most services that are remembered.
+/// The maximum number of remembered services.
 const SERVICES_MAX: usize = 256;
 
-/// Announces this member, and listens for the others, until it is dropped.
+/// Announces this member, and listens for other members, until this value is dropped.
 pub(super) struct Lan {
     daemon: ServiceDaemon,
     events: Receiver<ServiceEvent>,
     cluster: String,
     own: String,
-    /// The addresses of each member, by the name of its service.
+    /// The addresses of each member, keyed by the name of its service.
     found: BTreeMap<String, Vec<Address>>,
 }
 
 impl Lan {
-    /// `url` is that of the member's listener.
+    /// `url` is the URL of the member's listener.
     pub(super) fn join(name: &str, member: MemberId, url: &str) -> Result<Self, ClusterError> {
         let port = url
             .trim_end_matches('/')
@@ -34,7 +34,9 @@ impl Lan {
             .and_then(|(_, port)| port.parse().ok());
         let port = port.filter(|_| url.starts_with("ws://"));
         let port = port.ok_or_else(|| {
-            ClusterError::config(format!("on the LAN, a member listens at ws://, not {url}"))
+            ClusterError::config(format!(
+                "on the LAN, a member must listen at ws://, not {url}"
+            ))
         })?;
         let failed =
             |error| ClusterError::config(format!("cannot look for members on the LAN: {error}"));
@@ -57,7 +59,7 @@ impl Lan {
         Ok(lan)
     }
 
-    /// The IPv4 addresses of the other members, as far as they are known now.
+    /// Returns the currently known IPv4 addresses of the other members.
     pub(super) fn addresses(&mut self) -> Vec<Address> {
         for event in self.events.try_iter() {
             match event {
@@ -86,7 +88,7 @@ impl Lan {
 
 impl Drop for Lan {
     fn drop(&mut self) {
-        // Its thread says goodbye on the LAN, and ends.
+        // The daemon's thread sends an mDNS goodbye on the LAN, and exits.
         let _ = self.daemon.shutdown();
     }
 }

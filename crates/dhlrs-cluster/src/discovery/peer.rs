@@ -1,4 +1,4 @@
-//! The ways to name the members of a cluster, and their addresses.
+//! The formats in which peers are specified, and their resolution to addresses.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -12,9 +12,9 @@ use tokio::time::timeout;
 
 use crate::error::ClusterError;
 
-/// The ports of members on one machine. The first one is that of a name without SRV records.
+/// The ports of members on one machine. The first is the default for a name without SRV records.
 pub(super) const PORTS: RangeInclusive<u16> = 7421..=7436;
-/// The time for which one question to DNS is waited for.
+/// The timeout of one DNS query.
 const DNS_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// One entry of the list of peers.
@@ -44,7 +44,7 @@ impl Address {
         }
     }
 
-    /// The URL to listen at this socket, with the transport of this address.
+    /// Returns the URL for listening at this socket, with the transport of this address.
     pub(super) fn url_at(&self, socket: SocketAddr) -> String {
         let url = self.url();
         let (scheme, _, path) = parts(&url).unwrap_or(("ws", "", ""));
@@ -59,7 +59,8 @@ impl Address {
     }
 }
 
-/// The scheme, `HOST:PORT` and the path of a URL. `None`: its transport does not listen at a TCP port, or it names none.
+/// Splits a URL into its scheme, `HOST:PORT` and path. `None`: the transport does not listen at a TCP port, or the URL
+/// has no port.
 fn parts(url: &str) -> Option<(&str, &str, &str)> {
     let (scheme, rest) = url.split_once("://")?;
     let (place, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
@@ -67,7 +68,7 @@ fn parts(url: &str) -> Option<(&str, &str, &str)> {
     (["ws", "wss", "tcp"].contains(&scheme) && has_port).then_some((scheme, place, path))
 }
 
-/// The URL for a configured `HOST:PORT` or URL to listen at.
+/// Converts a configured listen address, either `HOST:PORT` or a URL, to a URL.
 pub(crate) fn listen_url(text: &str) -> String {
     match text.contains("://") {
         true => text.to_owned(),
@@ -76,7 +77,7 @@ pub(crate) fn listen_url(text: &str) -> String {
 }
 
 impl Peer {
-    /// Parses a list of peers, whose empty entries do not count. `None` stands for the usual ports of this machine.
+    /// Parses a list of peers, ignoring empty entries. `None` selects the default ports of this machine.
     pub(crate) fn parse_all(texts: Option<&[String]>) -> Result<Vec<Self>, ClusterError> {
         let Some(texts) = texts else {
             return Ok(PORTS
@@ -98,7 +99,7 @@ impl Peer {
                     .all(|c| c.is_ascii_alphanumeric() || "-._".contains(c))
         };
         let peer = if text.contains("://") {
-            // The key is that of the cluster.
+            // A peer URL needs no `?key`: all members use the cluster's key.
             (!text.contains('?')).then(|| Self::Url(text.to_owned()))
         } else if let Ok(socket) = text.parse::<SocketAddr>() {
             (socket.port() != 0).then_some(Self::Socket(socket))
@@ -117,7 +118,7 @@ impl Peer {
         })
     }
 
-    /// Whether the peer is `LABEL.local`, which stands for the members on the LAN too.
+    /// Whether the peer is `LABEL.local`, which also discovers the members on the LAN.
     pub(super) fn is_lan(&self) -> bool {
         let Self::Name(name) = self else {
             return false;
@@ -126,8 +127,9 @@ impl Peer {
         labels.is_some_and(|(_, domain)| domain.eq_ignore_ascii_case("local"))
     }
 
-    /// The present addresses, or why there are none. If the question for SRV records fails, the usual port is a guess. Some
-    /// name servers never answer that question, so it is made unless the peer `has_services` by an earlier answer.
+    /// Resolves the peer's current addresses, or returns why there are none. Some name servers
+    /// never answer SRV queries. So a failed SRV query falls back to the default port, unless an
+    /// earlier answer has set `has_services`.
     pub(super) async fn look_up(&self, has_services: &mut bool) -> Result<Vec<Address>, String> {
         let hosts = match self {
             Self::Url(url) => {
@@ -145,7 +147,7 @@ impl Peer {
                     services
                 }
                 Ok(None) | Err(_) if *has_services => {
-                    return Err("DNS does not tell its SRV records".to_owned());
+                    return Err("DNS does not return its SRV records".to_owned());
                 }
                 _ => {
                     *has_services = false;
@@ -163,7 +165,7 @@ impl Peer {
         }
         sockets.sort_unstable();
         sockets.dedup();
-        // `localhost:5001` is one place for one process, not two.
+        // `localhost:5001` identifies one process, even if it resolves to two addresses.
         if sockets
             .iter()
             .any(|socket| socket.is_ipv4() && socket.ip().is_loopback())
@@ -181,9 +183,9 @@ impl Peer {
     }
 }
 
-/// The hosts and ports in the SRV records of a name. `None`: DNS fails.
+/// Returns the hosts and ports in the SRV records of a name. `None`: the DNS query failed.
 async fn services(name: &str) -> Option<Vec<(String, u16)>> {
-    // A new resolver has an empty cache, and the present configuration of the system.
+    // A new resolver has an empty cache, and the current configuration of the system.
     let resolver = Resolver::builder_tokio().ok()?.build().ok()?;
     let found = match resolver.srv_lookup(format!("_dhlrs._tcp.{name}")).await {
         Err(error) => return error.is_no_records_found().then(Vec::new),

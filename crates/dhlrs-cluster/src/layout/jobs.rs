@@ -4,12 +4,10 @@ use dhlrs_bag::{BagNode, Branch, Edit, GuardedEdit, Position, Precondition, Snap
 use dhlrs_path::Path;
 
 use crate::error::ClusterError;
-use crate::layout::{QUEUES, attributes, children, only_if, random_label};
+use crate::layout::job_ids::pointing;
+use crate::layout::{QUEUES, attributes, children, content_of, only_if, random_label};
 
-pub(crate) const READY: &str = "ready";
-pub(crate) const DELAYED: &str = "delayed";
-pub(crate) const TAKEN: &str = "taken";
-pub(crate) const DEAD: &str = "dead";
+pub(crate) use dhlrs_store::cluster_layout::{DEAD, DELAYED, READY, READY_SINCE, TAKEN};
 
 // The attributes of a job.
 pub(crate) const TRIES: &str = "tries";
@@ -27,19 +25,20 @@ pub(crate) fn error_of(job: BagNode<'_>) -> Option<String> {
     job.attribute(ERROR)?.as_text().map(str::to_owned)
 }
 
-/// An unused path in a bag of a queue. `inside` is the queue, or any path below it.
+/// Returns an unused path in a bag of a queue. `inside` is the queue, or any path below it.
 pub(crate) fn new_place(inside: &Path<'static>, bag: &str) -> Result<Path<'static>, ClusterError> {
     Ok(inside.head(2).child(bag)?.child(&random_label()?)?)
 }
 
-/// The transaction that moves a job, and changes some of its attributes. It fails with a conflict if the job is gone.
+/// Returns the transaction that moves a job, and changes some of its attributes. The transaction fails with a conflict
+/// if the job is gone.
 pub(crate) fn moving(
     path: Path<'static>,
     to: Path<'static>,
     position: Position,
     notes: impl IntoIterator<Item = (&'static str, Value)>,
 ) -> Result<Vec<GuardedEdit>, ClusterError> {
-    // The bag is made again if somebody has removed it.
+    // Recreate the bag if it was removed.
     let bag = Edit::Merge {
         path: to.head(3).into_owned(),
         branch: Branch::default(),
@@ -68,24 +67,39 @@ pub(crate) fn moving(
     Ok(edits)
 }
 
-/// The transaction that puts a taken item at the front again, whether or not its acknowledgement was applied.
+/// Like [`moving`], for a job of the local replica. Also updates the job's id entry.
+pub(crate) fn relocating(
+    job: BagNode<'_>,
+    to: Path<'static>,
+    position: Position,
+    notes: impl IntoIterator<Item = (&'static str, Value)>,
+) -> Result<Vec<GuardedEdit>, ClusterError> {
+    let entry = pointing(job, &to);
+    let mut edits = moving(job.path(), to, position, notes)?;
+    edits.extend(entry);
+    Ok(edits)
+}
+
+/// Returns the transaction that puts a taken item back at the front of the queue, whether or not its acknowledgement
+/// was applied.
 pub(crate) fn writing_back(item: BagNode<'_>) -> Result<Vec<GuardedEdit>, ClusterError> {
     let path = item.path();
-    let content = match item.stored_value() {
-        Some(value) => value.clone().into(),
-        None => item.branch().into(),
-    };
+    let to = new_place(&path, READY)?;
+    let entry = pointing(item, &to);
     let again = Edit::Set {
-        path: new_place(&path, READY)?,
-        content: Some(content),
+        path: to,
+        content: Some(content_of(item)),
         attributes: Some(item.attributes().clone()),
         position: Some(Position::First),
         overwrite: false,
     };
-    Ok(vec![Edit::Remove { path }.into(), again.into()])
+    let mut edits = vec![Edit::Remove { path }.into(), again.into()];
+    edits.extend(entry);
+    Ok(edits)
 }
 
-/// The taken jobs, the newest first. Each returns to the front, so they keep their order.
+/// Returns the taken jobs, newest first. Each job is requeued at the front, so this order preserves their original
+/// order.
 pub(crate) fn taken_jobs(tree: &Snapshot) -> impl Iterator<Item = BagNode<'_>> {
     let bags = children(tree, QUEUES).filter_map(|queue| queue.child(TAKEN));
     bags.flat_map(|bag| {

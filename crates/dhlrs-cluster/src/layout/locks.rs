@@ -4,14 +4,12 @@
 
 use dhlrs_bag::{BagNode, Edit, Value};
 use dhlrs_path::Path;
+use dhlrs_store::cluster_layout::DLOCK;
 
 use crate::error::ClusterError;
 use crate::layout::{LOCKS, attributes, is_random_label};
 
-/// The attribute that tags the bag of a lock.
-const TAG: &str = "dlock";
-
-/// The label of the session that has made a claim. `None`: `label` is not that of a claim.
+/// Returns the label of the session that has made a claim. `None`: `label` is not a claim's label.
 pub(crate) fn session_of(label: &str) -> Option<&str> {
     let (session, number) = label.split_once('-')?;
     let is_number = !number.starts_with(['0', '+']) && number.parse::<u64>().is_ok();
@@ -30,7 +28,7 @@ pub(crate) fn is_claim(child: BagNode<'_>) -> bool {
 
 /// The edit that housekeeping makes to a child of `locks`. `None`: the child is a lock in use, or other data.
 pub(crate) fn tidying(lock: BagNode<'_>) -> Option<Edit> {
-    match (lock.attribute(TAG).is_some(), lock.is_empty()) {
+    match (lock.attribute(DLOCK).is_some(), lock.is_empty()) {
         (true, true) if lock.is_bag() && lock.attributes().len() == 1 => {
             Some(Edit::Remove { path: lock.path() })
         }
@@ -41,6 +39,6 @@ pub(crate) fn tidying(lock: BagNode<'_>) -> Option<Edit> {
 }
 
 pub(crate) fn tagging(path: Path<'static>) -> Result<Edit, ClusterError> {
-    let attributes = attributes([(TAG, true.into())])?;
+    let attributes = attributes([(DLOCK, true.into())])?;
     Ok(Edit::SetAttributes { path, attributes })
 }

@@ -1,12 +1,12 @@
-//! The tries of a job, and the delays between them.
+//! The attempts of a job, and the delays between them.
 
 use std::time::Duration;
 
 use dhlrs_bag::{BagNode, Value};
 
-/// The tries of a job in a queue without [options](crate::QueueOptions).
+/// The maximum number of attempts for a job in a queue without [options](crate::QueueOptions).
 pub const QUEUE_TRIES_MAX: u32 = 5;
-/// The attributes of a taken job with its [`Retries`]. The leader needs them if the worker dies.
+/// The attributes of a taken job that store its [`Retries`]. The leader needs these settings if the worker dies.
 const NAMES: [&str; 3] = ["tries_max", "delay_ms", "delay_max_ms"];
 
 /// How often a job is tried, and after which delays.
@@ -18,7 +18,7 @@ pub(crate) struct Retries {
 }
 
 impl Retries {
-    /// Those that a taken job carries, or else those of a queue without options.
+    /// Returns the retry settings of a taken job. Defaults to the settings of a queue without options.
     pub(crate) fn of(job: BagNode<'_>) -> Self {
         let [tries_max, delay_ms, delay_max_ms] =
             NAMES.map(|name| u64::try_from(job.attribute(name)?.as_int()?).ok());

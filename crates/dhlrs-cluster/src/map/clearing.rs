@@ -11,7 +11,7 @@ use crate::lock::{LockGuard, fenced_error};
 use crate::map::MapPlace;
 use crate::process::shard::DEFAULT_TIMEOUT;
 
-/// A removal of all keys that is about to be made. It is one write in each shard of the map.
+/// A pending removal of all keys. The removal takes one write in each shard of the map.
 #[derive(Debug)]
 #[must_use = "nothing is written until this is awaited"]
 pub struct Clear<const FENCES: bool = true> {

@@ -1,4 +1,5 @@
-//! Finds a `HashMap` or a `HashSet` in a key. Its items come in a random order, so equal keys get different labels.
+//! Finds a `HashMap` or a `HashSet` in a key. Such collections iterate in a random order, so equal keys would get
+//! different labels.
 
 use std::any::type_name;
 
@@ -9,7 +10,7 @@ pub(crate) fn has_hash_order(key: &impl Serialize) -> bool {
     visit(key).is_err()
 }
 
-/// serde writes all maps alike, so only the name of the type tells.
+/// serde serialises all map types in the same way, so only the name of the type distinguishes them.
 fn visit<T: Serialize + ?Sized>(value: &T) -> Result<(), Error> {
     match ["::HashMap<", "::HashSet<"]
         .iter()

@@ -11,7 +11,7 @@ use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
 
 type Evaluate<T> = Box<dyn FnOnce(&Found<'_>) -> Result<T, ClusterError> + Send>;
 
-/// A read of a map that is about to be made.
+/// A pending read of a map.
 #[must_use = "nothing is read until this is awaited"]
 pub struct MapRead<T> {
     places: Vec<MapPlace>,
@@ -33,7 +33,7 @@ impl<T> MapRead<T> {
         }
     }
 
-    /// How new the answer must be.
+    /// Sets the consistency level of the read.
     pub fn read(mut self, level: ReadLevel) -> Self {
         self.level = level;
         self

@@ -17,8 +17,8 @@ use crate::map::writing::{Compute, Insert, Remove};
 use crate::map::{Entry, MapPlace, count, entries, keys, read_entry, read_presence};
 use crate::member::MemberHandle;
 
-/// A map whose keys are spread over all [shards](crate::ClusterConfig::shards). It has the calls of a
-/// [`DHashMap`](crate::DHashMap), without fences and watches. Each call for one key is linearizable.
+/// A map whose keys are spread over all [shards](crate::ClusterConfig::shards). It has the methods of a
+/// [`DHashMap`](crate::DHashMap), except for fences and watches. Each call for one key is linearizable.
 pub struct ShardedMap<K = String, V = String> {
     /// The map in the first shard.
     first: Arc<MapPlace>,
@@ -39,7 +39,7 @@ impl<K, V> ShardedMap<K, V> {
         Ok(Self { first, types })
     }
 
-    /// As [`DHashMap::insert`](crate::DHashMap::insert). The revision counts in the key's shard.
+    /// As [`DHashMap::insert`](crate::DHashMap::insert). The revision belongs to the key's shard.
     pub fn insert(&self, key: impl Given<K>, value: impl Given<V>) -> Insert<false> {
         let key = self.first.key(&key);
         Insert::new(self.place_of(&key), key, Content::from_type(&value))
@@ -51,7 +51,7 @@ impl<K, V> ShardedMap<K, V> {
         Remove::new(self.place_of(&key), key)
     }
 
-    /// Removes all keys, shard after shard. After any error, some shards may be empty already.
+    /// Removes all keys, one shard at a time. After any error, some shards may be empty already.
     pub fn clear(&self) -> Clear<false> {
         Clear::new(self.places())
     }
@@ -62,12 +62,12 @@ impl<K, V> ShardedMap<K, V> {
         read_presence(self.place_of(&key), key)
     }
 
-    /// The number of keys. It reads shard after shard.
+    /// Returns the number of keys. Reads one shard at a time.
     pub fn len(&self) -> MapRead<u64> {
         MapRead::new(self.places(), count)
     }
 
-    /// Whether the map has no key. It reads shard after shard.
+    /// Returns whether the map has no keys. Reads one shard at a time.
     pub fn is_empty(&self) -> MapRead<bool> {
         MapRead::new(self.places(), |maps| Ok(count(maps)? == 0))
     }
@@ -123,21 +123,22 @@ impl<K, V: DeserializeOwned + 'static> ShardedMap<K, V> {
 }
 
 impl<K: DeserializeOwned + 'static, V> ShardedMap<K, V> {
-    /// The keys of [`entries`](Self::entries). No value is decoded.
+    /// Like [`entries`](Self::entries), but returns only the keys. No value is decoded.
     pub fn keys(&self) -> MapRead<Vec<K>> {
         MapRead::new(self.places(), keys)
     }
 }
 
 impl<K: DeserializeOwned + 'static, V: DeserializeOwned + 'static> ShardedMap<K, V> {
-    /// All keys with their values. It reads shard after shard, so they are not those of one moment.
+    /// All keys with their values. The shards are read one after another, so the result is not a consistent snapshot.
     pub fn entries(&self) -> MapRead<Vec<(K, V)>> {
         MapRead::new(self.places(), entries)
     }
 }
 
-/// Stored data depends on this function: the first 8 bytes of the label's hash, little-endian, modulo the shards.
-fn shard_of(label: &str, shards: usize) -> usize {
+/// Returns the shard of a label: the first 8 bytes of the label's hash, little-endian, modulo the number of shards.
+/// Stored data depends on this function, so it must not change.
+pub(super) fn shard_of(label: &str, shards: usize) -> usize {
     let first = blake3::hash(label.as_bytes())
         .as_bytes()
         .first_chunk()
@@ -162,7 +163,7 @@ impl<K, V> fmt::Debug for ShardedMap<K, V> {
 mod tests {
     #[test]
     fn a_label_keeps_its_shard() {
-        // The BLAKE3 hash of no bytes begins af 13 49 b9 f5 f9 a1 a6.
+        // The BLAKE3 hash of the empty input begins af 13 49 b9 f5 f9 a1 a6.
         for shards in 1..=16 {
             assert_eq!(
                 super::shard_of("", shards) as u64,

@@ -22,21 +22,23 @@ pub enum MapEvent<K, V> {
     Changed {
         /// The key.
         key: K,
-        /// Its value in the local copy now, which may be newer than the change. `None`: the key is missing.
+        /// The key's current value in the local replica, which may be newer than the change. `None`: the key is
+        /// missing.
         value: Option<V>,
     },
     /// Any key may have changed: the watch was too slow, or the whole map was written. Read the entries again.
     Lagged,
 }
 
-/// The changes of a map. Dropping it ends the watch.
+/// A stream of the changes of a map. Dropping the stream cancels the watch.
 pub struct MapWatch<K, V> {
     place: MapPlace,
     watch: Watch,
-    /// The keys of the last revision that were not yielded yet: each label, with its attribute `key`.
-    /// `None` stands for the whole map.
+    /// The changed keys of the last revision that were not yielded yet. Each entry holds a key's label and its `key`
+    /// attribute. `None` means that the whole map changed.
     waiting: VecDeque<Option<(String, Option<Value>)>>,
-    /// The attribute `key` of each label that is a hash. The change that removes such a key does not have it.
+    /// The `key` attribute of each hashed label. It is cached because the change that removes a key omits the
+    /// attribute.
     hashed: BTreeMap<String, Value>,
     types: PhantomData<fn() -> (K, V)>,
 }
@@ -61,11 +63,11 @@ impl<K: DeserializeOwned, V: DeserializeOwned> MapWatch<K, V> {
         })
     }
 
-    /// Waits for the next change. Dropping the future loses none.
+    /// Waits for the next change. This method is cancel safe.
     ///
     /// # Errors
     ///
-    /// [`BadValue`](crate::ClusterErrorKind::BadValue) if a key or a value does not fit its type; the next call goes on.
+    /// [`BadValue`](crate::ClusterErrorKind::BadValue) if a key or a value cannot be decoded; the watch remains usable.
     /// [`Closed`](crate::ClusterErrorKind::Closed) is final.
     pub async fn next(&mut self) -> Result<MapEvent<K, V>, ClusterError> {
         loop {
@@ -112,7 +114,7 @@ impl<K: DeserializeOwned, V: DeserializeOwned> MapWatch<K, V> {
         }
     }
 
-    /// The attribute `key` of the key that a change concerns, as far as this watch has seen it.
+    /// Returns the `key` attribute of the changed key, if this watch has seen the attribute.
     fn attribute_of(
         &mut self,
         label: &str,

@@ -1,11 +1,11 @@
-//! Writes of a map. `FENCES` is false for those of a sharded map, whose keys may lie in another store than the locks.
+//! Writes of a map. `FENCES` is false for a sharded map, whose keys may be in a different store from the locks.
 
 use std::fmt;
 use std::time::Duration;
 
 use dhlrs_bag::{Content, Edit, GuardedEdit, Name, Precondition, TypedError, Value};
 use dhlrs_path::Path;
-use dhlrs_wire::{Revision, RevisionFrom};
+use dhlrs_wire::{RefusalKind, Revision, RevisionFrom};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,7 +18,7 @@ use crate::lock::{LockGuard, fenced_error};
 use crate::map::MapPlace;
 use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
 
-/// The time for which [`Compute`] repeats itself after conflicts.
+/// How long [`Compute`] retries after conflicts.
 const COMPUTE_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The key of a write, and its options.
@@ -26,7 +26,7 @@ const COMPUTE_TIME_MAX: Duration = Duration::from_secs(60);
 struct Target {
     place: MapPlace,
     key: Result<Key, ClusterError>,
-    /// The revision since which the key must be there and unchanged. `None`: any state will do.
+    /// The revision since which the key must have existed unchanged. `None`: no such precondition.
     unchanged_since: Option<RevisionFrom>,
     fences: Vec<GuardedEdit>,
     timeout: Duration,
@@ -48,6 +48,17 @@ impl Target {
         Ok((key, self.place.path.child(&key.label)?))
     }
 
+    /// Queries the store for whether `expire` has given the key a TTL. Such a TTL is not visible in the key's
+    /// attributes.
+    async fn has_deadline(&self) -> Result<bool, ClusterError> {
+        let (_, path) = self.key()?;
+        let question = self.place.shard().store.time_to_live(path);
+        match question.timeout(self.timeout).await {
+            Err(error) if error.refusal() == Some(RefusalKind::Missing) => Ok(false),
+            left => Ok(left?.is_some()),
+        }
+    }
+
     async fn write(&self, edit: GuardedEdit) -> Result<Revision, ClusterError> {
         let path = edit.edit.path().clone();
         let edits = self.fences.iter().cloned().chain([edit]).collect();
@@ -67,7 +78,7 @@ impl Target {
     }
 }
 
-/// An insertion that is about to be made.
+/// A pending insertion.
 #[derive(Debug)]
 #[must_use = "nothing is written until this is awaited"]
 pub struct Insert<const FENCES: bool = true> {
@@ -91,21 +102,21 @@ impl<const FENCES: bool> Insert<FENCES> {
         }
     }
 
-    /// Lets the key expire after this time, by this machine's clock. The leader removes it within about a second for each
-    /// 100,000 keys of the store; until then it is there.
+    /// Sets the TTL of the key. The deadline is computed from this machine's clock. The key stays visible until the leader's
+    /// clock reaches the deadline and the leader removes it.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = Some(ttl);
         self
     }
 
-    /// Fails with [`Conflict`](ClusterErrorKind::Conflict) if the key is there.
+    /// Fails with [`Conflict`](ClusterErrorKind::Conflict) if the key exists.
     pub fn if_missing(mut self) -> Self {
         self.only_if_missing = true;
         self
     }
 
-    /// Fails with [`Conflict`](ClusterErrorKind::Conflict) if the key is missing, or any part of its value has changed since
-    /// this revision.
+    /// Compare-and-swap: fails with [`Conflict`](ClusterErrorKind::Conflict) if the key is missing, or any part of its value
+    /// has changed since this revision.
     pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
         self.target.unchanged_since = Some(revision.into());
         self
@@ -119,7 +130,7 @@ impl<const FENCES: bool> Insert<FENCES> {
 }
 
 impl Insert {
-    /// Fails with [`FenceLost`](ClusterErrorKind::FenceLost) if the lock has passed on. Call it once for each lock.
+    /// Fails with [`FenceLost`](ClusterErrorKind::FenceLost) if the lock was lost. Call this method once for each lock.
     pub fn fenced(mut self, guard: &LockGuard) -> Self {
         self.target.fences.push(guard.fence());
         self
@@ -144,7 +155,7 @@ impl<const FENCES: bool> IntoFuture for Insert<FENCES> {
     }
 }
 
-/// A removal that is about to be made.
+/// A pending removal.
 #[derive(Debug)]
 #[must_use = "nothing is written until this is awaited"]
 pub struct Remove<const FENCES: bool = true>(Target);
@@ -201,13 +212,13 @@ impl<const FENCES: bool> IntoFuture for Remove<FENCES> {
 
 type Change<'a, V> = Box<dyn FnMut(Option<V>) -> Option<V> + Send + 'a>;
 
-/// A change of one value that is about to be made. After conflicts it repeats itself for up to 60 s. An unknown outcome is
-/// returned, not repeated.
+/// A pending atomic update of one value. It retries conflicts for up to 60 s. An unknown outcome is returned to the caller
+/// and not retried.
 #[must_use = "nothing is written until this is awaited"]
 pub struct Compute<'a, V, const FENCES: bool = true> {
     target: Target,
     change: Change<'a, V>,
-    /// The time to live, and whether it replaces the one that the key has. `None`: none is set.
+    /// The TTL, and whether it replaces the key's existing TTL. `None`: no TTL is set.
     ttl: Option<(Duration, bool)>,
 }
 
@@ -225,13 +236,15 @@ impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
         }
     }
 
-    /// Lets the key expire this long after the call, as [`Insert::ttl`] does. A key whose time has passed counts as missing.
+    /// Lets the key expire this long after the call, as [`Insert::ttl`] does. A key whose TTL has expired is treated as
+    /// missing.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = Some((ttl, true));
         self
     }
 
-    /// Like [`ttl`](Self::ttl), but a key that has a time to live keeps it. That suits the counter of a rate limit.
+    /// Like [`ttl`](Self::ttl), but a key that has a TTL keeps its existing TTL. This is useful for rate-limit
+    /// counters.
     pub fn ttl_if_none(mut self, ttl: Duration) -> Self {
         self.ttl = Some((ttl, false));
         self
@@ -287,12 +300,15 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                     || key.attributes(),
                     |stored| Ok(stored.attributes().clone()),
                 )?;
+                let is_alive = stored.is_some();
+                drop(tree);
                 if let Some((ttl, replaces)) = ttl
-                    && (replaces || attributes.get(EXPIRES).is_none())
+                    && (replaces
+                        || !is_alive
+                        || attributes.get(EXPIRES).is_none() && !target.has_deadline().await?)
                 {
                     attributes.insert(Name::new(EXPIRES)?, Value::Timestamp(timestamp_in(ttl)));
                 }
-                drop(tree);
                 let new = change(old);
                 let edit = match (new.as_ref().map(Content::from_type).transpose()?, was_there) {
                     (None, false) => return Ok(None),

@@ -1,4 +1,5 @@
-//! The threads of a member. They are not those of the program, so code that blocks costs no session.
+//! The threads of a member. They are separate from the program's, so blocking application code
+//! cannot make the session expire.
 
 use std::num::NonZeroUsize;
 use std::sync::Mutex;
@@ -13,16 +14,16 @@ use crate::mutex::lock;
 const NAME: &str = "dhlrs-member";
 const WORKERS_MIN: usize = 2;
 const WORKERS_MAX: usize = 4;
-/// The time for which the end of the threads waits for a disk or a look-up.
+/// How long the threads' shutdown waits for disk IO or a lookup.
 const END_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// The threads of dropped members. Until they have ended, they hold their directories and their ports.
+/// The threads of dropped members. A member's directory and port stay in use until its threads have exited.
 static ENDING: Mutex<Vec<watch::Receiver<()>>> = Mutex::new(Vec::new());
 
-/// A runtime that ends when this is dropped.
+/// A runtime that shuts down when this value is dropped.
 pub(crate) struct Threads {
     handle: Handle,
-    /// Its sender is dropped when the threads have ended.
+    /// The sender of this channel is dropped when the threads have ended.
     have_ended: watch::Receiver<()>,
     _lives: oneshot::Sender<()>,
 }
@@ -65,7 +66,7 @@ impl Threads {
         })
     }
 
-    /// Runs the start of a member. A panic in a function of the configuration goes on in the caller.
+    /// Runs the start of a member. A panic in a configuration callback propagates to the caller.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         start: impl Future<Output = Result<T, ClusterError>> + Send + 'static,

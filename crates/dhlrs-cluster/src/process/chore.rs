@@ -1,42 +1,38 @@
 //! The writes that clean up after the primitives.
 
-use dhlrs_bag::{Edit, GuardedEdit};
-use dhlrs_path::Path;
-use dhlrs_wire::Revision;
+use std::time::Duration;
+
+use dhlrs_bag::GuardedEdit;
 use futures_util::StreamExt;
 
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::process::Process;
 use crate::process::shard::Shard;
 
-/// The most writes of one round that are in flight. They share the outbox with those of the program.
+/// The maximum number of writes in flight per round. They share the outbox with the application's writes.
 pub(crate) const WRITES_IN_FLIGHT_MAX: usize = 128;
 
-/// One write of housekeeping. Its conditions make it harmless if the local copy is outdated.
+/// One housekeeping write. Its preconditions make the write harmless even if the local replica is stale.
 #[derive(Clone, Debug)]
 pub(crate) struct Chore {
     edits: Vec<GuardedEdit>,
-    /// The bag node that must be unchanged since a revision. `None`: the edits have the conditions.
-    unchanged: Option<(Path<'static>, Revision)>,
-    /// The line for the log, once the write is applied. `None`: it needs none.
+    /// The warning to log once the write is applied. `None`: nothing is logged.
     warning: Option<String>,
+    /// The timeout for the answer. `None`: the default timeout.
+    timeout: Option<Duration>,
 }
 
 impl Chore {
-    /// Removes a bag node, unless it has changed since the revision.
-    pub(crate) fn removal(path: Path<'static>, revision: Revision) -> Self {
-        Self {
-            edits: vec![Edit::Remove { path: path.clone() }.into()],
-            unchanged: Some((path, revision)),
-            warning: None,
-        }
-    }
-
     pub(crate) fn with_warning(self, warning: Option<String>) -> Self {
         Self { warning, ..self }
     }
 
-    /// Writes it for the program.
+    pub(crate) fn with_timeout(self, timeout: Duration) -> Self {
+        let timeout = Some(timeout);
+        Self { timeout, ..self }
+    }
+
+    /// Executes the write on behalf of the program.
     pub(crate) async fn write(self, process: &Process, shard: &Shard) -> Result<(), ClusterError> {
         self.write_for(None, process, shard).await
     }
@@ -51,8 +47,8 @@ impl Chore {
         if let Some(reason) = reason {
             write = write.reason(reason);
         }
-        if let Some((path, revision)) = self.unchanged {
-            write = write.guard(path, revision);
+        if let Some(timeout) = self.timeout {
+            write = write.timeout(timeout);
         }
         write.await?;
         if let Some(warning) = self.warning {
@@ -66,13 +62,13 @@ impl From<Vec<GuardedEdit>> for Chore {
     fn from(edits: Vec<GuardedEdit>) -> Self {
         Self {
             edits,
-            unchanged: None,
             warning: None,
+            timeout: None,
         }
     }
 }
 
-/// Makes the writes, and gives up the rest when one reaches no leader. The next round finds what is left.
+/// Executes the writes, and stops at the first write that reaches no leader. The next round picks up the rest.
 pub(crate) async fn do_all(process: &Process, shard: &Shard, chores: Vec<Chore>) {
     let writes = futures_util::stream::iter(chores)
         .map(|chore| chore.write_for(Some("housekeeping"), process, shard));
@@ -85,7 +81,7 @@ pub(crate) async fn do_all(process: &Process, shard: &Shard, chores: Vec<Chore>)
                     ClusterErrorKind::BadValue | ClusterErrorKind::TooLarge
                 ) =>
             {
-                tracing::warn!(cluster = %process.name, %error, "a write of housekeeping was refused");
+                tracing::warn!(cluster = %process.name, %error, "a housekeeping write was refused");
             }
             Err(error) if error.kind() != ClusterErrorKind::Conflict => return,
             _ => {}

@@ -1,7 +1,7 @@
 //! Claims: the bag nodes by which a session holds a lock or an item of a queue.
 //!
-//! A claim has the label `S-n`, where S is the session. It has one owner in its process. When the owner is dropped, the claim
-//! is released; if that fails, housekeeping finds it.
+//! A claim has the label `S-n`, where S is the session. Each claim has one owner in its process. When the owner is
+//! dropped, the claim is released; if the release fails, housekeeping removes the claim later.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -23,11 +23,13 @@ use crate::process::returning::{Return, returning};
 use crate::process::session::Session;
 use crate::process::shard::RETRY_TIME;
 
-/// The most dropped claims that wait for their release. Housekeeping finds further ones.
+/// The maximum number of dropped claims queued for release. Housekeeping releases any others.
 const DROPPED_MAX: usize = 4_096;
-/// The most acknowledgements in flight. The rest of the outbox stays free for other writes.
+/// The maximum number of acknowledgements in flight. The rest of the outbox stays free for other
+/// writes.
 const ENDINGS_MAX: usize = 512;
-/// A program that stops drops its jobs just before it closes. So their return waits this long, unless a `take` comes.
+/// A stopping program drops its jobs just before it closes. So requeuing is delayed this long,
+/// unless `take` is called.
 const GRACE_TIME: Duration = Duration::from_millis(50);
 
 /// The claims of this process.
@@ -35,9 +37,9 @@ const GRACE_TIME: Duration = Duration::from_millis(50);
 pub(crate) struct Claims {
     state: Mutex<State>,
     has_dropped: Notify,
-    /// The number of dropped jobs for whose return a caller has asked.
+    /// The number of dropped jobs that a caller has asked to requeue.
     awaited_jobs: watch::Sender<u64>,
-    /// The number of dropped jobs whose return was attempted.
+    /// The number of dropped jobs for which requeuing was attempted.
     returned_jobs: watch::Sender<u64>,
     pub(crate) endings: Semaphore,
 }
@@ -46,12 +48,12 @@ pub(crate) struct Claims {
 struct State {
     last_number: u64,
     has_taken_jobs: bool,
-    /// The claims that have an owner, by their labels.
+    /// The claims that have an owner, keyed by label.
     owned: BTreeMap<String, Owned>,
     dropped: Vec<Path<'static>>,
     /// The number of jobs that were ever dropped.
     dropped_jobs: u64,
-    /// The [write-backs](Owned::write_back) that are due. Each stands for a call of the program, and none may be left out.
+    /// The [write-backs](Owned::write_back) that are due. Each belongs to an application call, so none may be dropped.
     write_backs: Vec<Vec<GuardedEdit>>,
     /// The labels of the newest dropped claims with a [`Claim::returns_as`].
     reasons: VecDeque<(String, Return)>,
@@ -59,9 +61,10 @@ struct State {
 
 #[derive(Debug, Default)]
 struct Owned {
-    /// When the try of the job counts as failed. `None`: never.
+    /// The time at which the job's attempt is considered failed. `None`: there is no deadline.
     deadline: Option<Instant>,
-    /// The edits that bring back a job which is being removed before the program has it. `None`: it is not.
+    /// The edits that put the job back in its queue. They are needed if the job's removal has begun, but the program
+    /// has not received the job. `None`: no such removal is in progress.
     write_back: Option<Vec<GuardedEdit>>,
 }
 
@@ -84,7 +87,8 @@ impl Claims {
         !lock(&self.state).owned.is_empty()
     }
 
-    /// Whether a claim of this process is past its deadline, or has no owner and no release under way.
+    /// Whether this process has abandoned a claim. Either the claim's deadline has passed, or its owner was dropped and
+    /// no release is in progress.
     pub(crate) fn is_abandoned(&self, claim: BagNode<'_>) -> bool {
         let state = lock(&self.state);
         match state.owned.get(claim.label().as_str()) {
@@ -93,7 +97,7 @@ impl Claims {
         }
     }
 
-    /// Takes their jobs from the calls of `pop` that are under way.
+    /// Takes the jobs back from all `pop` calls in progress.
     pub(crate) fn cancel_pops(&self) {
         let state = &mut *lock(&self.state);
         for edits in state
@@ -124,20 +128,21 @@ impl Owned {
     }
 }
 
-/// The owner of a claim. It exists before the claim is written.
+/// The owner of a claim. The owner is created before the claim is written.
 pub(crate) struct Claim {
     pub(crate) process: Arc<Process>,
     pub(crate) session: Session,
     pub(crate) label: String,
     pub(crate) path: Path<'static>,
-    /// Whether the tree may have the claim.
+    /// Whether the tree may contain the claim.
     may_exist: bool,
-    /// Why its job returns if the claim is dropped. `None`: the program has dropped the job, or the claim is for a lock.
+    /// The reason for requeuing the job if the claim is dropped. `None`: the program has dropped the job, or the claim
+    /// is for a lock.
     pub(crate) returns_as: Option<Return>,
 }
 
 impl Claim {
-    /// A new claim in a bag. It waits while the process has no session.
+    /// Creates a claim in a bag. Waits while the process has no session.
     pub(crate) async fn new(
         process: &Arc<Process>,
         bag: &Path<'static>,
@@ -166,7 +171,8 @@ impl Claim {
         });
     }
 
-    /// Returns false if the process is leaving, and would no longer write the job back.
+    /// Stores the edits that put the job back in its queue. Returns `false` if the process is leaving the cluster, and
+    /// would no longer write them.
     pub(crate) fn set_write_back(&self, edits: Vec<GuardedEdit>) -> bool {
         self.change(|owned| {
             owned.write_back = (self.process.phase() < Phase::Leaving).then_some(edits);
@@ -174,7 +180,7 @@ impl Claim {
         })
     }
 
-    /// Returns false if it is too late.
+    /// Cancels the pending write-back. Returns `false` if it is too late to cancel.
     pub(crate) fn cancel_write_back(&self) -> bool {
         self.change(|owned| owned.write_back.take().is_some())
     }
@@ -187,7 +193,7 @@ impl Claim {
             .unwrap_or_default()
     }
 
-    /// Notes that the tree does not have the claim, so that it needs no release.
+    /// Records that the claim is not in the tree, and so needs no release.
     pub(crate) fn note_gone(&mut self) {
         self.may_exist = false;
     }
@@ -201,7 +207,8 @@ impl Claim {
         }
     }
 
-    /// Waits until the session is lost, or the claim is gone. The local copy must have had the claim.
+    /// Waits until the session is lost, or the claim is gone. Call this only after the claim has appeared in the local
+    /// replica.
     pub(crate) async fn lost(&self) {
         let is_gone = |tree: &Snapshot, _| tree.stored_node(&self.path).is_none().then_some(());
         self.while_alive(self.process.first.store.published_when(is_gone))
@@ -248,7 +255,7 @@ impl std::fmt::Debug for Claim {
     }
 }
 
-/// The write that releases a claim. `None`: it is that of a job, and this tree does not have it.
+/// Returns the write that releases a claim. `None`: the claim is for a job that is not in this tree.
 pub(crate) fn releasing(
     process: &Process,
     tree: &Snapshot,
@@ -275,7 +282,7 @@ fn reason_of_return(process: &Process, label: &str) -> Return {
     }
 }
 
-/// Waits until the return of each job that was dropped so far has been attempted.
+/// Waits until requeuing has been attempted for every job dropped so far.
 pub(crate) async fn return_dropped_jobs(process: &Process) {
     let claims = &process.claims;
     if claims.has_unreturned_jobs() {
@@ -334,7 +341,8 @@ pub(crate) async fn release_dropped(process: Arc<Process>) {
     }
 }
 
-/// Housekeeping cannot find a job that is no longer in the tree, so this does not give up without a word.
+/// Puts a removed job back in its queue. A failure is always reported, because housekeeping cannot recover a job that
+/// is no longer in the tree.
 async fn write_back(process: &Process, edits: Vec<GuardedEdit>) {
     while let Err(error) = Chore::from(edits.clone())
         .write(process, &process.first)
@@ -342,7 +350,7 @@ async fn write_back(process: &Process, edits: Vec<GuardedEdit>) {
     {
         match error.kind() {
             _ if error.is_transient() => sleep(RETRY_TIME).await,
-            // The outbox goes on with it.
+            // The outbox keeps retrying the write.
             ClusterErrorKind::OutcomeUnknown => return,
             _ => {
                 return process.warn(&format!(

@@ -1,11 +1,11 @@
-//! The phases of a member that closes.
+//! The phases of a closing member.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Phase {
     #[default]
     Serving,
-    /// No job and no call of an actor begins. Running methods can still do everything.
+    /// No new job or actor call starts. Methods that are already running are not restricted.
     Finishing,
-    /// The process takes no lock and no job.
+    /// The process acquires no more locks or jobs.
     Leaving,
 }

@@ -1,4 +1,4 @@
-//! The writes by which a taken job leaves its worker without being done.
+//! The writes that return an unfinished job from its worker to the queue.
 
 use std::time::Duration;
 
@@ -7,35 +7,37 @@ use dhlrs_bag::{BagNode, Position, Value};
 use crate::clock::{time_since, timestamp_in};
 use crate::error::ClusterError;
 use crate::layout::jobs::{
-    DEAD, DELAYED, DUE, ERROR, INTERRUPTIONS, READY, TRIES, UNREADABLE_SINCE, moving, new_place,
-    tries_of,
+    DEAD, DELAYED, DUE, ERROR, INTERRUPTIONS, READY, READY_SINCE, TRIES, UNREADABLE_SINCE,
+    new_place, relocating, tries_of,
 };
 use crate::layout::retries::Retries;
 use crate::process::chore::Chore;
 
-/// The most bytes of an error that a job keeps.
+/// The maximum size of the error stored with a job.
 const ERROR_BYTES_MAX: usize = 1_024;
 const INTERRUPTIONS_MAX: i64 = 10;
 const UNREADABLE_DELAY_MIN: Duration = Duration::from_secs(1);
 const UNREADABLE_DELAY_MAX: Duration = Duration::from_secs(300);
 
-/// Why a job returns.
+/// Why a job is returned to its queue.
 #[derive(Clone, Debug)]
 pub(crate) enum Return {
-    /// The program has not got it. That uses no try.
+    /// The program never received the job. This does not count as an attempt.
     Untried,
-    /// The program closes. That uses no try, unless it happens again and again: the job may be the cause.
+    /// The program is closing. This counts as an attempt only if it happens repeatedly, because the job itself may then
+    /// be causing the shutdowns.
     Interrupted,
-    /// A try has failed with this error.
+    /// An attempt has failed with this error.
     Failed(String),
-    /// This program cannot decode it, but a later one may. That uses no try.
+    /// This program cannot decode the job, but a later version may. This does not count as an
+    /// attempt.
     Unreadable { error: String, time_max: Duration },
 }
 
-/// The write that returns a taken job, delays it, or lets it die.
+/// Returns the write that requeues a taken job, delays it, or moves it to the dead-letter queue.
 pub(crate) fn returning(job: BagNode<'_>, why: &Return) -> Result<Chore, ClusterError> {
     let (mut notes, mut warning) = (Retries::removals().to_vec(), None);
-    // Without a delay, the job is dead.
+    // If `delay` is `None`, the job goes to the dead-letter queue.
     let (delay, error) = match why {
         Return::Untried => (Some(Duration::ZERO), None),
         Return::Interrupted => {
@@ -87,11 +89,12 @@ pub(crate) fn returning(job: BagNode<'_>, why: &Return) -> Result<Chore, Cluster
     let (bag, position) = match delay {
         Some(Duration::ZERO) => (READY, Position::First),
         Some(delay) => {
-            notes.push((DUE, Value::Timestamp(timestamp_in(delay))));
+            let due = Value::Timestamp(timestamp_in(delay));
+            notes.extend([(DUE, due.clone()), (READY_SINCE, due)]);
             (DELAYED, Position::Last)
         }
         None => {
-            warning = Some("is dead");
+            warning = Some("is now a dead letter");
             (DEAD, Position::Last)
         }
     };
@@ -101,5 +104,5 @@ pub(crate) fn returning(job: BagNode<'_>, why: &Return) -> Result<Chore, Cluster
     let warning = warning
         .zip(error)
         .map(|(fate, error)| format!("the job {to} {fate}: {error:?}"));
-    Ok(Chore::from(moving(job.path(), to, position, notes)?).with_warning(warning))
+    Ok(Chore::from(relocating(job, to, position, notes)?).with_warning(warning))
 }

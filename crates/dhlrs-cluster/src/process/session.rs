@@ -1,26 +1,27 @@
 //! The cluster session: a bag node that shows that this process is alive.
 //!
-//! The process renews it after a fifth of the session timeout. It counts the session as lost four fifths after the last
-//! acknowledged renewal was sent. The leader removes it only after the whole timeout.
+//! The process renews the session after a fifth of the session timeout. The process considers the session lost after
+//! four fifths of the timeout, measured from when it sent the last acknowledged renewal. The leader's store removes the
+//! session only after the whole timeout.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use dhlrs_bag::{Attributes, BagNode, Edit, List, Snapshot, Value};
 use dhlrs_node::StoreHandle;
 use dhlrs_path::Path;
-use dhlrs_raft::MemberId;
+use dhlrs_store::cluster_layout::{MEMBER, TIMEOUT_MS};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{SESSIONS, attributes, is_random_label, random_label, set};
+use crate::layout::{SESSIONS, attributes, random_label, set};
 use crate::process::Process;
 use crate::process::shard::RETRY_TIME;
 
-const MEMBER: &str = "member";
 const OFFERS: &str = "offers";
 const RENEWED: &str = "renewed";
-const TIMEOUT_MS: &str = "timeout_ms";
+/// The member warns when this many new sessions in a row were not acknowledged in time. A normal election can delay a
+/// few sessions, so a lower count is not reported.
+const LATE_SESSIONS_MAX: u64 = 3;
 
 /// An acknowledged session of this process.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +30,7 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// The present session. It waits while there is none.
+    /// Returns the current session. Waits while the process has no session.
     pub(crate) async fn of(process: &Process) -> Result<Self, ClusterError> {
         let mut sessions = process.session.subscribe();
         let present = async { sessions.wait_for(Option::is_some).await.ok()?.clone() };
@@ -54,20 +55,6 @@ impl Session {
     }
 }
 
-/// The member whose session this bag node is.
-pub(crate) fn member_of(session: BagNode<'_>) -> Option<MemberId> {
-    MemberId::from_str_radix(session.attribute(MEMBER)?.as_text()?, 16).ok()
-}
-
-/// The timeout that the process of this session counts on. `None`: the bag node is no session.
-pub(crate) fn timeout_of(session: BagNode<'_>) -> Option<Duration> {
-    let ms = member_of(session)
-        .filter(|_| is_random_label(session.label().as_str()))
-        .and(session.attribute(TIMEOUT_MS))?
-        .as_int()?;
-    ms.try_into().ok().map(Duration::from_millis)
-}
-
 /// Whether the process of this session may run actors of a type.
 pub(crate) fn offers(session: BagNode<'_>, actor: &str) -> bool {
     let offers = session
@@ -77,21 +64,32 @@ pub(crate) fn offers(session: BagNode<'_>, actor: &str) -> bool {
     offers.iter().any(|offer| offer.as_text() == Some(actor))
 }
 
-/// Keeps a session, and begins a new one whenever it is lost.
+/// Keeps a session alive, and starts a new session whenever the current session is lost.
 pub(crate) async fn keep_session(process: Arc<Process>, store: StoreHandle) {
     let mut lost = None;
+    let mut late_sessions = 0;
     loop {
         match begin(&process, &store, lost.as_ref()).await {
             Ok((session, sent)) => {
+                late_sessions = 0;
                 process.session.send_replace(Some(session.clone()));
                 renew(&process, &store, &session, sent).await;
                 process.session.send_replace(None);
                 if process.claims.has_any() {
-                    process.warn("the session of this process is lost, and with it its locks and taken items");
+                    process.warn("the session of this process is lost, together with its locks and the queue items that it had taken");
                 }
                 lost = Some(session);
             }
-            Err(error) if error.may_pass() => sleep(RETRY_TIME).await,
+            Err(error) if error.may_pass() => {
+                late_sessions += 1;
+                if late_sessions == LATE_SESSIONS_MAX {
+                    process.warn(&format!(
+                        "cannot begin a session, so locks, queues and actors wait: {}. If writes are that slow, raise the session timeout",
+                        error.message()
+                    ));
+                }
+                sleep(RETRY_TIME).await;
+            }
             Err(error) => {
                 process.warn(&format!("cannot begin a session: {error}"));
                 sleep(process.session_timeout).await;
@@ -106,7 +104,7 @@ async fn begin(
     store: &StoreHandle,
     lost: Option<&Session>,
 ) -> Result<(Session, Instant), ClusterError> {
-    // A write that waits for a leader would use up the time of its session.
+    // Wait for a leader first, because a write that waits for a leader would use up the new session's timeout.
     process.member().confirm().await;
     let (session, sent) = (
         Session {
@@ -116,7 +114,7 @@ async fn begin(
     );
     let (tree, _) = process.first.copy()?;
     if tree.root().child(SESSIONS).is_some_and(|all| !all.is_bag()) {
-        process.warn("the value at `sessions` is replaced, because the members need a bag there: keep it under another name");
+        process.warn("the value at `sessions` is replaced, because the members need a bag there: store your value under another name");
     }
     drop(tree);
     let mut edit = set(session.path()?, None, Some(account(process, 0)?));
@@ -143,7 +141,7 @@ async fn renew(
 ) {
     let (interval, lease) = (process.session_timeout / 5, process.session_timeout * 4 / 5);
     let mut offers = process.offers.subscribe();
-    // An offer may have come while the session began.
+    // An actor type may have been offered while the session was starting.
     let mut due = match offers.borrow().is_empty() {
         true => acknowledged + interval,
         false => acknowledged,
@@ -194,7 +192,8 @@ fn account(process: &Process, renewed: i64) -> Result<Attributes, ClusterError> 
     ])
 }
 
-/// The local copy, once it has all earlier writes of this process, also those that nobody awaits.
+/// Returns the local replica, once it contains all earlier writes of this process, including writes that no caller
+/// awaits.
 pub(crate) async fn flush_writes(process: &Process) -> Result<Snapshot, ClusterError> {
     let session = process
         .session
@@ -210,7 +209,7 @@ pub(crate) async fn flush_writes(process: &Process) -> Result<Snapshot, ClusterE
     Ok(process.first.copy_at(written.revision.number).await?.0)
 }
 
-/// Removes the session. The leader then removes its claims.
+/// Removes the session. The leader then removes the session's claims.
 pub(crate) async fn end_session(process: &Process) -> Result<(), ClusterError> {
     if let Some(session) = process.session.send_replace(None) {
         process.first.store.remove(session.path()?).await?;

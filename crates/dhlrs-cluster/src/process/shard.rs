@@ -12,32 +12,32 @@ use tokio::time::timeout;
 
 use crate::error::{ClusterError, ClusterErrorKind};
 
-/// The time for which a call waits, unless it is told otherwise.
+/// The default timeout of a call.
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_millis(DEFAULT_TIMEOUT_MS);
-/// The pause before a call that has failed is made again.
+/// The pause before a failed call is retried.
 pub(crate) const RETRY_TIME: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
 pub(crate) struct Shard {
     pub(crate) member: Member,
-    /// The store under the name of any member.
+    /// A handle that addresses the store at any member.
     pub(crate) store: StoreHandle,
 }
 
 impl Shard {
-    /// The local copy now.
+    /// Returns the current state of the local replica.
     pub(crate) fn copy(&self) -> Result<(Snapshot, Revision), ClusterError> {
         Ok(self.store.published()?)
     }
 
-    /// The local copy, once it is as new as the level asks.
+    /// Returns the local replica, once it is as fresh as the read level requires.
     pub(crate) async fn read(
         &self,
         level: ReadLevel,
         time_max: Duration,
     ) -> Result<(Snapshot, Revision), ClusterError> {
         if level == ReadLevel::Linearizable {
-            // The store confirms all reads that wait at once.
+            // The store confirms all pending reads together.
             self.store
                 .get(Path::ROOT)
                 .view(View::Stored)
@@ -54,11 +54,11 @@ impl Shard {
             return Ok((tree, revision));
         }
         let reached = timeout(time_max, self.copy_at(written)).await;
-        let message = "the local copy lacks writes of this process, and reaches no leader";
+        let message = "the local replica lacks writes of this process, and cannot reach a leader";
         reached.unwrap_or_else(|_| Err(ClusterError::new(ClusterErrorKind::NoLeader, message)))
     }
 
-    /// The local copy, once it has this revision.
+    /// Returns the local replica, once it has reached this revision.
     pub(crate) async fn copy_at(&self, number: u64) -> Result<(Snapshot, Revision), ClusterError> {
         let look =
             |tree: &Snapshot, at: Revision| (at.number >= number).then(|| (tree.clone(), at));
@@ -66,13 +66,14 @@ impl Shard {
     }
 }
 
-/// How new the answer to a read must be.
+/// The consistency level of a read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ReadLevel {
-    /// It has every write that was acknowledged before the read began. This asks a majority.
+    /// The read sees every write that was acknowledged before it began. This requires a round trip to a quorum.
     #[default]
     Linearizable,
-    /// It has the acknowledged writes of this process, and may lack others. This asks no other member.
+    /// The read sees this process's acknowledged writes, but may miss the writes of other processes. The read contacts
+    /// no other member.
     Stale,
 }

@@ -1,37 +1,43 @@
-//! Dead jobs: they stay until they are revived or dropped.
+//! The dead-letter queue. Its jobs stay until they are revived or dropped.
 
 use std::ops::Range;
+use std::time::Duration;
 
-use dhlrs_bag::{Edit, GuardedEdit, Position, Precondition, Value};
+use dhlrs_bag::{Position, Value};
 use serde::de::DeserializeOwned;
 
-use crate::error::{ClusterError, ClusterErrorKind};
+use crate::clock::timestamp_in;
+use crate::error::ClusterError;
+use crate::layout::job_ids::removing;
 use crate::layout::jobs::{
-    DEAD, INTERRUPTIONS, READY, TRIES, UNREADABLE_SINCE, error_of, moving, new_place, tries_of,
+    DEAD, INTERRUPTIONS, READY, READY_SINCE, TRIES, UNREADABLE_SINCE, error_of, new_place,
+    relocating, tries_of,
 };
-use crate::layout::{only_if, value_of};
+use crate::layout::value_of;
 use crate::queue::DQueue;
 
-/// A job that is no longer tried.
+/// A job in the dead-letter queue. It is no longer retried.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DeadJob<T> {
-    /// The id for [`DQueue::revive`] and [`DQueue::drop_dead`].
+    /// The id for [`DQueue::revive`] and [`DQueue::drop_dead`]. It differs from the id passed to
+    /// [`DQueue::push_with_id`].
     pub id: String,
     /// `None`: this program cannot decode the job.
     pub job: Option<T>,
-    /// The number of its failed tries.
+    /// The number of failed attempts.
     pub tries: u32,
-    /// The error of its last try. `None`: a member of the release a7a8b6a has returned it.
+    /// The error of the last attempt. `None`: the job was returned by a member of release a7a8b6a, which records no
+    /// error.
     pub error: Option<String>,
 }
 
 impl<T> DQueue<T> {
-    /// The dead jobs at these places, such as `0..100`. The oldest one is first.
+    /// Returns the dead-letter jobs at these positions, such as `0..100`. The oldest job is first.
     ///
     /// # Errors
     ///
-    /// Those of [`len`](Self::len).
+    /// The errors of [`len`](Self::len).
     pub async fn dead(&self, places: Range<u64>) -> Result<Vec<DeadJob<T>>, ClusterError>
     where
         T: DeserializeOwned,
@@ -49,46 +55,34 @@ impl<T> DQueue<T> {
             .collect())
     }
 
-    /// Appends a dead job to the queue, with all its tries again. Returns whether it was there.
+    /// Moves a dead-letter job to the end of the queue, and resets its attempts. Returns whether the job existed.
     ///
     /// # Errors
     ///
-    /// Those of a write. The call can always be repeated.
+    /// The errors of a write. The call can always be retried.
     pub async fn revive(&self, id: &str) -> Result<bool, ClusterError> {
-        let (path, to) = (
-            self.path.child(DEAD)?.child(id)?,
-            new_place(&self.path, READY)?,
-        );
-        self.write_if_present(moving(
-            path,
-            to,
-            Position::Last,
-            [TRIES, INTERRUPTIONS, UNREADABLE_SINCE].map(|name| (name, Value::Null)),
-        )?)
-        .await
+        let path = self.path.child(DEAD)?.child(id)?;
+        let mut notes =
+            Vec::from([TRIES, INTERRUPTIONS, UNREADABLE_SINCE].map(|name| (name, Value::Null)));
+        notes.push((READY_SINCE, Value::Timestamp(timestamp_in(Duration::ZERO))));
+        let edits = match self.read().await?.stored_node(&path) {
+            Some(job) => relocating(job, new_place(&self.path, READY)?, Position::Last, notes)?,
+            None => return Ok(false),
+        };
+        self.write_unless_conflict(edits).await
     }
 
-    /// Removes a dead job. Returns whether it was there.
+    /// Removes a dead-letter job. Returns whether the job existed.
     ///
     /// # Errors
     ///
-    /// Those of [`revive`](Self::revive).
+    /// The errors of [`revive`](Self::revive).
     pub async fn drop_dead(&self, id: &str) -> Result<bool, ClusterError> {
         let path = self.path.child(DEAD)?.child(id)?;
-        self.write_if_present(vec![only_if(Precondition::Present, Edit::Remove { path })])
-            .await
-    }
-
-    async fn write_if_present(&self, edits: Vec<GuardedEdit>) -> Result<bool, ClusterError> {
-        match self
-            .member
-            .store()
-            .transaction(edits)
-            .await
-            .map_err(ClusterError::from)
-        {
-            Err(error) if error.kind() == ClusterErrorKind::Conflict => Ok(false),
-            written => written.map(|_| true),
-        }
+        let edits = removing(
+            path.clone(),
+            self.member.process.first.copy()?.0.stored_node(&path),
+        );
+        self.write_unless_conflict(edits).await
     }
 }

@@ -5,9 +5,10 @@ use std::time::Duration;
 use crate::error::ClusterError;
 use crate::layout::retries::Retries;
 
-/// The options of [`Cluster::dqueue_with`](crate::Cluster::dqueue_with). Those of the worker that has taken a job count.
+/// The options of [`Cluster::dqueue_with`](crate::Cluster::dqueue_with). A job follows the options of the worker that took
+/// it.
 ///
-/// By default, a job has 25 tries in about 14 hours.
+/// By default, a job gets 25 attempts over about 14 hours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use = "options do nothing until `Cluster::dqueue_with` takes them"]
 pub struct QueueOptions {
@@ -17,7 +18,7 @@ pub struct QueueOptions {
 }
 
 impl QueueOptions {
-    /// The defaults.
+    /// Returns the default options.
     pub const fn new() -> Self {
         Self {
             retries: Retries {
@@ -30,26 +31,26 @@ impl QueueOptions {
         }
     }
 
-    /// The number of failed tries after which a job is dead: 25 by default, and at least 1.
+    /// The number of failed attempts after which a job moves to the dead-letter queue: 25 by default, and at least 1.
     pub const fn tries(mut self, tries: u32) -> Self {
         self.retries.tries_max = tries;
         self
     }
 
-    /// The delay after the first failed try, and the longest one: 1 s and 1 h by default. The delay doubles with each try. Up to
-    /// an eighth is added at random, so that jobs which have failed together return apart.
+    /// The initial and maximum delay of the exponential backoff: 1 s and 1 h by default. The delay doubles with each attempt.
+    /// Random jitter of up to an eighth is added, so that jobs that failed together are not retried together.
     pub const fn delay(mut self, first: Duration, longest: Duration) -> Self {
         (self.retries.delay, self.retries.delay_max) = (first, longest);
         self
     }
 
-    /// Counts a try as failed when it has lasted this long, within a second. The worker is not interrupted; its `ack` fails.
+    /// Fails an attempt that lasts this long, with a precision of one second. The worker is not interrupted; its `ack` fails.
     pub const fn deadline(mut self, deadline: Duration) -> Self {
         self.deadline = Some(deadline);
         self
     }
 
-    /// The time after which a job is dead if no worker could decode it: 24 h by default.
+    /// The time after which a job moves to the dead-letter queue if no worker could decode it: 24 h by default.
     pub const fn unreadable_for(mut self, time: Duration) -> Self {
         self.unreadable_time_max = time;
         self
@@ -60,9 +61,11 @@ impl QueueOptions {
             Retries { tries_max: 0, .. } => "a job needs at least 1 try",
             Retries {
                 delay, delay_max, ..
-            } if delay > delay_max => "the first delay of a queue exceeds its longest one",
+            } if delay > delay_max => {
+                "the first delay of a queue must not exceed its longest delay"
+            }
             _ if self.deadline == Some(Duration::ZERO) => {
-                "the deadline of a queue cannot be 0: leave it out for none"
+                "the deadline of a queue cannot be 0: omit the option for no deadline"
             }
             _ => return Ok(()),
         }))

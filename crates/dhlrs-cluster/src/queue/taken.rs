@@ -1,21 +1,27 @@
-//! A job in the hands of the program.
+//! A job that the application has taken from a queue.
 
 use std::fmt;
 use std::ops::Deref;
+use std::time::Duration;
 
-use dhlrs_bag::{BagNode, Edit, Precondition};
+use dhlrs_bag::BagNode;
 use tokio::time::sleep;
 
 use crate::error::{ClusterError, ClusterErrorKind};
+use crate::layout::job_ids::removing;
 use crate::layout::jobs::{error_of, tries_of, writing_back};
-use crate::layout::only_if;
 use crate::member::MemberHandle;
 use crate::process::chore::Chore;
 use crate::process::claims::Claim;
 use crate::process::returning::{Return, returning};
 use crate::process::shard::RETRY_TIME;
 
-/// A job that this process works on. If it is dropped, or the process's session is lost, its try has failed.
+/// The timeout for `ack` and `retry`. Until it expires, the outbox resends the write to each new leader to learn the
+/// outcome.
+const ACK_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// A job that this process works on. If this value is dropped, or the process's session is lost, the attempt counts as
+/// failed.
 #[derive(Debug)]
 #[must_use = "the item returns to the queue unless it is acknowledged"]
 pub struct Taken<T> {
@@ -43,20 +49,24 @@ impl<T> Taken<T> {
         }
     }
 
-    /// Removes the job for good. It waits for room and for a leader, as long as the session lasts.
+    /// Acknowledges the job, which removes it permanently. The call waits for a leader for up to 60 s, and for space in
+    /// the send queue for as long as the session lasts.
     ///
     /// # Errors
     ///
-    /// [`FenceLost`](ClusterErrorKind::FenceLost) if the job has returned to the queue meanwhile, and those of a write.
+    /// [`FenceLost`](ClusterErrorKind::FenceLost) if the job has returned to the queue meanwhile or was cancelled, and
+    /// the errors of a write. After any error except [`Closed`](ClusterErrorKind::Closed), a worker can continue with
+    /// the next job.
     pub async fn ack(mut self) -> Result<(), ClusterError> {
         acknowledge(&mut self.claim).await
     }
 
-    /// Ends the try as failed. The job keeps the first KiB of the error, and comes again or is dead.
+    /// Marks the attempt as failed, and stores the first KiB of the error. The job is retried, or moves to the dead-letter
+    /// queue if it has no attempts left.
     ///
     /// # Errors
     ///
-    /// Those of [`ack`](Self::ack). The job returns despite an error.
+    /// The errors of [`ack`](Self::ack). The job is returned to the queue even after an error.
     pub fn retry<E: fmt::Display>(
         self,
         error: E,
@@ -83,19 +93,19 @@ impl<T> Taken<T> {
         }
     }
 
-    /// How many tries have failed before.
+    /// The number of earlier failed attempts.
     #[must_use]
     pub fn tries(&self) -> u32 {
         self.tries
     }
 
-    /// The error of the try before. `None`: the job has none.
+    /// The error of the previous attempt. `None`: no error is recorded.
     #[must_use]
     pub fn last_error(&self) -> Option<&str> {
         self.last_error.as_deref()
     }
 
-    /// Acknowledges the job, and hands it out. `None`: it has returned to the queue instead.
+    /// Acknowledges the job, and returns its item. `None`: the job was requeued instead.
     pub(super) async fn pop(mut self) -> Result<Option<T>, ClusterError> {
         let claim = &mut self.claim;
         claim.returns_as = Some(Return::Untried);
@@ -123,17 +133,16 @@ impl<T> Taken<T> {
 }
 
 async fn acknowledge(claim: &mut Claim) -> Result<(), ClusterError> {
-    let path = claim.path.clone();
-    end(
-        claim,
-        vec![only_if(Precondition::Present, Edit::Remove { path })].into(),
-    )
-    .await
+    let (tree, _) = claim.process.first.copy()?;
+    let edits = removing(claim.path.clone(), tree.stored_node(&claim.path));
+    drop(tree);
+    end(claim, edits.into()).await
 }
 
-/// Makes the write that ends a claim. The caller has given the job away, and cannot repeat the call.
+/// Sends the write that releases a claim. The caller no longer owns the job, and so cannot retry the call.
 async fn end(claim: &mut Claim, chore: Chore) -> Result<(), ClusterError> {
     let process = claim.process.clone();
+    let chore = chore.with_timeout(ACK_TIME_MAX);
     let _turn = process.claims.endings.acquire().await;
     let result = loop {
         match chore.clone().write(&process, &process.first).await {
@@ -152,7 +161,7 @@ async fn end(claim: &mut Claim, chore: Chore) -> Result<(), ClusterError> {
 fn has_returned() -> ClusterError {
     ClusterError::new(
         ClusterErrorKind::FenceLost,
-        "the item has returned to its queue, or is dead",
+        "the item has returned to its queue, is a dead letter, or was cancelled",
     )
 }
 

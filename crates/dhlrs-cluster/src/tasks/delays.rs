@@ -1,6 +1,7 @@
 //! Moves delayed jobs to `ready` when they are due.
 //!
-//! Jobs join `delayed` at its end. So an index by time follows the bag by reading its end, and waiting jobs cost no time.
+//! Jobs are appended to `delayed`. Updating the index of due times therefore reads only the end of that bag, and
+//! waiting jobs cost no CPU time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,46 +12,57 @@ use tokio::time::sleep;
 
 use crate::clock::timestamp_in;
 use crate::error::ClusterError;
-use crate::layout::jobs::{DELAYED, DUE, READY, moving, new_place};
+use crate::layout::jobs::{DELAYED, DUE, READY, READY_SINCE, new_place, relocating};
 use crate::layout::{QUEUES, children, is_random_label};
 use crate::process::Process;
 use crate::process::chore::{Chore, do_all};
 
 const ROUND_TIME: Duration = Duration::from_millis(100);
-/// The most jobs of one queue that a round moves.
+/// The maximum number of jobs moved per queue and round.
 const ROUND_JOBS_MAX: usize = 4_096;
+/// After a cancellation, the bag is reread after a delay. The delay in rounds is the number of jobs in the bag divided
+/// by this value.
+const REREAD_JOBS_PER_ROUND: u64 = 1_000;
 const NEVER: Timestamp = Timestamp::from_ns(i64::MAX);
 
 /// The children of one bag `delayed`, in the order in which they are due.
 #[derive(Debug, Default)]
-struct Schedule(BTreeSet<(Timestamp, Label)>);
+struct Schedule {
+    entries: BTreeSet<(Timestamp, Label)>,
+    /// The number of rounds since a job left the bag before it was due. 0: no job has left early.
+    outdated_rounds: u64,
+}
 
 impl Schedule {
-    /// Returns the number of jobs that it has added.
+    /// Updates the schedule from the bag. Returns the number of jobs added.
     fn follow(&mut self, bag: BagNode<'_>, now: Timestamp) -> usize {
         let is_gone = |entry: &&(Timestamp, Label)| {
             bag.child(entry.1.as_str())
                 .is_none_or(|job| entry_of(job) != **entry)
         };
         for entry in self.due(now).filter(is_gone).cloned().collect::<Vec<_>>() {
-            self.0.remove(&entry);
+            self.entries.remove(&entry);
         }
         let newest_first = (0..bag.len())
             .rev()
             .filter_map(|index| bag.child_at(index.try_into().ok()?));
         let added = newest_first
-            .take_while(|job| self.0.insert(entry_of(*job)))
+            .take_while(|job| self.entries.insert(entry_of(*job)))
             .count();
-        if self.0.len() as u64 == bag.len() {
+        let known = self.entries.len() as u64;
+        // A cancelled job leaves a stale entry in this index. The stale entry inflates the count, and so can hide a job
+        // that was inserted by hand.
+        self.outdated_rounds += u64::from(self.outdated_rounds > 0 || known > bag.len());
+        if known >= bag.len() && self.outdated_rounds * REREAD_JOBS_PER_ROUND <= bag.len() {
             return added;
         }
-        // Somebody has edited the bag by hand.
-        self.0 = bag.children().map(entry_of).collect();
-        self.0.len()
+        self.outdated_rounds = 0;
+        self.entries = bag.children().map(entry_of).collect();
+        self.entries.len()
     }
 
     fn due(&self, now: Timestamp) -> impl Iterator<Item = &(Timestamp, Label)> {
-        self.0
+        self.entries
             .iter()
             .take_while(move |(due, _)| *due <= now)
             .take(ROUND_JOBS_MAX)
@@ -69,7 +81,9 @@ fn entry_of(job: BagNode<'_>) -> (Timestamp, Label) {
 
 fn waking(job: BagNode<'_>) -> Result<Chore, ClusterError> {
     let to = new_place(&job.path(), READY)?;
-    Ok(moving(job.path(), to, Position::Last, [(DUE, Value::Null)])?.into())
+    let due = job.attribute(DUE).cloned().unwrap_or_default();
+    let notes = [(DUE, Value::Null), (READY_SINCE, due)];
+    Ok(relocating(job, to, Position::Last, notes)?.into())
 }
 
 pub(crate) async fn wake_delayed(process: Arc<Process>) {
@@ -77,7 +91,8 @@ pub(crate) async fn wake_delayed(process: Arc<Process>) {
     loop {
         sleep(ROUND_TIME).await;
         let (status, mut before) = (process.member().status(), std::mem::take(&mut schedules));
-        // A leader of the release a7a8b6a knows no delays, so all later members stand in for it.
+        // A leader of release a7a8b6a does not support delays, so members of newer releases move due jobs to `ready` on
+        // that leader's behalf.
         if !status.leads && !status.has_old_leader {
             continue;
         }
@@ -135,5 +150,13 @@ mod tests {
         );
         bag.remove("0000000000000007").unwrap();
         assert_eq!(schedule.follow(bag.root(), now), 999);
+
+        (2_000..4_000).for_each(|n| delay(&mut bag, n));
+        assert_eq!(schedule.follow(bag.root(), now), 2_000);
+        let cancel = |n: i64| {
+            bag.remove(&format!("{n:016x}")).unwrap();
+            schedule.follow(bag.root(), now)
+        };
+        assert_eq!([20, 21, 22].map(cancel), [0, 0, 2_996]);
     }
 }

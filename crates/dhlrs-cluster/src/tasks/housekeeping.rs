@@ -1,42 +1,26 @@
-//! Once a second, each process looks through its local copy for what is to be cleaned up. So no call retries its own
-//! clean-up. Only bag nodes that the primitives have made are touched.
+//! Once a second, each process scans its local replica for leftovers to clean up, so no call has to retry its own clean-up.
+//! Only bag nodes that the primitives created are touched.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_bag::{BagNode, Edit, Precondition, Snapshot};
 use dhlrs_wire::{Problem, ProblemKind};
-use futures_util::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-use crate::clock::timestamp_in;
+use crate::layout::job_ids::stale_entries;
 use crate::layout::jobs::{DEAD, taken_jobs};
 use crate::layout::locks::{is_claim, session_of, tidying};
-use crate::layout::{
-    LOCKS, MAPS, QUEUES, SESSIONS, children, has_expired, is_random_label, only_if,
-};
+use crate::layout::{LOCKS, QUEUES, SESSIONS, children, is_random_label, only_if};
 use crate::process::Process;
 use crate::process::chore::{Chore, do_all};
 use crate::process::claims::releasing;
-use crate::process::session::timeout_of;
-use crate::process::shard::Shard;
 
-/// The longest time between two rounds. With a short session timeout, it is a tenth of that.
+/// The longest time between two rounds. With a short session timeout, the interval is a tenth of the session timeout.
 const ROUND_TIME_MAX: Duration = Duration::from_secs(1);
-/// The most expired keys of a shard that one round removes.
-const ROUND_KEYS_MAX: usize = 100_000;
 
 pub(crate) async fn keep_house(process: Arc<Process>) {
-    let expiring = process
-        .shards()
-        .map(|shard| remove_expired(&process, shard));
-    tokio::join!(tidy_claims(&process), join_all(expiring));
-}
-
-async fn tidy_claims(process: &Process) {
-    // The revision of each session, and since when this process has seen it as the leader.
-    let mut seen = BTreeMap::new();
+    let process = &*process;
     loop {
         sleep(ROUND_TIME_MAX.min(process.session_timeout / 10)).await;
         let Ok((tree, _)) = process.first.copy() else {
@@ -44,24 +28,13 @@ async fn tidy_claims(process: &Process) {
         };
         let leads = process.member().status().leads;
         let mut chores = Vec::new();
-        let before = std::mem::take(&mut seen);
         if leads {
-            for session in children(&tree, SESSIONS) {
-                let Some(timeout) = timeout_of(session) else {
-                    continue;
-                };
-                let key = (session.label().clone(), session.revision());
-                let since = before.get(&key).copied().unwrap_or_else(Instant::now);
-                if since.elapsed() >= timeout {
-                    let path = session.path();
-                    chores.push(unless_changed(session, Edit::Remove { path }));
-                }
-                seen.insert(key, since);
-            }
             let locks = children(&tree, LOCKS);
             chores.extend(locks.filter_map(|lock| Some(unless_changed(lock, tidying(lock)?))));
+            let ids = children(&tree, QUEUES).flat_map(stale_entries);
+            chores.extend(ids.map(|id| unless_changed(id, Edit::Remove { path: id.path() })));
         }
-        // A release changes its lock, so it has to follow the edit that tags the lock.
+        // Releasing a claim modifies the lock, so the release must come after the edit that tags the lock.
         chores.extend(abandoned_claims(process, &tree, leads));
         process.show_problems(ProblemKind::JobsDead, dead_job_problems(&tree));
         drop(tree);
@@ -69,7 +42,8 @@ async fn tidy_claims(process: &Process) {
     }
 }
 
-/// The releases of the claims that this process has abandoned and, at the leader, of claims whose session is missing.
+/// Returns the writes that release this process's abandoned claims on locks and jobs. The leader also releases claims
+/// whose session is missing.
 fn abandoned_claims(process: &Process, tree: &Snapshot, leads: bool) -> Vec<Chore> {
     let sessions = tree.root().child(SESSIONS);
     let claims = children(tree, LOCKS)
@@ -92,31 +66,7 @@ fn unless_changed(node: BagNode<'_>, edit: Edit) -> Chore {
     vec![only_if(Precondition::Revision(node.revision()), edit)].into()
 }
 
-async fn remove_expired(process: &Process, shard: &Shard) {
-    loop {
-        sleep(ROUND_TIME_MAX).await;
-        if !shard.member.status().leads {
-            continue;
-        }
-        let now = timestamp_in(Duration::ZERO);
-        let due = shard.store.expired_map_keys(now, ROUND_KEYS_MAX).await;
-        let Ok((tree, revision)) = shard.copy() else {
-            return;
-        };
-        let keys = due
-            .into_iter()
-            .filter_map(|id| tree.node_by_id(id))
-            .filter(|key| has_expired(*key, now));
-        let paths = keys
-            .map(|key| key.path())
-            .filter(|path| path.step_texts().next() == Some(MAPS));
-        let chores = paths.map(|path| Chore::removal(path, revision)).collect();
-        drop(tree);
-        do_all(process, shard, chores).await;
-    }
-}
-
-/// A problem for each queue with dead jobs.
+/// Returns a problem for each queue with dead-letter jobs.
 fn dead_job_problems(tree: &Snapshot) -> impl Iterator<Item = Problem> {
     let bags = children(tree, QUEUES).filter_map(|queue| queue.child(DEAD));
     bags.filter(|bag| {

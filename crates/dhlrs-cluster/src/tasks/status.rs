@@ -1,4 +1,4 @@
-//! The state of the cluster: a report for programs, and a line for people.
+//! The state of the cluster, as a machine-readable report and as a human-readable line.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +11,12 @@ use crate::mutex::lock;
 use crate::process::Process;
 use crate::process::shard::Shard;
 
-/// The time between two looks at the state.
+/// The interval for polling the state.
 const LOOK_TIME: Duration = Duration::from_millis(50);
-/// The time between two lines about the progress of a copy.
+/// The interval between two log lines about the progress of a snapshot transfer.
 const PROGRESS_TIME: Duration = Duration::from_secs(5);
 
-/// Whether a member in this state can do everything.
+/// Whether a member in this state is fully operational.
 pub(crate) fn is_ready(status: &MemberStatus) -> bool {
     (status.leads || status.leader.is_some())
         && status.has_incarnation
@@ -31,11 +31,11 @@ fn is_catching_up(status: &MemberStatus) -> bool {
 
 /// The state of one store's group at one moment.
 pub(crate) struct Look {
-    /// The state for people, without the name of the leader.
+    /// The human-readable state, without the name of the leader.
     pub(crate) line: String,
     report: MemberReport,
     status: MemberStatus,
-    /// Whether the store has a problem that the first one need not have.
+    /// Whether the store has a problem that the first store may not share.
     is_failing: bool,
 }
 
@@ -134,7 +134,7 @@ fn summary(process: &Process, status: &MemberStatus) -> String {
     }
 }
 
-/// The phase of a member, and the problem that keeps it there.
+/// Returns the phase of a member, and the problem that keeps the member in that phase.
 fn phase(status: &MemberStatus) -> (PartPhase, Option<Problem>) {
     if let Some(why) = &status.log_failure {
         (
@@ -154,7 +154,7 @@ fn phase(status: &MemberStatus) -> (PartPhase, Option<Problem>) {
     }
 }
 
-/// The problems that do not affect the majority.
+/// The problems that do not affect the quorum.
 fn side_problems(status: &MemberStatus) -> impl Iterator<Item = Problem> {
     let checkpoint = status.checkpoint_failure.iter().map(|why| {
         let message =
@@ -179,7 +179,7 @@ fn side_problems(status: &MemberStatus) -> impl Iterator<Item = Problem> {
     }))
 }
 
-/// Reports each change of the state, and shows it as the state of each store.
+/// Reports each change of the cluster's state, and publishes the new state in each store's status.
 pub(crate) async fn report_changes(process: Arc<Process>) {
     let mut shown = vec![None; process.further.len() + 1];
     let (mut reported, mut progress_due) = (String::new(), None);

@@ -82,7 +82,10 @@ async fn a_member_waits_for_a_late_heir_until_its_drain_timeout_and_then_warns()
         assert!(took <= Duration::from_secs(timeout_s));
         let log = log.lock().unwrap();
         assert_eq!(
-            (log.contains("stops before its vote"), took.as_secs() < 4),
+            (
+                log.contains("stopping before this member has handed over its vote"),
+                took.as_secs() < 4
+            ),
             (warns, warns),
             "{log}"
         );

@@ -153,3 +153,49 @@ async fn a_dropped_guard_is_out_of_the_way_at_once_and_each_fence_counts() {
         assert_eq!(refused.unwrap_err().kind(), ClusterErrorKind::FenceLost);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_lock_of_the_store_and_a_dlock_refuse_each_other() {
+    let lab = Lab::of_three().await;
+    let store = lab[0].store();
+    let dlock = lab[1].dlock("oven").await.unwrap();
+    let lock = store.lock("locks.oven").await.unwrap();
+    let refused = dlock.lock().await.unwrap_err();
+    assert_eq!(refused.kind(), ClusterErrorKind::BadValue);
+    assert!(!matches!(dlock.try_lock().await, Ok(Some(_))));
+    lock.release().await.unwrap();
+
+    let _guard = dlock.lock().await.unwrap();
+    let refused = store.lock("locks.oven").await.unwrap_err();
+    assert!(refused.message().contains("dlock"), "{refused}");
+
+    for lead_ms in 0..8 {
+        let dlock = lab[2].dlock(&format!("race{lead_ms}")).await.unwrap();
+        let (guard, lock) = tokio::join!(dlock.lock(), async {
+            wait_ms(lead_ms).await;
+            store.lock(format!("locks.race{lead_ms}")).await
+        });
+        assert_ne!(guard.is_ok(), lock.is_ok());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_holder_and_the_waiters_of_a_store_lock_outlast_an_election() {
+    let lab = Lab::of_three().await;
+    let [leader, one, other] = lab.by_role();
+    let held = lab[one].store().lock("press").await.unwrap();
+    let gone = tokio::spawn(lab[one].store().lock("press").into_future());
+    wait_ms(100).await;
+    let waiter = tokio::spawn(lab[other].store().lock("press").into_future());
+    wait_ms(100).await;
+    lab.stall(leader);
+    wait_ms(30_000).await;
+    assert!(held.lost().now_or_never().is_none() && !waiter.is_finished());
+
+    gone.abort();
+    let token = held.token();
+    let began = Instant::now();
+    held.release().await.unwrap();
+    assert!(waiter.await.unwrap().unwrap().token() > token);
+    assert!(began.elapsed().as_millis() < 100);
+}

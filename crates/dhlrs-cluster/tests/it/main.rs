@@ -5,10 +5,12 @@
     reason = "a test fails by panicking"
 )]
 
+mod actor_upgrades;
 mod actors;
 mod closing;
 mod full_disks;
 mod housekeeping;
+mod job_ids;
 mod lab;
 mod leaving;
 mod locks;
@@ -21,6 +23,8 @@ mod processes;
 mod programs;
 mod queues;
 mod retries;
+mod shards;
+mod silence;
 mod storms;
 mod stuck_actors;
 mod topics;

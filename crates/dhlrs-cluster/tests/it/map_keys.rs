@@ -121,3 +121,34 @@ async fn a_hundred_thousand_keys_are_listed_and_cleared() {
         assert!(lab.labels(member, "maps.m").is_empty());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_newest_time_of_a_key_holds_whether_the_map_or_the_store_has_set_it() {
+    let lab = Lab::of_three().await;
+    let map = lab[0].dhashmap::<u32, u32>("m").await.unwrap();
+    let store = lab[1].store();
+    let hours = |count: u64| Duration::from_secs(3_600 * count);
+    for key in 0..5 {
+        map.insert(key, 0).ttl(hours(1)).await.unwrap();
+    }
+    store.expire("maps.m.1", None).await.unwrap();
+    store.expire("maps.m.2", hours(30)).await.unwrap();
+    store.expire("maps.m.3", hours(1)).await.unwrap();
+    map.compute(3, |_| Some(1)).ttl(hours(40)).await.unwrap();
+    store.expire("maps.m.4", hours(50)).await.unwrap();
+    map.compute(4, |_| Some(1))
+        .ttl_if_none(hours(1))
+        .await
+        .unwrap();
+    for (key, expected) in [Some(1), None, Some(30), Some(40), Some(50)]
+        .into_iter()
+        .enumerate()
+    {
+        let left = store.time_to_live(format!("maps.m.{key}")).await.unwrap();
+        assert_eq!(left.map(|left| left.as_secs().div_ceil(3_600)), expected);
+    }
+    // A released leader would go by the attribute.
+    let (tree, _) = store.published().unwrap();
+    let key = tree.node(&"maps.m.1".parse().unwrap()).unwrap();
+    assert_eq!(key.attribute("expires"), None);
+}

@@ -280,7 +280,7 @@ async fn what_only_one_process_could_do_is_refused() {
         (alone().size(8), "from 1 to 7"),
         (alone().secret("short"), "export DHLRS_SECRET="),
         (alone().peers(["a b"]), "is not a peer"),
-        (ClusterConfig::new(".."), "not a cluster name"),
+        (ClusterConfig::new(".."), "not a valid cluster name"),
     ] {
         let error = soon(Cluster::new(config)).await.unwrap_err();
         assert!(

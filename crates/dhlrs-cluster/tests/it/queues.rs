@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use dhlrs_cluster::ClusterErrorKind;
+use dhlrs_cluster::{ClusterErrorKind, QueueCounts};
 use futures_util::FutureExt;
 use tokio::time::timeout;
 
@@ -126,4 +126,44 @@ async fn a_pop_that_is_dropped_at_any_step_loses_no_item() {
         wait_ms(3_000).await;
         assert!(queue.is_empty().await.unwrap() && lab.labels(0, "queues.q.taken").is_empty());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_acknowledgement_outlasts_a_long_election() {
+    for role in [0, 1] {
+        let lab = Lab::of_three().await;
+        let roles @ [leader, _, third] = lab.by_role();
+        let queue = lab[roles[role]].dqueue::<u8>("q").await.unwrap();
+        queue.push(3).await.unwrap();
+        let job = queue.take().await.unwrap();
+        lab.stall(leader);
+        lab.stall(third);
+        let election = async {
+            wait_ms(6_000).await;
+            lab.line(roles[role], third).heal();
+        };
+        let (acknowledged, ()) = tokio::join!(job.ack(), election);
+        acknowledged.unwrap();
+        assert_eq!(queue.counts().await.unwrap(), QueueCounts::default());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_worker_of_the_guide_outlasts_an_outage() {
+    let lab = Lab::of_three().await;
+    let queue = lab[0].dqueue::<u8>("q").await.unwrap();
+    for item in [1, 2] {
+        queue.push(item).await.unwrap();
+    }
+    let job = queue.take().await.unwrap();
+    lab.stall(0);
+    // The worker ignores this error, and only an error of `take` ends it.
+    soon(job.ack()).await.unwrap_err();
+    let outage = async {
+        wait_ms(20_000).await;
+        lab.heal();
+    };
+    let (job, ()) = tokio::join!(soon(queue.take()), outage);
+    job.unwrap().ack().await.unwrap();
+    soon(queue.pop()).await.unwrap();
 }

@@ -63,7 +63,7 @@ async fn a_thousand_jobs_outlast_an_outage_and_a_rolling_restart() {
         workers.spawn(work(queue(&lab[at], options).await));
     }
     until("one job is dead", || {
-        lab.reports(r#"is dead: "no such customer""#) == 1
+        lab.reports(r#"is now a dead letter: "no such customer""#) == 1
     })
     .await;
 
@@ -161,7 +161,7 @@ async fn the_options_of_a_worker_count_when_it_hangs_or_dies() {
     );
     lab.stall(1);
     until("the leader lets it die", || {
-        lab.reports("is dead: \"its worker has died") == 1
+        lab.reports("is now a dead letter: \"its worker has died") == 1
     })
     .await;
 }

@@ -116,7 +116,7 @@ async fn a_method_that_hangs_is_named_and_a_deadline_ends_it() {
     );
     let refused = hung.add(1, 0).await.unwrap_err();
     assert!(
-        refused.is_transient() && refused.to_string().contains("still runs add"),
+        refused.is_transient() && refused.to_string().contains("is still running add"),
         "{refused}"
     );
     assert_eq!(
@@ -138,7 +138,7 @@ async fn a_method_that_hangs_is_named_and_a_deadline_ends_it() {
             .await
             .unwrap_err()
             .to_string()
-            .contains("was ended after 2s")
+            .contains("was cancelled after 2s")
     );
     assert_eq!(ended.add(5, 0).await.unwrap(), 5);
 }

@@ -81,7 +81,7 @@ proptest! {
 fn the_whole_input_must_be_used() {
     let err = decode::<u8>(&[1, 2, 3], 10).unwrap_err();
     assert_eq!((err.kind(), err.at()), (DecodeErrorKind::TrailingBytes, 1));
-    assert_eq!(err.to_string(), "2 bytes too many at byte 1");
+    assert_eq!(err.to_string(), "2 unexpected trailing bytes at byte 1");
     assert_eq!(decode_head::<u8>(&[1, 2, 3], 10).unwrap(), (1, 1));
 }
 

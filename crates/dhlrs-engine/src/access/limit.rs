@@ -1,25 +1,26 @@
-//! The requests that a limited key may make, and those that it may get.
+//! The requests that a limited key may send and receive.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, Path, StoreName};
+use dhlrs_store::{RESTORED_WITH_REACTIONS, RESTORED_WITHOUT_REACTIONS};
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{
     AnyRequest, BlobRequest, ControlRequest, ReadTree, Refusal, RefusalKind, RequestEffect,
     RequestTarget, views,
 };
 
-/// The bytes of a process's name that stay before the hash in [`Limit::source`].
+/// The maximum number of bytes of a process name that are kept before the hash in [`Limit::source`].
 const PROCESS_BYTES_MAX: usize = 200;
 const SOURCE_HASH_DIGITS: usize = 24;
 
-/// All lines of a key that may not do everything.
+/// The combined access file lines of a limited key.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Limit {
     pub(super) principal: Arc<Principal>,
-    /// The names that are reserved for the key. Any other name is only its claim.
+    /// The names that are reserved for the key. Any other name is an unverified claim.
     pub(super) names: BTreeSet<NodeName>,
 }
 
@@ -37,7 +38,7 @@ impl Limit {
         self.principal.scope(right, true).covers(store, &Path::ROOT)
     }
 
-    /// The error completes the sentence "The key may not".
+    /// Checks that the key may make a request. The error completes the sentence "The key may not".
     pub(crate) fn check(
         &self,
         request: &AnyRequest,
@@ -71,7 +72,51 @@ impl Limit {
         }
     }
 
-    /// Refuses a request that is about to be sent to the key. `None` is a request of a later build.
+    /// Checks the right to use the write reason that suppresses the reactions of rules. `rule_stores` are the rule
+    /// stores of this process.
+    ///
+    /// The error completes the sentence "The key may not".
+    pub(crate) fn check_reasons<'a>(
+        &self,
+        request: &mut AnyRequest,
+        store: &StoreName,
+        ends_here: bool,
+        rule_stores: impl Iterator<Item = &'a StoreName>,
+    ) -> Result<(), &'static str> {
+        let intents = match request {
+            AnyRequest::Write { intent, .. } => std::slice::from_mut(&mut **intent),
+            AnyRequest::Writes(intents) => intents,
+            _ => return Ok(()),
+        };
+        let mut skipping = intents
+            .iter_mut()
+            .filter(|intent| intent.reason.as_deref() == Some(RESTORED_WITHOUT_REACTIONS))
+            .peekable();
+        let scope = self.principal.scope(Right::Write, ends_here);
+        if skipping.peek().is_none() || scope.has_all_stores() {
+            return Ok(());
+        }
+        let mut rule_stores = rule_stores.peekable();
+        let may_meet_rules = !ends_here || rule_stores.peek().is_some();
+        let is_writable = |store: &StoreName| scope.covers(store, &Path::ROOT);
+        if ends_here && is_writable(store) && rule_stores.all(is_writable) {
+            return Ok(());
+        }
+        for intent in skipping {
+            // Do not refuse a write that has a cause. Such a write comes from a forward, and a refusal would stop the
+            // forward permanently.
+            if may_meet_rules && intent.cause.is_empty() {
+                return Err(
+                    "keep rules from reacting: that needs the right to write the whole store and all rule stores. \
+                     `restore --react` lets them react",
+                );
+            }
+            intent.reason = Some(RESTORED_WITH_REACTIONS.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Checks whether a request may be sent to the key. `request` is `None` for a request type of a newer build.
     pub(crate) fn check_delivery(
         &self,
         peer: &Peer,
@@ -80,7 +125,7 @@ impl Limit {
     ) -> Result<(), Refusal> {
         let has_store = store.is_some_and(|store| self.has_store(Right::Read, store));
         let is_for_any_copy = match request {
-            // Downloads ask all nodes.
+            // A download asks every node whether it has the blob, so a missing right is reported as a missing blob.
             Some(AnyRequest::Blob(blob))
                 if matches!(**blob, BlobRequest::Find(_)) && !has_store =>
             {
@@ -103,13 +148,13 @@ impl Limit {
         Err(Refusal::new(
             RefusalKind::NoRoute,
             format!(
-                "no route to {name}: a limited key gets requests only under the name in its line, as in {key}={name}"
+                "no route to {name}: a limited key receives requests only under the name in its line of the access file, as in {key}={name}"
             ),
         ))
     }
 
-    /// The source under which stores see a request of the key. Sessions and cursors belong to their source, so a claimed one
-    /// gets a suffix that no other key can cause.
+    /// Returns the source name under which stores see this key's requests. Sessions and cursors belong to their source,
+    /// so an unverified name gets a suffix that no other key can produce.
     pub(crate) fn source(&self, peer: &Peer, claimed: &NodeName) -> Option<NodeName> {
         if *claimed == peer.name && self.has_name(claimed) {
             return Some(claimed.clone());

@@ -1,5 +1,5 @@
-//! Removes the other places from the answers to a limited key. Its neighbour does this, so the answering process can be of
-//! any release.
+//! Filters out-of-scope paths from the answers to a limited key. The key's direct neighbour does the filtering, so the
+//! answering process can run any release.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use dhlrs_wire::{
 
 use super::Limit;
 
-/// The part of the answers to one request that its key may see.
+/// The filter that determines which parts of a request's answers the requesting key may see.
 #[derive(Debug)]
 pub(crate) struct Sight {
     pub(crate) limit: Arc<Limit>,
@@ -27,7 +27,7 @@ impl Sight {
     pub(crate) fn answer(&self, peer: &Peer, answer: &mut AnyAnswer) {
         match (answer, &self.store) {
             (Ok(reply), _) => self.reply(peer, reply),
-            // The message lists the other stores.
+            // The refusal's message would reveal the names of the other stores.
             (Err(refusal), Some(store)) if refusal.kind() == RefusalKind::NoStore => {
                 *refusal = Refusal::new(
                     RefusalKind::NoStore,
@@ -47,7 +47,7 @@ impl Sight {
     }
 
     fn reply(&self, peer: &Peer, reply: &mut AnyReply) {
-        // A mirror needs only the addresses at its own node to find a cycle.
+        // To detect a cycle, a mirror needs only the mirror addresses on its own node.
         let keep_mirrors = |mirrors: &mut Vec<String>| {
             mirrors
                 .retain(|mirror| self.sees_all() || mirror.starts_with(&format!("{}/", peer.name)))
@@ -61,6 +61,9 @@ impl Sight {
             AnyReply::Names(names) => {
                 names.retain(|name| self.sees_nodes() || name.key == peer.key)
             }
+            AnyReply::Roster(rows) => rows.retain(|row| {
+                self.sees_store(row.store.as_str()) && (self.sees_nodes() || row.key == peer.key)
+            }),
             AnyReply::Feeds(feeds) => feeds
                 .peers
                 .retain(|other| self.sees_nodes() || other.key == peer.key),
@@ -68,10 +71,10 @@ impl Sight {
             AnyReply::NoChangesYet { mirrors, why, .. } => {
                 keep_mirrors(mirrors);
                 if !self.sees_all() {
-                    "the original is not ready: its node's status has the reason".clone_into(why);
+                    "the source is not ready: its node's status has the reason".clone_into(why);
                 }
             }
-            // These have only the places of their request.
+            // These replies contain only the paths that were requested.
             AnyReply::Admin(_)
             | AnyReply::Attributions(_)
             | AnyReply::Blob(_)
@@ -138,7 +141,8 @@ impl Sight {
         }
     }
 
-    /// A watch also gets the changes of the bags around its place, and both ends of a move. Returns whether anything is left.
+    /// Filters one change, and returns whether anything is left. A watch also receives changes to the ancestors of its
+    /// path, and both paths of a move.
     fn change(&self, store: &StoreName, change: &mut WatchedChange) -> bool {
         let is_within = |path: &Path<'_>| self.scope().covers(store, path);
         let is_known = |path: &Path<'_>| {
@@ -173,7 +177,7 @@ impl Sight {
         self.limit.principal.scope(Right::Read, self.ends_here)
     }
 
-    /// As for a token, a line without places shows the whole status.
+    /// As with a token, an access file line without scopes permits reading the whole status.
     fn sees_all(&self) -> bool {
         self.scope().has_all_stores()
     }

@@ -1,8 +1,9 @@
 //! A blob that is being fetched from other processes.
 //!
-//! All reachable processes are asked whether they have the blob, the nearest first. The first one that has it is asked for
-//! the outline, and then for one piece after the other, as far as local requests need them. A source that fails, or sends
-//! data that does not match the blob's hash, is dropped, and the next source continues from there.
+//! All reachable processes are asked whether they have the blob, the nearest first. The first process that has the blob
+//! is asked for the outline, and then for one piece after the other, as far as local requests need them. A source that
+//! fails, or sends data that does not match the blob's hash, is dropped, and the next source continues at the same
+//! position.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,7 +15,7 @@ use crate::requests::origin::QueryKind;
 
 /// Maximum number of processes that are asked at the same time whether they have the blob.
 const FINDS_MAX: usize = 16;
-/// Maximum number of pieces that are requested ahead of those on disk. At 256 KiB a piece, 1 MiB.
+/// Maximum number of pieces that are requested ahead of the pieces on disk. At 256 KiB a piece, 1 MiB.
 const PIECES_AHEAD_MAX: u32 = 4;
 
 /// The part of the blob that a request waits for.
@@ -24,7 +25,7 @@ pub(crate) enum Wanted {
     Piece(u32),
 }
 
-/// An instruction of a download to the engine.
+/// An instruction from a download to the engine.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Step {
     /// Send a query to a process.
@@ -33,7 +34,7 @@ pub(crate) enum Step {
     Begin(Outline),
     /// Write a piece to the disk: its index and its bytes.
     Keep(u32, Vec<u8>),
-    /// Answer a request with a piece that is on disk: the request's number and the piece's index.
+    /// Answer a request with a piece that is on disk. The fields are the request id and the piece's index.
     Read(u64, u32),
     /// Answer a request.
     Answer(u64, Result<BlobReply, Refusal>),
@@ -50,7 +51,7 @@ pub(crate) struct Download {
     left: VecDeque<NodeName>,
     /// Processes that were asked whether they have the blob, and have not answered.
     finding: BTreeSet<NodeName>,
-    /// Processes that have the blob. The first one is asked for the outline and the pieces.
+    /// Processes that have the blob. The first process is asked for the outline and the pieces.
     sources: VecDeque<NodeName>,
     is_outline_asked: bool,
     /// Whether the first source has sent a valid piece. Until then it is asked for one piece at a time, so that a source of
@@ -63,11 +64,11 @@ pub(crate) struct Download {
     next: u32,
     /// Indexes of the pieces that were requested from the first source and have not arrived.
     asked: BTreeSet<u32>,
-    /// Pieces that arrived before an earlier one, by index.
+    /// Pieces that arrived out of order, keyed by index.
     early: BTreeMap<u32, Vec<u8>>,
     /// Requests that wait for the outline.
     wants_outline: Vec<u64>,
-    /// Requests that wait for a piece, by its index.
+    /// Requests that wait for a piece, keyed by piece index.
     wants_pieces: BTreeMap<u32, Vec<u64>>,
     /// The refusal that requests get if no source is left. `None`: no process has the blob.
     trouble: Option<Refusal>,
@@ -123,7 +124,7 @@ impl Download {
         });
     }
 
-    /// Takes another process's answer to a query, or the refusal or timeout in its place.
+    /// Handles the result of a query to another process: an answer, a refusal or a timeout.
     pub(crate) fn answered(
         &mut self,
         from: &NodeName,
@@ -183,7 +184,7 @@ impl Download {
         !self.sources.is_empty()
     }
 
-    /// Repeats a query by a new route, because the answer will not arrive by the old one.
+    /// Retries a query over a new route, because the answer will not arrive over the old route.
     pub(crate) fn retry(&mut self, from: &NodeName, kind: QueryKind, steps: &mut Vec<Step>) {
         match kind {
             QueryKind::Find => steps.push(Step::Query(from.clone(), kind)),
@@ -197,7 +198,7 @@ impl Download {
         self.go_on(steps);
     }
 
-    /// The disk is prepared and already has `held` pieces, or has refused the blob.
+    /// Handles the result of preparing the disk. `held` is the number of pieces already on disk, or the disk's refusal.
     pub(crate) fn begun(&mut self, held: Result<u32, Refusal>, steps: &mut Vec<Step>) {
         let held = match held {
             Ok(held) => held,
@@ -216,7 +217,7 @@ impl Download {
         self.go_on(steps);
     }
 
-    /// The disk has `held` pieces after it was given the piece `index`, or has failed.
+    /// Handles the result of writing piece `index`. `held` is the number of pieces now on disk, or the disk's error.
     pub(crate) fn kept(&mut self, index: u32, held: Result<u32, Refusal>, steps: &mut Vec<Step>) {
         let held = match held {
             Ok(held) => held,
@@ -224,7 +225,7 @@ impl Download {
         };
         self.kept = Some(held);
         if held <= index {
-            // The disk has started the blob again meanwhile, and has fewer pieces than it was given.
+            // The blob's file was restarted meanwhile, so the disk has fewer pieces than were written.
             self.next = held;
             self.asked.clear();
             self.early.clear();
@@ -332,7 +333,8 @@ impl Download {
         self.note(why);
     }
 
-    /// Keeps a refusal for the case that no source is left. A temporary refusal takes precedence over a final one.
+    /// Stores the refusal to return if no source is left. A temporary refusal takes precedence over a permanent
+    /// refusal.
     fn note(&mut self, trouble: Refusal) {
         let may_come = |refusal: &Refusal| may_pass(refusal.kind());
         if may_come(&trouble) || !self.trouble.as_ref().is_some_and(may_come) {

@@ -1,4 +1,4 @@
-//! Deleting the blobs that nothing in a store names. The store lists the named ones, and the driver deletes the others.
+//! Deletion of a store's unreferenced blobs. The store lists the referenced blobs, and the driver deletes the rest.
 
 use dhlrs_path::StoreName;
 use dhlrs_store::Store;
@@ -9,7 +9,7 @@ use crate::port::Output;
 use crate::requests::Router;
 
 impl Blobs {
-    /// Takes a request to prune the blobs of a store. `id` is the request's number.
+    /// Handles a request to prune the blobs of a store. `id` is the request's number.
     pub(crate) fn prune(
         &mut self,
         router: &mut Router<'_>,
@@ -18,7 +18,7 @@ impl Blobs {
         dry_run: bool,
     ) {
         if self.pruning.is_some() {
-            let message = "blobs are being pruned already: wait until that has ended";
+            let message = "blobs are being pruned already: wait until pruning has finished";
             return router.complete(id, Err(Refusal::new(RefusalKind::Overloaded, message)));
         }
         match router.stores.get_mut(&store).map(Store::named_blobs) {

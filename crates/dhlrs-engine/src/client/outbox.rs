@@ -1,9 +1,9 @@
 //! Writes to stores of other processes: one request session per target store.
 //!
-//! A write stays in the outbox until its store has answered, even if its caller no longer waits. It gets its counter when it
-//! is first sent. If it fails on the way (no route, a lost link, a store that is still opening), it is sent again with the
-//! same counter. So each write is applied at most once, and writes are applied in order. Writes that wait together leave in
-//! one request.
+//! A write stays in the outbox until its store has answered, even if its caller no longer waits. The write gets its
+//! counter when it is first sent. If it fails in transit (no route, a lost link, a store that is still opening), it is
+//! sent again with the same counter. So each write is applied at most once, and writes are applied in order. Writes
+//! that wait together are sent in one request.
 
 mod entry;
 mod sending;
@@ -26,12 +26,12 @@ use crate::requests::origin::{Attempt, AttemptKind, Origin};
 pub const OUTBOX_WRITES_MAX: usize = 1_024;
 /// Maximum number of stores that have unanswered writes at the same time.
 pub const OUTBOX_STORES_MAX: usize = 1_024;
-/// Delay in ms before the first retry of a failed write. Each further retry doubles it, up to [`RETRY_MS_MAX`].
+/// Delay in ms before the first retry of a failed write. Each further retry doubles the delay, up to [`RETRY_MS_MAX`].
 pub const RETRY_MS_MIN: u64 = 20;
 /// Maximum delay in ms before a retry.
 pub const RETRY_MS_MAX: u64 = 2_000;
-/// Time in ms, counted from the call, for which a write without a waiting caller is retried. Then the outbox gives up its
-/// session.
+/// A write whose caller no longer waits is retried until this many ms after the call. Then the outbox abandons the
+/// write's session.
 pub const ORPHAN_MS_MAX: u64 = 600_000;
 /// Replaces [`ORPHAN_MS_MAX`] if the first hop is a radio, which is often out of range.
 const SLOW_ORPHAN_MS_MAX: u64 = 3_600_000;
@@ -43,7 +43,7 @@ const ATTEMPT_TIMEOUT_MS: u64 = 5_000;
 pub(crate) struct OwnWrite {
     pub(crate) intent: Intent,
     pub(crate) extras: Vec<Extra>,
-    /// The caller for whom this process writes. A remote store does not learn of it.
+    /// The caller for whom this process writes. A remote store does not receive the principal.
     pub(crate) principal: Option<Arc<Principal>>,
 }
 
@@ -54,7 +54,7 @@ impl From<OwnWrite> for AnyRequest {
     }
 }
 
-/// An instruction of the outbox to the engine.
+/// An instruction from the outbox to the engine.
 #[derive(Debug)]
 pub(crate) enum Effect {
     Send {
@@ -85,33 +85,34 @@ struct Session {
     /// Monotonic time in ms of the next retry. `None`: no retry is pending.
     retry_at_ms: Option<u64>,
     retry_delay: RetryDelay,
-    /// The message of the last refusal that left the session's writes undone, from the store or a process on the way.
-    /// `None`: there was none since the store's last answer.
+    /// The message of the last refusal that left the session's writes unapplied. It may come from the store or a relay.
+    /// `None`: no such refusal since the store's last answer.
     last_refusal: Option<String>,
-    /// Time in ms, counted from the call, after which a write without a caller is given up.
+    /// Time in ms, counted from the call, after which a write without a caller is abandoned.
     orphan_ms_max: u64,
-    /// Whether several writes may leave in one request. `false` after a process has refused such a request as such.
+    /// Whether several writes may share one request. `false` once a batched request has failed as a whole.
     sends_bulk: bool,
 }
 
 /// Why a write has to be sent again.
 #[derive(Debug)]
 enum Setback {
-    /// It has failed, and only its counter is sent.
+    /// The write has failed, and is resent without content to consume its counter.
     Withdrawn,
     Refused(Refusal),
 }
 
 #[derive(Debug, PartialEq, Eq)]
 enum State {
-    /// Not open, and no request to open it is in flight.
+    /// The session is not open, and no request to open it is in flight.
     Closed,
     Opening,
     Open([u8; 16]),
 }
 
 impl Outbox {
-    /// Accepts a write, which leaves with [`send_gathered`](Self::send_gathered). It gets exactly one [`Effect::Answer`], unless its caller [abandons](Self::abandon) it.
+    /// Accepts a write, which is sent by [`send_gathered`](Self::send_gathered). The write gets exactly one
+    /// [`Effect::Answer`], unless its caller [abandons](Self::abandon) it.
     pub(crate) fn write(
         &mut self,
         now: Time,
@@ -123,8 +124,9 @@ impl Outbox {
     ) {
         let full = !self.sessions.contains_key(target) && self.sessions.len() >= OUTBOX_STORES_MAX;
         if full && !self.forget_an_idle_session() {
-            let message =
-                format!("writing to {OUTBOX_STORES_MAX} stores already: wait for answers");
+            let message = format!(
+                "cannot write to more than {OUTBOX_STORES_MAX} stores at once: wait for answers"
+            );
             let result = Err(Refusal::new(RefusalKind::Overloaded, message));
             effects.push(Effect::Answer { caller, result });
             return;
@@ -135,8 +137,9 @@ impl Outbox {
             .entry(target.clone())
             .or_insert_with(|| Session::new(generations));
         if session.entries.len() >= OUTBOX_WRITES_MAX {
-            let message =
-                format!("{OUTBOX_WRITES_MAX} writes to {target} wait for answers: wait for some");
+            let message = format!(
+                "{OUTBOX_WRITES_MAX} writes to {target} are already in flight: wait for some to finish"
+            );
             let result = Err(Refusal::new(RefusalKind::Overloaded, message));
             effects.push(Effect::Answer { caller, result });
             return;
@@ -159,8 +162,8 @@ impl Outbox {
             return;
         }
         for (target, session) in &mut self.sessions {
-            // A session keeps its writes in order, so a new write waits until the pending retry. Without one, the earlier
-            // writes of an open session are all in flight.
+            // A session keeps its writes in order, so a new write waits until the pending retry. If no retry is
+            // pending, the earlier writes of an open session are all in flight.
             let unsent = session
                 .entries
                 .iter()
@@ -173,7 +176,7 @@ impl Outbox {
         }
     }
 
-    /// The caller no longer waits for the answer. The write stays in the outbox.
+    /// Records that the caller no longer waits for the answer. The write stays in the outbox.
     pub(crate) fn abandon(&mut self, call: CallId) {
         for entry in self
             .sessions
@@ -186,14 +189,15 @@ impl Outbox {
         }
     }
 
-    /// Notes that an attempt leaves over a slow link. Its session then keeps writes without a caller for longer.
+    /// Records that an attempt is sent over a slow link. The session then retries writes without a waiting caller for
+    /// longer.
     pub(crate) fn set_slow(&mut self, attempt: &Attempt) {
         if let Some(session) = self.sessions.get_mut(&attempt.target) {
             session.orphan_ms_max = SLOW_ORPHAN_MS_MAX;
         }
     }
 
-    /// Takes the answer to an attempt, from the target store or from a process on the way.
+    /// Handles the answer to an attempt, from the target store or from a relay.
     pub(crate) fn answered(
         &mut self,
         now: Time,
@@ -236,7 +240,8 @@ impl Outbox {
                         effects,
                     );
                 }
-                // A process of an earlier release cannot decode the request, a link cannot carry it, or one write is denied.
+                // The batch failed as a whole: a process of an earlier release cannot decode the request, a link cannot
+                // carry it, or one write is denied.
                 result => {
                     let may_be_applied =
                         result.err().is_none_or(|refusal| refusal.outcome_unknown());
@@ -250,7 +255,7 @@ impl Outbox {
         self.forget_if_over(&attempt.target);
     }
 
-    /// Takes the outcome of each write of an attempt.
+    /// Handles the outcome of each write of an attempt.
     fn written(
         &mut self,
         now: Time,
@@ -263,8 +268,8 @@ impl Outbox {
         else {
             return;
         };
-        // All refusals count before any write is sent again, because a new session keeps only the writes that are known to
-        // be undone.
+        // Process all refusals before any write is sent again, because a new session keeps only the writes that are
+        // known to be unapplied.
         let mut refusals = Vec::new();
         for (counter, result) in (first..).zip(results) {
             refusals.extend(session.note_outcome(counter, result, effects));
@@ -283,7 +288,7 @@ impl Outbox {
         self.forget_if_over(&attempt.target);
     }
 
-    /// `None`: the attempt belongs to an earlier session.
+    /// Returns an attempt's session, or `None` if the attempt belongs to an earlier session.
     fn session_of<'a>(
         sessions: &'a mut BTreeMap<StoreAddress, Session>,
         attempt: &Attempt,
@@ -335,7 +340,7 @@ impl Outbox {
         }
     }
 
-    /// Monotonic time in ms at which [`tick`](Self::tick) is due. `None`: no tick is due.
+    /// Returns the monotonic time in ms at which [`tick`](Self::tick) is due. `None`: no tick is due.
     pub(crate) fn next_wake_ms(&self) -> Option<u64> {
         if self.has_gathered {
             return Some(0);
@@ -355,7 +360,7 @@ impl Outbox {
             .min()
     }
 
-    /// Closes the sessions without unanswered writes, so that their stores can forget them.
+    /// Closes the sessions without unanswered writes, so that the target stores can free those sessions.
     pub(crate) fn close_idle(&mut self, effects: &mut Vec<Effect>) {
         for (target, session) in &mut self.sessions {
             let State::Open(id) = session.state else {

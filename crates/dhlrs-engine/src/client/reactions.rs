@@ -70,8 +70,8 @@ pub(crate) fn react(
     }
 }
 
-/// Adds the conditions to a rule's write: all that it has read is as at `revision`, and its leader still leads. This
-/// member may lack newer writes, so only the leader can validate that.
+/// Adds preconditions to a rule's write: everything that the rule read must be unchanged since `revision`, and
+/// leadership must not have changed. This member may lack newer writes, so only the leader can check the preconditions.
 fn add_guards(
     stores: &Stores,
     rules: &StoreName,
@@ -84,7 +84,7 @@ fn add_guards(
         .iter()
         .map(|place| place.literal_prefix().without_query().into_owned());
     let mut places: BTreeSet<Path<'static>> = places.collect();
-    // Fewer and wider places fail more often, and never wrongly.
+    // Fewer and broader paths make the precondition fail more often, but never miss a conflict.
     for depth in (0..places.iter().map(Path::depth).max().unwrap_or(0)).rev() {
         if places.len() >= EXTRAS_MAX {
             places = places
@@ -99,7 +99,7 @@ fn add_guards(
     };
     let OwnWrite { intent, extras, .. } = write;
     extras.extend(stores.get(rules).and_then(Store::rules_fence));
-    // The caller has checked that the published tree is that of the revision.
+    // The caller has checked that the published tree matches the revision.
     let tree = stores.get(strong).map(Store::published);
     for path in places {
         match tree.and_then(|tree| tree.stored_node(&path)) {

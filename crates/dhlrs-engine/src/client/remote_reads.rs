@@ -1,4 +1,5 @@
-//! The resolver that reads a node of another process. It reads page by page, and makes a value or a branch of them.
+//! The resolver that reads a node of another process. It reads page by page, and assembles the pages into a value or a
+//! branch.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +20,8 @@ pub const REMOTE_RESOLVER: &str = "remote";
 
 /// Maximum number of nodes in a resolved branch.
 const RESOLVED_NODES_MAX: usize = 100_000;
-/// Maximum size in bytes of a resolved branch while it is read. The resolver's own limit decides whether it may enter the
-/// tree.
+/// Maximum size in bytes of a resolved branch while it is read. The resolver's own limit decides whether the branch may
+/// enter the tree.
 const RESOLVED_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Debug, Default)]
@@ -80,9 +81,9 @@ impl RemoteReads {
         router.request(origin, &target, request, timeout_ms);
     }
 
-    /// Cancels a remote read. Returns `false` if the flight belongs to another resolver.
+    /// Cancels a remote read. Returns `false` if the call belongs to another resolver.
     pub(crate) fn cancel(&mut self, store: &StoreName, flight: FlightId) -> bool {
-        // The request goes on, and its answer is ignored. A read of a few pages ends by itself.
+        // The request continues, and its answer is ignored. A read of a few pages ends by itself.
         self.reads.remove(&(store.clone(), flight)).is_some()
     }
 
@@ -170,7 +171,7 @@ fn content(reading: Reading) -> Result<Content, ResolveError> {
             attributes,
             ..
         } = row;
-        // Resolvers of the other process stay there. The rows already contain their values.
+        // Do not copy the other process's resolvers. The rows already contain the resolved values.
         let depth = depth.saturating_sub(1);
         branch.push(Row {
             depth,

@@ -20,9 +20,10 @@ const RESUME_TIMEOUT_MS: u64 = 5_000;
 #[derive(Debug, Default)]
 pub(crate) struct Watches {
     streams: BTreeMap<CallId, Stream>,
-    /// The streams that may wait to resume. A turn of the driver looks only at these, so a quiet watch costs it nothing.
+    /// The streams that may be waiting to resume. Each turn of the driver checks only these streams, so an idle watch
+    /// costs nothing.
     paused: BTreeSet<CallId>,
-    /// The streams that end if their store is away, by store.
+    /// The streams that end if their store is unreachable, keyed by store.
     ending: BTreeMap<StoreAddress, BTreeSet<CallId>>,
 }
 
@@ -128,8 +129,8 @@ impl Watches {
                 router.out.push(Output::Answer { call, result });
             }
             Err(refusal) if can_resume(refusal.kind()) => stream.pause(router.now),
-            // The store no longer keeps the last delivered revision, but may still keep all later ones: resume without the
-            // check.
+            // The store no longer keeps the last delivered revision, but may still keep all later revisions: resume
+            // without the check.
             Err(refusal)
                 if stream.is_checking
                     && matches!(refusal.kind(), RefusalKind::Compacted { oldest }

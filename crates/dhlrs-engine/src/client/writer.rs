@@ -1,4 +1,4 @@
-//! The writes of this process: directly to a local store, or through the outbox to a remote or a strong one.
+//! The writes of this process: directly to a local store, or through the outbox to a remote or a strong store.
 
 use dhlrs_bag::{MsgId, SubscriberId};
 use dhlrs_clock::{HybridClock, Time};
@@ -32,7 +32,7 @@ impl Writer {
         }
     }
 
-    /// Gives a write its stamp.
+    /// Gives a write its timestamp.
     pub(crate) fn stamped(
         &mut self,
         now: Time,
@@ -146,7 +146,7 @@ impl Writer {
     }
 }
 
-/// Refuses a write that is over a limit. Its receiver would reject the whole message as invalid.
+/// Refuses a write that is over a limit. Otherwise the receiver would reject the whole message as invalid.
 fn check_sendable(OwnWrite { intent, extras, .. }: &OwnWrite) -> Result<(), Refusal> {
     Extra::check_count(extras)?;
     intent.check_size()?;

@@ -1,7 +1,8 @@
-//! Messages between the members of a cluster. They travel as gossip, in parts, and only between processes with one key.
+//! Messages between the members of a cluster. They travel as gossip, in parts, and only between processes with the same
+//! key.
 //!
-//! The first byte of a part says where it stands in its message. A link keeps its parts in order, and each message begins
-//! with a first part. So a receiver that has missed one drops the rest.
+//! The first byte of a part gives its position in its message. A link keeps its parts in order, and each message begins
+//! with a first part. So a receiver that has missed a first part drops the rest of that message.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -9,22 +10,27 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreName};
-use dhlrs_wire::{Envelope, Message};
+use dhlrs_wire::{Envelope, Message, Problem, ProblemKind};
 
 use crate::cluster::Cluster;
+use crate::cluster::clock::MemberClock;
 use crate::peers::Peers;
 use crate::port::Output;
 use crate::port::member::{MemberMessage, MemberOutput};
 
-/// The most bytes that wait for one link, and the most bytes of one message.
+/// The limit in bytes on one link's queue, and on one message.
 const QUEUE_BYTES_MAX: usize = 16 << 20;
-/// A minor message enters the queue only while that holds fewer bytes.
+/// A low-priority message is queued only while the queue holds fewer than this many bytes.
 const MINOR_QUEUE_BYTES_MAX: usize = 1 << 20;
 const PART_BYTES_MAX: usize = 512 << 10;
 /// Set in the first byte of a message's first part.
 const FIRST: u8 = 1;
 /// Set in the first byte of a message's last part.
 const LAST: u8 = 2;
+/// The first byte of a part that belongs to no message. The sender's wall clock follows: 8 bytes of ms, big-endian.
+const CLOCK: u8 = 4;
+/// The first protocol level that understands [`CLOCK`]. The clock of an older member is known only from its greeting.
+const CLOCK_LEVEL: u16 = 6;
 
 #[derive(Debug, Default)]
 pub(super) struct MemberLinks {
@@ -39,12 +45,13 @@ struct MemberLink {
     /// The parts that wait for room in the link's session, each with its size in bytes.
     queue: VecDeque<(Envelope, usize)>,
     queue_bytes: usize,
-    /// The message that is arriving. `None`: the next part must be a first one.
+    /// The message that is arriving. `None`: the next part must start a new message.
     arriving: Option<Vec<u8>>,
+    clock: MemberClock,
 }
 
 impl MemberLink {
-    /// Returns whether the message had room.
+    /// Queues a message. Returns whether the queue had room for it.
     fn enqueue(&mut self, store: [u8; 32], message: &MemberMessage) -> bool {
         let length = message.bytes.len();
         if self.queue_bytes + length > QUEUE_BYTES_MAX
@@ -73,9 +80,42 @@ impl MemberLink {
         }
     }
 
-    /// Takes a part. Returns the message that it completes.
-    fn join(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
+    /// Reports a new skew, and sends the clock of this process. Members exchange messages at least every 5 s, so this
+    /// needs no timer.
+    fn compare_clocks(
+        &mut self,
+        now: Time,
+        store: [u8; 32],
+        peers: &mut Peers,
+        out: &mut Vec<Output>,
+    ) {
+        if !self.clock.begin_comparison(now) {
+            return;
+        }
+        out.extend(
+            self.clock
+                .new_skew(now, &self.peer.name)
+                .map(Output::Warning),
+        );
+        if peers.links().level(&self.peer) >= Some(CLOCK_LEVEL) {
+            let bytes = [&[CLOCK][..], &now.wall_ms.to_be_bytes()].concat();
+            peers.try_send(
+                now,
+                &self.peer,
+                &Message::Gossip { store, bytes }.into(),
+                out,
+            );
+        }
+    }
+
+    /// Adds a received part. Returns the message if this part completes it.
+    fn join(&mut self, now: Time, bytes: &[u8]) -> Option<Vec<u8>> {
         let (place, part) = bytes.split_first()?;
+        if *place == CLOCK {
+            self.clock
+                .note_reading(now, u64::from_be_bytes(*part.first_chunk()?));
+            return None;
+        }
         let begun = self.arriving.take();
         let mut message = if place & FIRST == 0 {
             begun?
@@ -95,18 +135,19 @@ impl MemberLink {
 }
 
 impl Cluster {
-    /// The number of the member link to a neighbour, which is opened if there is none. `None`: this process is no member, or
-    /// the neighbour has another key or is not connected.
+    /// Returns the id of the member link to a neighbour, opening the link if necessary. `None`: this process is not a
+    /// member, or the neighbour has another key or is not connected.
     pub(crate) fn open_link(
         &mut self,
+        now: Time,
         peers: &Peers,
         peer: &Arc<Peer>,
         out: &mut Vec<Output>,
     ) -> Option<u64> {
-        if self.names.is_none() || peer.key != peers.key() || peers.neighbour(&peer.name).is_none()
-        {
+        if self.names.is_none() || peer.key != peers.key() {
             return None;
         }
+        let clock_ahead_ms = peers.neighbour(&peer.name)?.clock_ahead_ms;
         let links = &mut self.links;
         if let Some(link) = links.numbers.get(&peer.name) {
             return Some(*link);
@@ -119,6 +160,7 @@ impl Cluster {
             queue: VecDeque::new(),
             queue_bytes: 0,
             arriving: None,
+            clock: MemberClock::new(now, clock_ahead_ms),
         };
         links.by_number.insert(link, opened);
         let name = || peer.name.clone();
@@ -135,9 +177,10 @@ impl Cluster {
         }
     }
 
-    /// Takes gossip if it is a part of a message between members. Returns whether it is one.
+    /// Handles gossip that is part of a message between members. Returns `false` for any other gossip.
     pub(crate) fn receive(
         &mut self,
+        now: Time,
         peers: &Peers,
         peer: &Arc<Peer>,
         id: &[u8; 32],
@@ -148,9 +191,9 @@ impl Cluster {
             return false;
         };
         // A member's message may overtake the announcement that would open the link.
-        if let Some(link) = self.open_link(peers, peer, out)
+        if let Some(link) = self.open_link(now, peers, peer, out)
             && let Some(member) = self.links.by_number.get_mut(&link)
-            && let Some(message) = member.join(part)
+            && let Some(message) = member.join(now, part)
         {
             let bytes = message.into();
             let output = MemberOutput::Received { link, bytes };
@@ -171,6 +214,7 @@ impl Cluster {
             && let Some(link) = self.links.by_number.get_mut(&message.link)
             && link.enqueue(*id, message)
         {
+            link.compare_clocks(now, *id, peers, out);
             link.flush(now, peers, out);
         } else if let Some(call) = message.call {
             let output = MemberOutput::Unsent { call };
@@ -191,6 +235,14 @@ impl Cluster {
         {
             link.flush(now, peers, out);
         }
+    }
+
+    /// Returns a problem for each connected member whose clock differs from ours.
+    pub(crate) fn clock_problems(&self, now: Time) -> impl Iterator<Item = Problem> {
+        let links = self.links.by_number.values();
+        links
+            .filter_map(move |link| link.clock.skew(now, &link.peer.name))
+            .map(|skew| Problem::new(ProblemKind::ClockSkew, skew))
     }
 
     fn notify_groups(&self, output: impl Fn() -> MemberOutput, out: &mut Vec<Output>) {

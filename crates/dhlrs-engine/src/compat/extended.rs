@@ -18,7 +18,7 @@ use crate::port::{CallId, Write};
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ExtendedInput {
-    /// An input that [`Engine::handle`](crate::Engine::handle) takes too.
+    /// An input that [`Engine::handle`](crate::Engine::handle) also accepts.
     Plain(Input),
     /// Like [`Local::Request`](crate::Local::Request), for an extended request.
     Request {
@@ -33,7 +33,8 @@ pub enum ExtendedInput {
         /// How long the caller waits, in ms.
         timeout_ms: u64,
     },
-    /// Like [`Local::WriteFor`](crate::Local::WriteFor), with extras. It keeps its place among the plain writes.
+    /// Like [`Local::WriteFor`](crate::Local::WriteFor), with extras. Extended and plain writes are applied in call
+    /// order.
     Write {
         /// The call.
         call: CallId,
@@ -41,18 +42,18 @@ pub enum ExtendedInput {
         target: StoreAddress,
         /// The edits and their options.
         write: Write,
-        /// Further conditions and options. Without any, the write travels as a plain one.
+        /// Additional preconditions and options. If the list is empty, the write is sent as a plain write.
         extras: Vec<Extra>,
         /// The subscribers that led to this write, oldest first, at most [`CAUSE_MAX`](dhlrs_wire::CAUSE_MAX).
         cause: Vec<SubscriberId>,
-        /// How long the caller waits, in ms. The write may still be applied after that.
+        /// How long the caller waits, in ms. The write may still be applied after the timeout.
         timeout_ms: u64,
     },
     /// The result of an [`ExtendedOutput::PruneBlobs`].
     PrunedBlobs {
-        /// The number of the job.
+        /// The id of the job.
         job: u64,
-        /// The blobs that nothing names.
+        /// The unreferenced blobs.
         result: Result<PrunedBlobs, Refusal>,
     },
     /// The result of an [`ExtendedOutput::Work`].
@@ -62,7 +63,7 @@ pub enum ExtendedInput {
         /// The result.
         worked: Worked,
     },
-    /// A message of the Raft group of a strong store.
+    /// A message from the Raft group of a strong store.
     #[doc(hidden)]
     Member {
         /// The store.
@@ -76,35 +77,35 @@ pub enum ExtendedInput {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ExtendedOutput {
-    /// An output that [`Engine::handle`](crate::Engine::handle) gives too.
+    /// An output that [`Engine::handle`](crate::Engine::handle) also produces.
     Plain(Output),
-    /// The answer to an [`ExtendedInput::Request`], if [`Output::Answer`] cannot hold it.
+    /// The answer to an [`ExtendedInput::Request`], if [`Output::Answer`] cannot represent that answer.
     Reply {
         /// The call.
         call: CallId,
         /// The reply.
         reply: ExtendedReply,
     },
-    /// Delete the whole blobs of a store, except for the named ones. Do it after all earlier [`Output::Blob`] jobs and before
-    /// all later ones, and answer with [`ExtendedInput::PrunedBlobs`].
+    /// Delete all complete blobs of a store that are not in `named`. Do this after all earlier [`Output::Blob`] jobs
+    /// and before all later jobs, and answer with [`ExtendedInput::PrunedBlobs`].
     PruneBlobs {
         /// The store.
         store: StoreName,
-        /// The number of the job.
+        /// The id of the job.
         job: u64,
         /// The blobs to keep.
         named: BTreeSet<BlobHash>,
-        /// Whether the blobs are only listed.
+        /// Whether the unreferenced blobs are only listed, and not deleted.
         dry_run: bool,
     },
-    /// Run this in another thread, and pass its result to [`ExtendedInput::Worked`].
+    /// Run this job in another thread, and pass its result to [`ExtendedInput::Worked`].
     Work {
         /// The store.
         store: StoreName,
         /// The computation.
         work: Work,
     },
-    /// The remembered names of neighbours have changed, the oldest first. A driver may keep them for the next start.
+    /// The updated list of remembered neighbour names, oldest first. A driver may store the list for the next start.
     #[doc(hidden)]
     Names(Vec<KnownName>),
     /// A message to the Raft group of a strong store.

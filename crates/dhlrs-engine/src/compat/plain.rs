@@ -28,24 +28,25 @@ pub enum Input {
         /// Whether this is the last part. The store opens after it.
         last: bool,
     },
-    /// A ticket of a store is on disk: the answer to [`Output::Persist`].
+    /// A commit group of a store is on disk: the answer to [`Output::Persist`].
     Durable {
         /// The store.
         store: StoreName,
-        /// The ticket's number.
+        /// The commit group's number.
         ticket: u64,
     },
-    /// Persisting a ticket failed: it may or may not be on disk. The store is fenced until its log has been recovered again.
+    /// Persisting a commit group failed: it may or may not be on disk. The store is fenced until its log has been recovered
+    /// again.
     PersistFailed {
         /// The store.
         store: StoreName,
-        /// The error, as text for a person.
+        /// The human-readable error message.
         message: String,
     },
     /// The answer to [`Output::Checkpoint`]: the checkpoint was written, or writing it failed.
     ///
-    /// While the log is read for the first time, hand this over once behind the records that the newest checkpoint covers,
-    /// unless the reading began at that checkpoint.
+    /// During the first read of the log, send this input once after the records that the newest checkpoint covers,
+    /// unless the read started at that checkpoint.
     Checkpointed {
         /// The store.
         store: StoreName,
@@ -67,14 +68,14 @@ pub enum Input {
         store: StoreName,
         /// The store's id for the call.
         errand: ErrandId,
-        /// The function's answer, or the reason why there is none.
+        /// The function's answer, or the reason why the call produced no answer.
         outcome: Outcome,
     },
     /// The result of an [`Output::Blob`].
     Blob {
         /// The job's number, from [`Output::Blob`].
         job: u64,
-        /// The answer to the job's request. `None`: the disk does not have the blob, or not the requested piece.
+        /// The answer to the job's request. `None`: the disk lacks the blob or the requested piece.
         result: Result<Option<BlobReply>, Refusal>,
     },
     /// Time has passed: see [`Engine::next_wake_ms`](crate::Engine::next_wake_ms).
@@ -105,7 +106,7 @@ pub enum Local {
         target: StoreAddress,
         /// The edits and their options.
         write: Write,
-        /// How long the caller waits, in ms. The write may still be applied after that.
+        /// How long the caller waits, in ms. The write may still be applied after the timeout.
         timeout_ms: u64,
     },
     /// Like [`Local::Write`], for a write that subscribers made in reaction to a change.
@@ -118,12 +119,12 @@ pub enum Local {
         write: Write,
         /// The subscribers that led to this write, oldest first, at most [`CAUSE_MAX`](dhlrs_wire::CAUSE_MAX).
         cause: Vec<SubscriberId>,
-        /// How long the caller waits, in ms. The write may still be applied after that.
+        /// How long the caller waits, in ms. The write may still be applied after the timeout.
         timeout_ms: u64,
     },
-    /// Opens a stream of changes. It resumes by itself after a lost link.
+    /// Opens a stream of changes. The stream resumes automatically after a lost link.
     Watch {
-        /// The call. The stream's pieces arrive as [`Output::Deliver`].
+        /// The call. The stream's deliveries arrive as [`Output::Deliver`].
         call: CallId,
         /// The store.
         target: StoreAddress,
@@ -132,7 +133,7 @@ pub enum Local {
         /// How long the caller waits for the stream to begin, in ms.
         timeout_ms: u64,
     },
-    /// The caller of a watch can take more changes.
+    /// The caller of a watch can accept more changes.
     Credit {
         /// The call that opened the watch.
         call: CallId,
@@ -148,7 +149,7 @@ pub enum Local {
     Close,
 }
 
-/// An instruction to the driver. Execute instructions in the order in which the engine gives them.
+/// An instruction to the driver. Execute instructions in the order in which the engine emits them.
 #[derive(Debug)]
 pub enum Output {
     /// Append a frame to the send queue of a connection.
@@ -170,7 +171,7 @@ pub enum Output {
         /// The peer at the other end.
         peer: Arc<Peer>,
     },
-    /// A neighbour has sent its first announcement of the names that it reaches.
+    /// A neighbour has sent its first announcement of the node names that it can reach.
     Announced {
         /// The neighbour.
         peer: Arc<Peer>,
@@ -179,7 +180,7 @@ pub enum Output {
     LinkDown {
         /// The connection.
         link: LinkId,
-        /// The peer at the other end. `None`: it had not proven its identity yet.
+        /// The peer at the other end. `None`: the peer had not proven its identity yet.
         peer: Option<Arc<Peer>>,
         /// How and why the connection ended.
         ending: Ending,
@@ -188,16 +189,16 @@ pub enum Output {
     Persist {
         /// The store.
         store: StoreName,
-        /// The number of the ticket that the records make up.
+        /// The sequence number of the commit group that the records make up.
         ticket: u64,
-        /// The ticket's records.
+        /// The commit group's records.
         records: Vec<Vec<u8>>,
     },
     /// Write a checkpoint of a store, then report [`Input::Checkpointed`].
     Checkpoint {
         /// The store.
         store: StoreName,
-        /// The last ticket that the checkpoint covers.
+        /// The last commit group that the checkpoint covers.
         ticket: u64,
         /// The checkpoint's content.
         image: Box<Image>,
@@ -208,8 +209,8 @@ pub enum Output {
         store: StoreName,
     },
     /// Execute a request on a store's local blobs, then report [`Input::Blob`]. Run the jobs of one store one after the
-    /// other. At most [`BLOB_JOBS_MAX`](crate::BLOB_JOBS_MAX) jobs are unanswered at a time; the driver may refuse any
-    /// beyond that.
+    /// other. At most [`BLOB_JOBS_MAX`](crate::BLOB_JOBS_MAX) jobs are unanswered at a time; the driver may refuse jobs
+    /// above this limit.
     Blob {
         /// The store.
         store: StoreName,
@@ -224,7 +225,7 @@ pub enum Output {
         store: StoreName,
         /// The tree.
         tree: Snapshot,
-        /// Its revision.
+        /// The revision of `tree`.
         revision: Revision,
     },
     /// Run a resolver of this process, then report [`Input::Resolved`].
@@ -252,7 +253,7 @@ pub enum Output {
         errand: ErrandId,
         /// The function's name.
         function: String,
-        /// Identifies the call to the function. A retry has the same key.
+        /// An idempotency key that is passed to the function. A retry has the same key.
         key: String,
         /// The function's arguments, without the key.
         arguments: Fields,
@@ -271,11 +272,11 @@ pub enum Output {
         /// The reply, or the refusal.
         result: Result<Reply, Refusal>,
     },
-    /// The next piece of a watch's stream.
+    /// The next delivery of a watch's stream.
     Deliver {
         /// The call that opened the watch.
         call: CallId,
-        /// The piece.
+        /// The delivery.
         delivery: Delivery,
     },
     /// A warning for the operator.

@@ -1,4 +1,4 @@
-//! Passes the events and messages of links to the parts that they concern.
+//! Passes the events and messages of links to the responsible parts of the engine.
 
 use std::sync::Arc;
 
@@ -38,6 +38,7 @@ impl Step<'_> {
                 was_up,
                 ending,
             } => {
+                self.replication.twins.note_ending(now, &ending);
                 if was_up
                     && let Some(peer) = &peer
                     && router.peers.is_gone(peer)
@@ -70,10 +71,14 @@ impl Step<'_> {
             Message::Credit { id, changes } => router.credit_from(peer, id, changes),
             Message::Cancel { id } => router.cancel_from(peer, id),
             Message::Gossip { store, bytes } => {
-                if !router
-                    .cluster
-                    .receive(router.peers, peer, &store, &bytes, router.out)
-                {
+                if !router.cluster.receive(
+                    router.now,
+                    router.peers,
+                    peer,
+                    &store,
+                    &bytes,
+                    router.out,
+                ) {
                     self.replication.receive(router, peer, &store, bytes);
                 }
             }
@@ -117,7 +122,9 @@ impl Step<'_> {
         router.out.push(Output::Announced { peer: peer.clone() });
         if is_node {
             self.replication.open(router, peer);
-            router.cluster.open_link(router.peers, peer, router.out);
+            router
+                .cluster
+                .open_link(router.now, router.peers, peer, router.out);
         }
     }
 
@@ -132,7 +139,7 @@ impl Step<'_> {
         }
     }
 
-    fn routes_changed(&mut self) {
+    pub(super) fn routes_changed(&mut self) {
         self.router.peers.announce(self.router.now, self.router.out);
         self.retry_now();
         self.blobs.reroute(&mut self.router);

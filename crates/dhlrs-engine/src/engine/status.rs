@@ -20,12 +20,12 @@ pub(super) struct DriverReports {
     listen: BTreeSet<String>,
     /// Schemes of the available transports.
     transports: BTreeSet<String>,
-    /// State of each topic that the stores use, by its number in this process, and the number of the publication that writes
-    /// to it. `None`: no publication does.
+    /// The state of each topic that the stores use, keyed by the topic's number in this process. Each entry includes
+    /// the number of the publication that writes to the topic, if any.
     topics: BTreeMap<usize, (TopicStatus, PartPhase, Option<usize>)>,
-    /// The message of each present problem of a configured link or listener, by its kind and URL.
+    /// The message of each current problem of a configured link or listener, keyed by problem kind and URL.
     problems: BTreeMap<(ProblemKind, String), String>,
-    /// `None`: the process has no radio.
+    /// The radio's airtime usage. `None`: the process has no radio.
     airtime: Option<AirtimeReport>,
     history_bytes: Option<u64>,
     streams_max: Option<u64>,
@@ -52,8 +52,8 @@ impl Engine {
         self.report_problem(ProblemKind::ListenerDown, url, message);
     }
 
-    /// Stores the state of a topic for the status report. `topic` is the topic's number in this process. `publication` is
-    /// the number of the store's publication that writes to the topic; `None`: no publication does.
+    /// Stores the state of a topic for the status report. `topic` is the topic's number in this process. `publication`
+    /// is the number of the store's publication that writes to the topic, if any.
     pub fn note_topic(&mut self, topic: usize, status: TopicStatus, publication: Option<usize>) {
         let phase = released_words::status::phase(&status.state);
         self.report_topic(topic, status, phase, publication);
@@ -73,7 +73,8 @@ impl Engine {
             .insert(topic, (status, phase, publication));
     }
 
-    /// Sets the problem of a link, a listener or a file. `None` ends it. Returns whether that is a change.
+    /// Sets the problem of a link, a listener or a file. `None` clears the problem. Returns whether the problem has
+    /// changed.
     #[doc(hidden)]
     pub fn report_problem(
         &mut self,
@@ -88,6 +89,24 @@ impl Engine {
         before != message
     }
 
+    /// Returns the problems of one store, and of its replication with neighbours.
+    #[doc(hidden)]
+    pub fn problems_of(&mut self, now: dhlrs_clock::Time, store: &StoreName) -> Vec<Problem> {
+        let mut problems = self.replication.problems(now, &self.peers, &self.stores);
+        problems.retain(|problem| {
+            problem
+                .store
+                .as_ref()
+                .is_none_or(|name| name == store.as_str())
+        });
+        problems.extend(
+            self.store_mut(store)
+                .into_iter()
+                .flat_map(|store| store.problems(now)),
+        );
+        problems
+    }
+
     /// Sets the bytes that the process has sent by radio.
     #[doc(hidden)]
     pub const fn report_airtime(&mut self, airtime: AirtimeReport) {
@@ -100,7 +119,7 @@ impl Engine {
         self.reports.history_bytes = bytes;
     }
 
-    /// Shows the limit of event streams in the status, and lets each store take so many more watches.
+    /// Reports the limit of event streams in the status, and raises each store's watch limit by that number.
     #[doc(hidden)]
     pub fn report_streams_max(&mut self, streams: u64) {
         self.reports.streams_max = Some(streams);
@@ -108,20 +127,20 @@ impl Engine {
             .allow_extra_watches(streams.try_into().unwrap_or(usize::MAX));
     }
 
-    /// The watches that [`report_streams_max`](Self::report_streams_max) has added.
+    /// Returns the number of extra watches that [`report_streams_max`](Self::report_streams_max) has added.
     #[doc(hidden)]
     #[must_use]
     pub const fn extra_watches(&self) -> usize {
         self.stores.extra_watches()
     }
 
-    /// The description of the request that this process has executed last. The driver may clear it.
+    /// Returns the description of the request that this process has executed last. The driver may clear it.
     #[doc(hidden)]
     pub const fn last_request_mut(&mut self) -> &mut String {
         &mut self.requests.last.0
     }
 
-    /// The revision of a local store, if its watch by this call was sent all changes up to there.
+    /// Returns the revision of a local store, if this call's watch has been sent all changes up to that revision.
     #[doc(hidden)]
     #[must_use]
     pub fn watch_progress(&self, store: &StoreName, call: CallId) -> Option<Revision> {
@@ -129,7 +148,7 @@ impl Engine {
         self.stores.get(store)?.watch_progress(RequestId(id))
     }
 
-    /// Shows the commit of the program in the status.
+    /// Shows the program's Git commit in the status.
     #[doc(hidden)]
     pub const fn report_commit(&mut self, commit: Option<&'static str>) {
         self.reports.commit = commit;
@@ -181,7 +200,11 @@ impl Step<'_> {
         let (mut problems, now) = (Problems::default(), self.router.now);
         let stores = self.router.stores.iter_mut();
         problems.extend(stores.flat_map(|store| store.problems(now)));
-        problems.extend(self.replication.problems());
+        problems.extend(
+            self.replication
+                .problems(now, self.router.peers, self.router.stores),
+        );
+        problems.extend(self.router.cluster.clock_problems(now));
         let topics = self.topics();
         problems.extend(topics.filter_map(|(topic, phase)| topic.problem(phase)));
         let of_driver = self.reports.problems.iter();
@@ -189,7 +212,8 @@ impl Step<'_> {
         problems
     }
 
-    /// The state of all topics. The backlog of a topic is counted at each call, because its last report may be old.
+    /// Returns the state of all topics. The backlog of a topic is counted at each call, because its last report may be
+    /// old.
     pub(super) fn topics(&self) -> impl Iterator<Item = (TopicStatus, PartPhase)> {
         self.reports
             .topics

@@ -1,4 +1,4 @@
-//! One step of the engine: an input, and all that follows from it.
+//! One step of the engine: handles an input and all its consequences.
 
 use dhlrs_link::LinkInput;
 use dhlrs_path::{NodeName, StoreName};
@@ -17,7 +17,7 @@ use crate::replication::Replication;
 use crate::requests::origin::{Origin, Requester};
 use crate::requests::{Event, Router};
 
-/// The parts of the engine, for the time of one input.
+/// The parts of the engine, borrowed while one input is handled.
 pub(super) struct Step<'a> {
     pub(super) router: Router<'a>,
     pub(super) writer: &'a mut Writer,
@@ -32,7 +32,7 @@ impl Step<'_> {
     pub(super) fn run(&mut self, input: Input, turn: Turn) {
         self.router.stores.set_turn(turn);
         self.replication.catch_up(&mut self.router);
-        // The writes of this process leave before its later requests.
+        // The writes of this process are sent before its later requests.
         if turn == Turn::Ends || !matches!(input, Input::Write { .. }) {
             self.writer.send_gathered(&mut self.router);
         }
@@ -124,7 +124,10 @@ impl Step<'_> {
                     router.cancel(id);
                 }
             }
-            Input::Close => self.writer.close_idle_sessions(router),
+            Input::Close => {
+                self.replication.save_roster(router, u64::MAX);
+                self.writer.close_idle_sessions(router);
+            }
             Input::Recovered { store, chunk, last } => {
                 router.stores.recover(now, store, chunk, last)
             }
@@ -164,7 +167,7 @@ impl Step<'_> {
         }
     }
 
-    /// Passes the router's events to the parts that use it.
+    /// Passes the router's events to the parts that use the router.
     pub(super) fn drain_router(&mut self) {
         while let Some(event) = self.router.requests.next_event() {
             let router = &mut self.router;
@@ -192,7 +195,7 @@ impl Step<'_> {
         }
     }
 
-    /// Handles the events of the links, each after all events of the router.
+    /// Handles the link events. All router events are handled before each link event.
     fn drain_links(&mut self) {
         self.drain_router();
         while let Some(event) = self.router.peers.next_event() {
@@ -201,7 +204,7 @@ impl Step<'_> {
         }
     }
 
-    /// Executes the outputs of the stores, each after all events of the links.
+    /// Executes the store outputs. All link events are handled before each output.
     fn drain_all(&mut self) {
         self.drain_links();
         while let Some((store, output)) = self.router.stores.next_output() {
@@ -228,6 +231,9 @@ impl Step<'_> {
                 ))
             }
             AnyRequest::Names { keys } => Ok(AnyReply::Names(self.replication.names.of_keys(keys))),
+            AnyRequest::Roster(store) => Ok(AnyReply::Roster(
+                self.replication.known_replicas(&self.router, &store),
+            )),
             AnyRequest::Admin(request) => {
                 let caller = match self
                     .router
@@ -261,6 +267,7 @@ impl Step<'_> {
             | AnyRequest::CloseSession { .. }
             | AnyRequest::Write { .. }
             | AnyRequest::Writes(_)
+            | AnyRequest::Lock(_)
             | AnyRequest::Read(_)
             | AnyRequest::NextPage(_)
             | AnyRequest::EndRead { .. }
@@ -284,7 +291,7 @@ impl Step<'_> {
             | AnyRequest::Control(_)
             | AnyRequest::MarkCheckpoint { .. } => Err(Refusal::new(
                 RefusalKind::Invalid,
-                "the request names no store",
+                "the request does not specify a store",
             )),
         };
         self.router.complete(id, answer);
@@ -304,14 +311,14 @@ impl Step<'_> {
             return;
         }
         self.router.stores.note_role(self.router.now, store);
-        // The answers of tickets that were taken back come first, so that the outbox retries them too.
+        // The answers of commit groups that were rolled back come first, so that the outbox retries those writes too.
         self.drain_all();
         self.router.leader_changed(store);
         self.router.note_leaders();
         self.retry_now();
     }
 
-    /// Retries the failed writes and watches now, also those that have failed in this step.
+    /// Retries the failed writes and watches now, including any that have failed in this step.
     pub(super) fn retry_now(&mut self) {
         self.drain_router();
         self.writer.retry_now(&mut self.router);
@@ -324,8 +331,13 @@ impl Step<'_> {
             .peers
             .announce_if_due(self.router.now, self.router.out);
         self.drain_links();
+        if self.router.probe_members() {
+            self.routes_changed();
+        }
         self.replication.look_at_slow_links(&mut self.router);
-        // Before any request expires: its answer may be ready.
+        let now_ms = self.router.now.monotonic_ms;
+        self.replication.save_roster(&mut self.router, now_ms);
+        // Tick the stores before expiring requests, because a request's answer may be ready.
         self.router.stores.tick(self.router.now);
         self.drain_all();
         while self.router.expire_next() {

@@ -108,7 +108,7 @@ impl Step<'_> {
         }
     }
 
-    /// Starts the request of a store. A broker's topic answers requests for the checkpoint of a Mark.
+    /// Starts a store's outgoing request. A broker's topic answers requests for the checkpoint of a compaction point.
     fn store_request(
         &mut self,
         store: StoreName,

@@ -1,6 +1,7 @@
-//! Tells neighbours which names this process reaches.
+//! Tells neighbours which node names this process can reach.
 //!
-//! An announcement has all routes, so one round costs the neighbours times the routes. A hub therefore pauses between rounds.
+//! An announcement contains all routes, so one round costs `O(neighbours * routes)`. A hub therefore pauses between
+//! rounds.
 
 use dhlrs_clock::Time;
 use dhlrs_path::NodeName;
@@ -9,9 +10,9 @@ use dhlrs_wire::{Message, ROUTES_MAX, Route};
 use crate::peers::Peers;
 use crate::port::Output;
 
-/// A round with up to so many routes in all needs no pause.
+/// A round with at most this many routes in total needs no pause.
 const ROUND_ROUTES_FREE: usize = 1_024;
-/// The further routes of a round that each add 1 ms to the pause.
+/// The pause between announcement rounds grows by 1 ms for every this many additional routes.
 const ROUTES_PER_PAUSE_MS: usize = 100;
 
 #[derive(Debug, Default)]
@@ -22,7 +23,7 @@ pub(super) struct Rounds {
 }
 
 impl Peers {
-    /// Announces a further name of this process, or withdraws it.
+    /// Announces an additional name of this process, or withdraws it.
     pub(crate) fn set_alias(&mut self, now: Time, alias: Option<NodeName>, out: &mut Vec<Output>) {
         self.alias = alias;
         self.rounds.next_ms = 0;
@@ -55,7 +56,7 @@ impl Peers {
         };
     }
 
-    /// Sends a neighbour its routes, unless it has them. Returns their number.
+    /// Announces our routes to a neighbour, unless they are unchanged. Returns the number of routes.
     pub(crate) fn announce_to(
         &mut self,
         now: Time,
@@ -81,7 +82,7 @@ impl Peers {
         if neighbour.announced.as_ref() != Some(&routes) {
             neighbour.announced = Some(routes.clone());
             let peer = neighbour.peer.clone();
-            // If the queue is full, `flush` sends it again.
+            // If the queue is full, `flush` resends the announcement.
             let _ = self.send(now, &peer, Message::Announce(routes).into(), out);
         }
         count

@@ -1,4 +1,4 @@
-//! Gives each neighbour its rights, and ends its link session when they change.
+//! Gives each neighbour its rights, and ends its link session when those rights change.
 
 use std::sync::Arc;
 
@@ -19,9 +19,9 @@ pub(super) const NOT_LISTED: &str = "the key is not listed here";
 pub(super) struct Gate {
     /// The key of this process, which the members of its cluster share.
     key: PublicKey,
-    /// The keys of the configuration.
+    /// The keys that the configuration admits.
     allowed: Admission,
-    /// `None`: the process has no access file, and trusts each neighbour.
+    /// The access list. `None`: the process has no access file, and trusts every neighbour.
     list: Option<AccessList>,
 }
 
@@ -34,7 +34,8 @@ impl Gate {
         }
     }
 
-    /// `is_here`: the key has connected to a listener on loopback. `None`: it has no right.
+    /// Returns a key's rights, or `None` if it has no rights. `is_here` is true if the key has connected to a loopback
+    /// listener.
     pub(super) fn trust(&self, key: &PublicKey, is_here: bool) -> Option<Trust> {
         if let Some(listed) = self.listed(key) {
             return Some(listed.clone());
@@ -76,7 +77,7 @@ impl Peers {
         self.gate.allowed.admits_key(key) || self.gate.listed(key).is_some()
     }
 
-    /// The name of a listed key's principal.
+    /// Returns the name of a listed key's principal.
     pub(crate) fn listed_name(&self, key: &PublicKey) -> Option<&str> {
         Some(self.gate.listed(key)?.principal.name())
     }
@@ -115,7 +116,7 @@ impl Peers {
             .is_none_or(|limit| limit.has_store(right, store))
     }
 
-    /// The connected neighbours that get no route, because their names are only claims.
+    /// Returns the connected neighbours that get no route, because their names are unverified.
     pub(crate) fn unnamed(&self) -> impl Iterator<Item = &Arc<Peer>> {
         self.connected
             .values()
@@ -144,8 +145,8 @@ impl Peers {
 
     /// Drops the routes that a neighbour may not announce. Returns `false` if its link has ended.
     ///
-    /// With an access file, loopback admits only the commands of unlisted keys. Otherwise a node on the same machine would
-    /// gain all rights by the removal of its line.
+    /// With an access file, an unlisted key on loopback is admitted only as a client. Otherwise a node on the same
+    /// machine would gain all rights when its line is removed from the file.
     pub(crate) fn check_announcement(
         &mut self,
         now: Time,
@@ -174,7 +175,7 @@ impl Peers {
         (kind, why): (EndingKind, &str),
         out: &mut Vec<Output>,
     ) {
-        // Its messages may still be in the queue of events.
+        // The neighbour's messages may still be in the queue of events.
         if let Some(neighbour) = self.connected.get_mut(&peer.name) {
             neighbour.trust = Trust::none(&peer.key);
         }

@@ -1,15 +1,16 @@
-//! The pieces that wait for one neighbour.
+//! A lane: the queue of blob pieces that wait to be sent to one neighbour.
 //!
-//! A link keeps the order of its messages, so a change waits for all that was sent before it. The lane therefore keeps only
-//! about two seconds of pieces in flight. It learns the speed from the neighbour's answers, whatever the transport is.
+//! A link keeps the order of its messages, so a change waits for everything that was sent before it. The lane therefore
+//! keeps only about two seconds of pieces in flight. The lane estimates the link's speed from the neighbour's answers,
+//! whatever the transport is.
 
 use std::collections::VecDeque;
 
 use dhlrs_wire::{PieceKey, SliceMessage};
 
-/// The time in ms that the bytes in flight should take.
+/// The target transmission time in ms for the bytes in flight.
 const FLIGHT_MS: u64 = 2_000;
-/// The first and least window in bytes. With its headers, such a slice fills five packets of a radio.
+/// The initial and minimum window size in bytes. With its headers, a slice of this size fills five packets of a radio.
 const WINDOW_BYTES_MIN: usize = 2 << 10;
 const WINDOW_BYTES_MAX: usize = 4 << 20;
 /// The factor by which one answer can widen the window.
@@ -18,9 +19,9 @@ const GROWTH_MAX: usize = 4;
 /// The request to which a piece belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PieceOf {
-    /// An upload, by this process's number.
+    /// An upload, identified by this process's request number.
     Request(u64),
-    /// An answer, by the neighbour's number.
+    /// An answer, identified by the neighbour's request number.
     Reply(u64),
 }
 
@@ -38,9 +39,9 @@ struct Queued {
     of: PieceOf,
     head: Vec<u8>,
     piece: Vec<u8>,
-    /// `None`: no slice was sent yet.
+    /// The key that identifies the piece. `None`: no slice has been sent yet.
     key: Option<PieceKey>,
-    /// The bytes of the piece that the neighbour has.
+    /// The number of bytes of the piece that the neighbour has received.
     held_bytes: usize,
 }
 
@@ -48,7 +49,7 @@ struct Queued {
 struct Flight {
     sent_ms: u64,
     bytes: usize,
-    /// The bytes in flight when it left, with its own.
+    /// The bytes in flight when this slice was sent, including the slice itself.
     load_bytes: usize,
 }
 
@@ -68,14 +69,14 @@ impl Lane {
         self.queued_bytes
     }
 
-    /// The queued bytes that are not sent yet.
+    /// Returns the queued bytes that are not sent yet.
     pub(super) fn unsent_bytes(&self) -> usize {
         let begun = self.queue.front().filter(|first| first.key.is_some());
         let sent_bytes = begun.map_or(0, |first| first.held_bytes + self.flight_bytes());
         self.queued_bytes.saturating_sub(sent_bytes)
     }
 
-    /// Queues a message whose last `piece_bytes` are a piece.
+    /// Queues a message whose last `piece_bytes` bytes are a blob piece.
     pub(super) fn push(&mut self, of: PieceOf, mut message: Vec<u8>, piece_bytes: usize) {
         self.queued_bytes += message.len();
         let head = message.drain(..message.len() - piece_bytes).collect();
@@ -95,12 +96,12 @@ impl Lane {
         }
     }
 
-    /// Forgets the speed, because a new connection may take another way.
+    /// Resets the speed estimate, because a new connection may use a different route.
     pub(super) const fn slow_down(&mut self) {
         self.window_bytes = WINDOW_BYTES_MIN;
     }
 
-    /// The next slice. `None`: no piece waits, or the window is full.
+    /// Returns the next slice. `None`: no piece waits, or the window is full.
     pub(super) fn next(&mut self, now_ms: u64) -> Option<SliceMessage> {
         let flight_bytes = self.flight_bytes();
         let first = self.queue.front_mut()?;
@@ -110,7 +111,7 @@ impl Lane {
             let whole = self.take(0)?;
             (None, 0, whole.head, whole.piece)
         } else if self.flight.is_empty() {
-            // A part of a piece flies alone: its answer says where the next one begins.
+            // Only one slice of a split piece is in flight at a time: its answer specifies where the next slice begins.
             let key = *first.key.get_or_insert_with(|| key_of(&first.piece));
             let end = first.piece.len().min(first.held_bytes + self.window_bytes);
             let head = if end == first.piece.len() {
@@ -141,7 +142,7 @@ impl Lane {
         })
     }
 
-    /// Takes the answer to the oldest slice in flight.
+    /// Handles the answer to the oldest slice in flight.
     pub(super) fn answered(&mut self, now_ms: u64, held_bytes: Option<usize>) {
         let Some(flight) = self.flight.pop_front() else {
             return;
@@ -159,7 +160,7 @@ impl Lane {
         let fitting =
             usize::try_from(bytes as u64 * FLIGHT_MS / took_ms.max(1)).unwrap_or(usize::MAX);
         let window_bytes = match took_ms <= FLIGHT_MS {
-            // The time of a short slice is mostly latency, so it proves no limit.
+            // The round-trip time of a short slice is mostly latency, so it reveals no bandwidth limit.
             true => self.window_bytes.max(fitting.min(GROWTH_MAX * bytes)),
             false => fitting,
         };

@@ -1,11 +1,11 @@
-//! The pieces of which some slices have arrived. They outlast their request and their link.
+//! Partially received blob pieces. They are kept even after their request or their link has ended.
 
 use std::collections::VecDeque;
 
 use dhlrs_blob::PIECE_BYTES;
 use dhlrs_wire::PieceKey;
 
-/// Maximum number of partial pieces. The one that has stood still for longest is dropped first.
+/// Maximum number of partial pieces. The least recently extended piece is dropped first.
 const PIECES_MAX: usize = 1_024;
 /// Maximum size in bytes of all partial pieces.
 const PARTIAL_PIECES_BYTES_MAX: usize = 32 << 20;
@@ -22,7 +22,7 @@ pub(super) enum Joined {
 }
 
 impl PartialPieces {
-    /// Takes a slice. One that does not continue its piece is dropped.
+    /// Adds a slice to its piece. A slice that does not start where the partial piece ends is dropped.
     pub(super) fn join(
         &mut self,
         key: PieceKey,

@@ -1,8 +1,8 @@
-//! Routes to names: a distance vector over the announcements of neighbours.
+//! Routes to node names: distance-vector routing based on the announcements of neighbours.
 //!
-//! A neighbour does not hear of the names that are reached through it (split horizon). A route has at most [`HOPS_MAX`]
-//! processes. An announcement replaces the neighbour's previous one. So a lost name disappears after at most [`HOPS_MAX`]
-//! rounds.
+//! A neighbour is not told the names that are reached through it (split horizon). A route has at most [`HOPS_MAX`]
+//! processes. An announcement replaces the neighbour's previous announcement. So a lost name disappears after at most
+//! [`HOPS_MAX`] rounds.
 
 use std::collections::BTreeMap;
 
@@ -16,20 +16,20 @@ use crate::port::member::ANY;
 pub(crate) struct NextHop {
     /// The neighbour that is next on the route.
     pub(crate) via: NodeName,
-    /// Number of processes on the route, with the neighbour and the target.
+    /// Number of processes on the route, including the neighbour and the target.
     pub(crate) hops: u8,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Routes {
-    /// The names that each neighbour has announced, with the number of hops from here.
+    /// The names that each neighbour has announced, with the number of hops from this process.
     announced: BTreeMap<NodeName, BTreeMap<NodeName, u8>>,
     /// The shortest route to each name.
     best: BTreeMap<NodeName, NextHop>,
 }
 
 impl Routes {
-    /// The route to `target`. `O(log n)`.
+    /// Returns the route to `target`. `O(log n)`.
     pub(crate) fn next_hop(&self, target: &NodeName) -> Option<&NextHop> {
         self.best.get(target)
     }
@@ -67,6 +67,23 @@ impl Routes {
         self.choose_again(neighbour, before)
     }
 
+    /// Returns the routes to `target` through all neighbours, the shortest first.
+    pub(crate) fn all_to(&self, target: &NodeName) -> Vec<NextHop> {
+        let mut routes = Vec::from_iter(self.announced.iter().filter_map(|(via, names)| {
+            let hops = *names.get(target)?;
+            let via = via.clone();
+            Some(NextHop { via, hops })
+        }));
+        routes.sort_by_key(|route| route.hops);
+        routes
+    }
+
+    /// Switches to one of the routes that [`all_to`](Self::all_to) returns for a cluster. The route is used until it is
+    /// lost or a shorter route is announced.
+    pub(crate) fn switch(&mut self, target: &NodeName, route: NextHop) {
+        self.best.insert(target.clone(), route);
+    }
+
     fn choose_again(&mut self, neighbour: &NodeName, before: BTreeMap<NodeName, u8>) -> bool {
         let now = self.announced.get(neighbour);
         let named = before
@@ -83,7 +100,8 @@ impl Routes {
                     via: via.clone(),
                     hops,
                 });
-            // Each route to a cluster ends at another member, which does not know the cursors of the present one.
+            // Keep the current route to a cluster unless another is shorter. Each route leads to a different member,
+            // and other members do not know the current member's read cursors.
             let stays = |next_hop: &NextHop| {
                 let announced = self
                     .announced
@@ -105,8 +123,8 @@ impl Routes {
         changed
     }
 
-    /// The announcement for `neighbour`: our own name unless this process is a client, and all names that are not reached
-    /// through `neighbour`.
+    /// Returns the announcement for `neighbour`: our own name unless this process is a client, and all names that are
+    /// not reached through `neighbour`.
     pub(crate) fn announcement(
         &self,
         this_node: Option<&NodeName>,

@@ -1,7 +1,7 @@
 //! Messages that wait for room in a neighbour's link session.
 //!
-//! The queue is limited. A message without room is never lost silently: a request is refused immediately, a stream is ended,
-//! so that its watcher resumes it, and an answer becomes a timeout.
+//! The queue is bounded, but a message that does not fit is never lost silently. A request is refused immediately. A
+//! stream is ended, so that its watcher resumes it. An answer becomes a timeout.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -11,9 +11,9 @@ use dhlrs_wire::{Delivery, Envelope, Message, Opaque, Refusal, RefusalKind};
 
 /// Maximum number of messages that wait for one neighbour.
 const QUEUED_MESSAGES_MAX: usize = 1_024;
-/// Maximum size in bytes of the messages that wait for one neighbour. The last message may exceed it.
+/// Maximum size in bytes of the messages that wait for one neighbour. The last message may exceed the limit.
 const QUEUED_BYTES_MAX: usize = 8 << 20;
-/// Maximum size in bytes of the messages that wait for all neighbours together. The last message may exceed it.
+/// Maximum size in bytes of the messages that wait for all neighbours together. The last message may exceed the limit.
 const ALL_QUEUED_BYTES_MAX: usize = 128 << 20;
 
 /// Maximum number of dropped answers that are remembered for one neighbour: twice the calls that a node can have in flight.
@@ -22,9 +22,10 @@ const UNANSWERED_MAX: usize = 1 << 17;
 /// A message that was dropped, so that its request has to end.
 #[derive(Debug)]
 pub(crate) enum Unsent {
-    /// A request to the neighbour, by our number.
+    /// A request to the neighbour, identified by our request number.
     Request { id: u64, refusal: Refusal },
-    /// A piece of the neighbour's watch, by the neighbour's number. The neighbour gets the end of the stream.
+    /// A delivery for the neighbour's watch, identified by the neighbour's request number. The neighbour is told that
+    /// the stream has ended.
     Stream { id: u64 },
 }
 
@@ -37,11 +38,11 @@ struct SendQueue {
     /// The messages, each with its size in bytes.
     messages: VecDeque<(Envelope, usize)>,
     bytes: usize,
-    /// The neighbour's watches that have to end, because a piece of their stream had no room.
+    /// The neighbour's watches that have to end, because a delivery did not fit into the queue.
     ended: BTreeSet<u64>,
-    /// The neighbour's requests whose answer had no room.
+    /// The neighbour's requests whose answer did not fit into the queue.
     unanswered: BTreeSet<u64>,
-    /// Credit for our watches at the neighbour, by request number.
+    /// Credit for our watches at the neighbour, keyed by request number.
     credits: BTreeMap<u64, u32>,
     /// Our requests to the neighbour that were cancelled.
     cancels: BTreeSet<u64>,
@@ -74,7 +75,7 @@ impl SendQueues {
             return Ok(());
         }
         if let Some((id, _)) = message.request_timeout() {
-            let message = format!("too many messages wait to be sent to {}", peer.name);
+            let message = format!("too many messages are waiting to be sent to {}", peer.name);
             let refusal = Refusal::new(RefusalKind::Overloaded, message);
             return Err(Unsent::Request { id, refusal });
         }
@@ -100,7 +101,7 @@ impl SendQueues {
                 // The answer may be the beginning of a stream.
                 return Err(Unsent::Stream { id });
             }
-            // An announcement follows when the queue is empty.
+            // A new announcement is sent when the queue is empty.
             Envelope::Plain(_) | Envelope::Opaque(_) => {}
         }
         Ok(())
@@ -121,7 +122,8 @@ impl SendQueues {
             return Some(Envelope::answer(id, Err(refusal.with_unknown_outcome())));
         }
         if let Some(id) = queue.ended.pop_first() {
-            let message = "the neighbour took its messages too slowly: go on from the last one";
+            let message =
+                "the neighbour read its messages too slowly: resume from the last message received";
             return Some(stream_end(
                 id,
                 Refusal::new(RefusalKind::Overloaded, message),
@@ -146,7 +148,7 @@ impl SendQueues {
     }
 }
 
-/// The message that ends a neighbour's watch.
+/// Returns the message that ends a neighbour's watch.
 pub(crate) fn stream_end(id: u64, refusal: Refusal) -> Envelope {
     let delivery = Box::new(Delivery::Ended(Box::new(refusal)));
     Message::Deliver { id, delivery }.into()

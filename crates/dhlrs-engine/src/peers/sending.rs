@@ -16,7 +16,7 @@ impl Peers {
     ///
     /// # Errors
     ///
-    /// If a request or a piece of a stream is too large, or has no room in the queue.
+    /// Fails if a request or a stream delivery is too large, or does not fit into the queue.
     pub(crate) fn send(
         &mut self,
         now: Time,
@@ -34,7 +34,7 @@ impl Peers {
         if let Some((of, piece_bytes)) = piece_of(&message).filter(|_| self.suits_thin_lines(peer))
         {
             if !self.slicing.push(peer, of, bytes, piece_bytes) {
-                let why = format!("too many pieces wait to be sent to {}", peer.name);
+                let why = format!("too many pieces are waiting to be sent to {}", peer.name);
                 return self.refuse(
                     now,
                     peer,
@@ -50,7 +50,7 @@ impl Peers {
         if !self.queues.has(peer) && self.transmit(now, peer, bytes, out) {
             return Ok(());
         }
-        // The neighbour gets the routes of that time once there is room.
+        // Once the queue has room, the neighbour receives the routes that are current at that time.
         if matches!(message, Envelope::Plain(Message::Announce(_)))
             && self.queues.is_full(peer)
             && let Some(neighbour) = self.connected.get_mut(&peer.name)
@@ -77,8 +77,8 @@ impl Peers {
         }
     }
 
-    /// Sends the queued messages while the neighbour's session has room. `left_ms` gives the remaining time of a request, or
-    /// `None` if it has ended.
+    /// Sends the queued messages while the neighbour's session has room. `left_ms` returns the remaining time of a
+    /// request, or `None` if the request has ended.
     pub(crate) fn flush(
         &mut self,
         now: Time,
@@ -130,8 +130,8 @@ impl Peers {
         self.slicing.remove(peer);
     }
 
-    /// Returns `false` if the neighbour's session is full. Without a session the message is dropped; a request is then
-    /// refused when the loss of the session is noticed.
+    /// Passes an encoded message to the link. Returns `false` if the neighbour's session is full. Without a session the
+    /// message is dropped; a request is then refused when the loss of the session is noticed.
     fn transmit(
         &mut self,
         now: Time,
@@ -145,7 +145,7 @@ impl Peers {
         !sent.is_err_and(|error| error.kind() == SendErrorKind::Full)
     }
 
-    /// Gives the refusal to the process or the caller that waits for the message.
+    /// Sends the refusal to the process or the caller that waits for the message.
     fn refuse(
         &mut self,
         now: Time,
@@ -175,7 +175,7 @@ impl Peers {
     }
 }
 
-/// The request of the piece that a message carries, and the size of the piece. `None`: it carries none.
+/// If a message carries a blob piece, returns the request that the piece belongs to, and the piece's size.
 fn piece_of(message: &Envelope) -> Option<(PieceOf, usize)> {
     let of = match message {
         Envelope::Plain(Message::Request(request)) => PieceOf::Request(request.id),
@@ -186,5 +186,8 @@ fn piece_of(message: &Envelope) -> Option<(PieceOf, usize)> {
 }
 
 fn unsent_warning(peer: &Peer, why: &dyn std::fmt::Display) -> Output {
-    Output::Warning(format!("a message to {} was not sent: {why}", peer.name))
+    Output::Warning(format!(
+        "a message to {} could not be sent: {why}",
+        peer.name
+    ))
 }

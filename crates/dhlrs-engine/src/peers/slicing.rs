@@ -1,4 +1,4 @@
-//! The exchange of slices with all neighbours.
+//! Sends and receives slices (parts of blob pieces) for all neighbours.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -9,11 +9,12 @@ use dhlrs_wire::{LineReport, SliceMessage};
 use crate::peers::lane::{Lane, PieceOf};
 use crate::peers::partial_pieces::{Joined, PartialPieces};
 
-/// Maximum size in bytes of the pieces that wait for one neighbour. The last one may exceed it.
+/// Maximum size in bytes of the pieces that wait for one neighbour. The last piece may exceed the limit.
 const LANE_BYTES_MAX: usize = 16 << 20;
-/// Maximum size in bytes of the pieces that wait for all neighbours together. The last one may exceed it.
+/// Maximum size in bytes of the pieces that wait for all neighbours together. The last piece may exceed the limit.
 const LANES_BYTES_MAX: usize = 128 << 20;
-/// Maximum number of messages that wait for room in one link session. A neighbour that keeps to its window causes fewer.
+/// Maximum number of messages that wait for room in one link session. A neighbour that respects its send window stays
+/// below this limit.
 const DUE_MESSAGES_MAX: usize = 1 << 16;
 
 #[derive(Debug, Default)]
@@ -26,16 +27,16 @@ pub(super) struct Slicing {
 #[derive(Debug, Default)]
 struct Exchange {
     lane: Lane,
-    /// Answers, and at most one slice, that the session has not taken yet.
+    /// Answers, and at most one slice, that the session has not accepted yet.
     due: VecDeque<SliceMessage>,
     /// The number of slices and answers that have arrived.
     arrivals: u64,
-    /// The bytes that have arrived of the neighbour's present piece.
+    /// How many bytes of the neighbour's current blob piece have been received.
     piece_bytes: usize,
 }
 
 impl Slicing {
-    /// Queues a message whose last `piece_bytes` are a piece. Returns `false` if there is no room.
+    /// Queues a message whose last `piece_bytes` bytes are a blob piece. Returns `false` if there is no room.
     pub(super) fn push(
         &mut self,
         peer: &Arc<Peer>,
@@ -56,7 +57,7 @@ impl Slicing {
         has_room
     }
 
-    /// Takes a neighbour's message. Returns the message that it completes, if any.
+    /// Handles a slice message from a neighbour. Returns the reassembled message once it is complete.
     pub(super) fn receive(
         &mut self,
         now_ms: u64,
@@ -96,7 +97,7 @@ impl Slicing {
         whole
     }
 
-    /// The next message that is due for a neighbour.
+    /// Returns the next message that is due for a neighbour.
     pub(super) fn next(&mut self, now_ms: u64, peer: &Peer) -> Option<SliceMessage> {
         let exchange = self.exchanges.get_mut(peer)?;
         exchange
@@ -119,7 +120,7 @@ impl Slicing {
         self.exchanges.remove(peer);
     }
 
-    /// Adds the slices to the report of a link.
+    /// Adds the slice statistics to the report of a link.
     pub(super) fn report(&self, peer: &Peer, line: &mut LineReport) {
         if let Some(exchange) = self.exchanges.get(peer) {
             line.waiting_bytes += exchange.lane.unsent_bytes() as u64;

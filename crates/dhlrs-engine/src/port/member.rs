@@ -12,18 +12,18 @@ pub const ANY: &str = "any";
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ClusterNames {
-    /// The name of any member.
+    /// The node name that addresses any member.
     pub any: NodeName,
-    /// The name under which followers pass requests on.
+    /// The node name that followers use to forward requests to the leader.
     pub(crate) leader: NodeName,
 }
 
 impl ClusterNames {
-    /// The names of the cluster with this name.
+    /// Derives the node names from a cluster's name.
     ///
     /// # Errors
     ///
-    /// If it is not valid as the name of a machine.
+    /// Fails if `cluster` is not a valid machine name.
     pub fn new(cluster: &str) -> Result<Self, ParsePathError> {
         Ok(Self {
             any: NodeName::new(cluster, ANY)?,
@@ -31,20 +31,20 @@ impl ClusterNames {
         })
     }
 
-    /// The id of the gossip that carries the messages of a store's group.
+    /// Returns the gossip id under which the messages of a store's Raft group are sent.
     pub(crate) fn id_of(&self, store: &StoreName) -> [u8; 32] {
         let name = format!("{}/{store}", self.any.machine());
         blake3::derive_key("dhlrs cluster messages 1", name.as_bytes())
     }
 }
 
-/// A message of a Raft group to the engine.
+/// A message from a Raft group to the engine.
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum MemberInput {
-    /// For the strong store.
+    /// A message for the strong store.
     Store(StrongInput),
-    /// For another member.
+    /// A message for another member.
     Send(MemberMessage),
 }
 
@@ -52,44 +52,44 @@ pub enum MemberInput {
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct MemberMessage {
-    /// The number of the link, from [`MemberOutput::LinkUp`].
+    /// The id of the link, from [`MemberOutput::LinkUp`].
     pub link: u64,
-    /// The number under which [`MemberOutput::Unsent`] reports the message. `None`: it is not reported.
+    /// The number under which [`MemberOutput::Unsent`] reports the message. `None`: a dropped message is not reported.
     pub call: Option<u64>,
-    /// Whether the message gives way to those of Raft.
+    /// Whether the message has lower priority than Raft messages.
     pub is_minor: bool,
     /// The message.
     pub bytes: Bytes,
 }
 
-/// A message of the engine to a Raft group.
+/// A message from the engine to a Raft group.
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum MemberOutput {
-    /// From the strong store.
+    /// A message from the strong store.
     Store(StrongOutput),
-    /// A process with the cluster's key is linked.
+    /// A process with the cluster's key has connected.
     LinkUp {
-        /// The number of the link. Later links have higher ones.
+        /// The id of the link. Later links have higher ids.
         link: u64,
         /// The name of the process.
         name: NodeName,
     },
     /// A link is down. Messages in flight may be lost.
     LinkDown {
-        /// The number of the link.
+        /// The id of the link.
         link: u64,
     },
-    /// A message of another member.
+    /// A message from another member.
     Received {
-        /// The number of the link.
+        /// The id of the link.
         link: u64,
         /// The message.
         bytes: Bytes,
     },
     /// A message was dropped, because its link is down or has no room.
     Unsent {
-        /// The number that the message had.
+        /// The `call` number of the dropped message.
         call: u64,
     },
 }

@@ -1,4 +1,5 @@
-//! The names of neighbours that have shared a replicated store with this process. Events name their authors by key alone.
+//! The names of neighbours that have shared a replicated store with this process. Events identify their authors only by
+//! key.
 
 use std::collections::BTreeSet;
 
@@ -13,12 +14,12 @@ use crate::port::Output;
 pub(crate) struct KnownNames(Vec<KnownName>);
 
 impl KnownNames {
-    /// Takes over the last [`Output::Names`] of an earlier start.
+    /// Restores the last [`Output::Names`] from before the restart.
     pub(crate) fn restore(&mut self, names: impl IntoIterator<Item = KnownName>) {
         self.0 = names.into_iter().take(NAMES_MAX).collect();
     }
 
-    /// Remembers the name of a neighbour. With [`NAMES_MAX`] names, the oldest one is forgotten.
+    /// Remembers the name of a neighbour. At the limit of [`NAMES_MAX`] names, the oldest name is evicted.
     pub(crate) fn remember(&mut self, peer: &Peer, out: &mut Vec<Output>) {
         let (key, node) = (peer.key, peer.name.clone());
         let name = KnownName { key, node };

@@ -1,7 +1,8 @@
-//! Packs: several messages of a replica, compressed together for a radio. Runs and signatures stay as they are.
+//! Packs: several messages of a replica, compressed together for a radio. Event batches and signatures stay as they
+//! are.
 //!
-//! A pack is the byte 0xFF, with which no message begins, and raw DEFLATE (RFC 1951) of the messages. Each has its length
-//! before it, as a big-endian `u16`.
+//! A pack starts with the byte 0xFF, which never starts a message. The messages follow, compressed with raw DEFLATE
+//! (RFC 1951). Each message is prefixed with its length, as a big-endian `u16`.
 
 use miniz_oxide::deflate::compress_to_vec;
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
@@ -14,7 +15,7 @@ pub(super) const PACK_BYTES: usize = 6 << 10;
 /// Maximum size in bytes of the content of a received pack.
 const CONTENT_BYTES_MAX: usize = 64 << 10;
 
-/// Messages of less than 64 KiB each, as the fewest bytes that carry them in order.
+/// Encodes messages, each under 64 KiB, in order and in as few bytes as possible.
 pub(super) fn packed(messages: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
     let (mut packs, mut content) = (Vec::new(), Vec::new());
     let mut messages = messages.into_iter().peekable();
@@ -38,7 +39,7 @@ pub(super) fn packed(messages: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
     packs
 }
 
-/// The messages of a pack. `None`: the bytes are no valid pack.
+/// Returns the messages of a pack. `None`: the bytes are not a valid pack.
 pub(super) fn unpacked(bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
     let content =
         decompress_to_vec_with_limit(bytes.strip_prefix(&[MARK])?, CONTENT_BYTES_MAX).ok()?;

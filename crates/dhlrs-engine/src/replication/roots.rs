@@ -1,5 +1,5 @@
-//! Neighbours that have a store of the same name with another root. The ids of the two stores differ, so their replicas
-//! exchange nothing.
+//! Neighbours that have a store of the same name with a different root key. The ids of the two stores differ, so their
+//! replicas exchange nothing.
 
 use dhlrs_feed::StoreId;
 use dhlrs_identity::PublicKey;
@@ -13,12 +13,12 @@ use crate::replication::Replication;
 use crate::requests::Router;
 use crate::requests::origin::Requester;
 
-/// Timeout in ms for a neighbour to name the root of a store.
+/// Timeout in ms for a neighbour to report the root key of a store.
 const ROOT_TIMEOUT_MS: u64 = 60_000;
 
 impl Replication {
-    /// Looks for the cause of gossip about an unknown store id. The id of a store without a root follows from its name. For
-    /// a root, the neighbour is asked, if `may_ask` is set.
+    /// Looks for the cause of gossip about an unknown store id. The id of a store without a root key is derived from
+    /// its name. To find a store with a root key, this function asks the neighbour, provided that `may_ask` is set.
     pub(super) fn compare_roots(
         &mut self,
         router: &mut Router<'_>,
@@ -44,7 +44,8 @@ impl Replication {
         }
     }
 
-    /// Takes a neighbour's answer about the root of its store. A refusal means that it has no such store with a root.
+    /// Handles a neighbour's answer about the root key of its store. A refusal means that the neighbour has no such
+    /// store with a root key.
     pub(crate) fn root_answered(
         &mut self,
         router: &mut Router<'_>,
@@ -56,8 +57,9 @@ impl Replication {
         }
     }
 
-    /// The stores of connected neighbours that have another root, or for which they have no right.
-    pub(crate) fn problems(&self) -> impl Iterator<Item = Problem> {
+    /// Returns a problem for each store that a connected neighbour replicates with a different root key, or without
+    /// permission.
+    pub(super) fn root_problems(&self) -> impl Iterator<Item = Problem> {
         let mismatches = self.links.values().flat_map(|link| &link.other_roots);
         let denied = self.links.values().flat_map(|link| {
             link.denied_stores.iter().map(|store| {
@@ -91,7 +93,7 @@ impl Replication {
         let message = format!(
             "nothing is exchanged with {node}, because the store has {theirs} there and {ours} here"
         );
-        router.warn(format!("store {name}: {message}. All copies need the same root=KEY in --store, from their first start on"));
+        router.warn(format!("store {name}: {message}. All replicas need the same root=KEY in --store, from their first start on"));
         if let Some(link) = self
             .link_ids
             .get(node)

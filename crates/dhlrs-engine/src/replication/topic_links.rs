@@ -1,4 +1,5 @@
-//! Topics of brokers as neighbours of replicas. The driver reports on them between inputs, so their news wait for the next one.
+//! Broker topics as neighbours of replicas. The driver reports their messages between inputs, so the messages are
+//! queued until the next input.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +13,11 @@ use crate::requests::Router;
 
 #[derive(Debug, Default)]
 pub(crate) struct TopicLinks {
-    /// For each link, the store whose neighbour the topic is, and the topic's name there.
+    /// For each link: the store that uses the topic as a neighbour, and the topic's node name in that store.
     links: BTreeMap<FeedLinkId, (StoreName, NodeName)>,
     /// Gossip since the last input, with the store that gets it.
     gossip: Vec<(StoreName, Gossip)>,
-    /// Answers since the last input, by request number.
+    /// Answers since the last input, each with its request number.
     answers: Vec<(u64, AnyAnswer)>,
 }
 
@@ -49,7 +50,7 @@ impl TopicLinks {
         self.answers.push((id, answer));
     }
 
-    /// The links of a store, each with the name of its topic.
+    /// Returns the links of a store, each with the name of its topic.
     pub(crate) fn of_store(
         &self,
         store: &StoreName,
@@ -58,7 +59,7 @@ impl TopicLinks {
         links.map(|(link, (_, name))| (*link, name))
     }
 
-    /// The link to the topic that has this name for a store.
+    /// Returns the link to the topic that has this name for a store.
     pub(crate) fn named(&self, store: &StoreName, node: &NodeName) -> Option<FeedLinkId> {
         self.of_store(store)
             .find_map(|(link, name)| (name == node).then_some(link))

@@ -1,5 +1,5 @@
-//! Exchange between this process's replica of a store and a broker's topic. Through the topic, replicas that are never
-//! online together reach each other.
+//! Replication between this process's replica of a store and a broker's topic. Through the topic, replicas that are
+//! never online together can still sync.
 
 pub(crate) mod checkpoints;
 
@@ -13,33 +13,35 @@ use dhlrs_wire::{BlobReply, Refusal};
 use self::checkpoints::Checkpoints;
 use crate::port::ToTopic;
 
-/// Bytes of the topic's runs that are kept in memory. Further runs are read from the topic again when the local replica
-/// lacks them.
+/// Bytes of the topic's signed event batches that are kept in memory. Further batches are read from the topic again
+/// when the local replica lacks them.
 const KEPT_BYTES_MAX: usize = 32 << 20;
-/// Time in ms that a run's author has to append it to the topic before other processes do. Each of them waits up to twice as
-/// long.
+/// How long other processes wait for an author to append its signed batch of events to the topic, in ms. Each process
+/// waits up to twice this time, and then appends the batch itself.
 const OTHERS_MS: u64 = 5_000;
-/// Maximum number of runs by other authors that wait for [`OTHERS_MS`]. One more run, and all of them are appended
-/// immediately.
+/// Maximum number of signed event batches by other authors that wait for [`OTHERS_MS`]. Above this limit, all waiting
+/// batches are appended immediately.
 const OTHERS_MAX: usize = 4_096;
-/// Maximum total size in bytes of the runs that wait for [`OTHERS_MS`]. Beyond it, all of them are appended immediately.
+/// Maximum total size in bytes of the signed event batches that wait for [`OTHERS_MS`]. Above this limit, all waiting
+/// batches are appended immediately.
 const OTHERS_BYTES_MAX: usize = 8 << 20;
 
 /// The exchange between the local replica and a topic, for one connection to the broker.
 ///
-/// `P` is the position of a record in the topic. The topic is read from its start. At its end, [`MeetingOutput::Open`] makes
-/// it a neighbour of the local replica; see [`Engine::open_topic`](crate::Engine::open_topic).
+/// `P` is the position of a record in the topic. The topic is read from its start. When the end is reached,
+/// [`MeetingOutput::Open`] makes the topic a neighbour of the local replica; see
+/// [`Engine::open_topic`](crate::Engine::open_topic).
 #[derive(Debug)]
 pub struct Meeting<P> {
     replica: TopicReplica,
     local_key: PublicKey,
     patience_ms: u64,
     is_open: bool,
-    /// Runs that the topic has, with their content or position.
+    /// Signed event batches that the topic has, with their content or position.
     places: BTreeMap<RunKey, Place<P>>,
     kept_bytes: usize,
-    /// Runs by other authors that the topic lacks. The number is the monotonic time in ms at which this process appends the
-    /// run unless its author has done so.
+    /// Signed event batches by other authors that the topic lacks. The number is the monotonic time in ms at which this
+    /// process appends the batch unless its author has done so.
     others: BTreeMap<RunKey, (u64, TopicRecord)>,
     others_bytes: usize,
     checkpoints: Checkpoints<P>,
@@ -47,10 +49,10 @@ pub struct Meeting<P> {
     last_look: u64,
 }
 
-/// Identifies a run: its feed, and the number of events before it in the feed.
+/// Identifies a signed batch of events (`Run`) by its feed and the count of events that precede the batch.
 type RunKey = (FeedId, u64);
 
-/// The content of a run, or its position in the topic.
+/// The content of a signed event batch, or its position in the topic.
 #[derive(Debug)]
 enum Place<P> {
     Kept(Vec<u8>),
@@ -61,7 +63,7 @@ enum Place<P> {
 #[derive(Debug)]
 enum Sought {
     Run(ReadTicket, RunKey),
-    /// A piece of a checkpoint: the number of the local replica's request, and the record's header.
+    /// A piece of a checkpoint. The fields are the id of the local replica's request, and the record's header.
     Piece(u64, String),
 }
 
@@ -93,23 +95,26 @@ pub enum MeetingInput<P> {
     Tick,
 }
 
-/// An instruction to the driver. Execute instructions in order. After an append, wait until the topic has acknowledged it
-/// before the next one. If an instruction fails, create a new [`Meeting`], which reads the topic again.
+/// An instruction to the driver. Execute instructions in order. After an append, wait until the topic has acknowledged
+/// the append before executing the next instruction. If an instruction fails, create a new [`Meeting`], which reads the
+/// topic again.
 #[derive(Debug, PartialEq, Eq)]
 pub enum MeetingOutput<P> {
     /// Make the topic a neighbour of the local replica.
     Open,
     /// Pass this message to the local replica.
     Say(Vec<u8>),
-    /// Answer a request of the local replica, by its number: see [`Engine::topic_answers`](crate::Engine::topic_answers).
+    /// Answer a request of the local replica, identified by its number: see
+    /// [`Engine::topic_answers`](crate::Engine::topic_answers).
     Answer(u64, Result<BlobReply, Refusal>),
     /// Append a record with this body.
     Append(Vec<u8>),
-    /// Append the [`checkpoint_records`](crate::checkpoint_records) of a Mark, then report [`MeetingInput::Checkpoint`].
+    /// Append the [`checkpoint_records`](crate::checkpoint_records) of a compaction point, then report
+    /// [`MeetingInput::Checkpoint`].
     AppendCheckpoint {
-        /// The number of the Mark.
+        /// The sequence number of the compaction point.
         mark: u64,
-        /// Append it only if this process [compacts](dhlrs_store::Store::compacts) the store's history.
+        /// Append the checkpoint only if this process [compacts](dhlrs_store::Store::compacts) the store's history.
         if_compacting: bool,
     },
     /// Delete the records before this position, if this process compacts the store's history.
@@ -125,15 +130,16 @@ pub enum MeetingOutput<P> {
 }
 
 impl<P: Clone> Meeting<P> {
-    /// Creates a meeting for [the store's topic](dhlrs_store::Store::topic_replica), of which nothing was read yet. `local_key` is
-    /// the key of this process. `seed` sets its delay before it appends runs by other authors. Use a different seed in each
-    /// process, so that they do not append the same run at the same time.
+    /// Creates a meeting for [the store's topic](dhlrs_store::Store::topic_replica), of which nothing was read yet.
+    /// `local_key` is the key of this process. `seed` sets this process's delay before it appends signed event batches
+    /// by other authors. Use a different seed in each process, so that processes do not append the same batch at the
+    /// same time.
     #[must_use]
     pub fn new(replica: TopicReplica, local_key: PublicKey, seed: u64) -> Self {
         Self {
             replica,
             local_key,
-            // All runs get the same delay, so that they stay in order.
+            // All signed event batches get the same delay, so that they stay in order.
             patience_ms: OTHERS_MS + seed % OTHERS_MS,
             is_open: false,
             places: BTreeMap::new(),
@@ -146,8 +152,8 @@ impl<P: Clone> Meeting<P> {
         }
     }
 
-    /// Number of events that only the local replica or only the topic has, plus the number of runs that wait for their
-    /// authors. `None` until the local replica has reported its state.
+    /// The number of events by which the local replica and the topic differ. Each signed batch that is waiting for its
+    /// author to append it also counts as one. `None` until the local replica has reported its state.
     #[must_use]
     pub fn lag(&self) -> Option<u64> {
         Some(self.replica.lag()? + self.others.len() as u64)
@@ -159,7 +165,7 @@ impl<P: Clone> Meeting<P> {
         self.lag() == Some(0)
     }
 
-    /// Monotonic time in ms at which [`MeetingInput::Tick`] is due. `None`: no tick is due.
+    /// Returns the monotonic time in ms at which [`MeetingInput::Tick`] is due. `None`: no tick is due.
     #[must_use]
     pub fn wake_at_ms(&self) -> Option<u64> {
         let due = self.others.values().map(|(due_ms, _)| *due_ms);
@@ -167,7 +173,7 @@ impl<P: Clone> Meeting<P> {
         due.chain(replica).min()
     }
 
-    /// Takes one input and appends the resulting outputs.
+    /// Handles one input and appends the resulting outputs.
     pub fn handle(
         &mut self,
         now: Time,
@@ -185,7 +191,7 @@ impl<P: Clone> Meeting<P> {
                 self.replica.open(now, &mut wanted);
             }
             MeetingInput::End => self.read_again(outputs),
-            // The history of a store with a root is compacted: a checkpoint replaces the deleted records.
+            // The history of a store with a root key is compacted: a checkpoint replaces the deleted records.
             MeetingInput::Gap if self.replica.has_root() => {}
             MeetingInput::Gap => {
                 let lost = "the topic has dropped records: a replica that has never used the topic may lack them";
@@ -230,7 +236,8 @@ impl<P: Clone> Meeting<P> {
         self.checkpoints.read_other(body.len());
         let read = TopicRecord::of(body);
         if let Some(run) = read.run {
-            // Another process has appended a run that waits here, or a run that was appended here is read back.
+            // Either another process has appended a signed event batch that this process was waiting to append, or this
+            // process is reading back its own append.
             let waits = self.others.get(&run);
             let is_other = waits.is_some_and(|(_, waiting)| waiting.bytes == read.bytes);
             let kept = self.places.get(&run);
@@ -243,7 +250,8 @@ impl<P: Clone> Meeting<P> {
         self.replica.read(now, read.bytes.clone(), &mut new);
         for output in new {
             match output {
-                // The header of a forged record may name the same run, so only an accepted record counts.
+                // The header of a forged record may refer to the same signed event batch, so use only a record that was
+                // accepted.
                 TopicOutput::Taken(taken) if taken.bytes == read.bytes => {
                     self.keep_taken(taken, Some(place.clone()));
                 }
@@ -264,7 +272,8 @@ impl<P: Clone> Meeting<P> {
         }
     }
 
-    /// Stores a run's content, or only its position if the memory is full. Content without a known position is always kept.
+    /// Stores a signed event batch's content, or only its position if the memory is full. Content without a known
+    /// position is always kept.
     fn keep(&mut self, run: RunKey, body: Vec<u8>, position: Option<P>) {
         if let Some(Place::Kept(known)) = self.places.remove(&run) {
             self.kept_bytes -= known.len();
@@ -282,7 +291,7 @@ impl<P: Clone> Meeting<P> {
         self.places.insert(run, place);
     }
 
-    /// Forgets the runs that a checkpoint in the topic has replaced.
+    /// Forgets the signed event batches that a checkpoint in the topic has replaced.
     fn forget_settled(&mut self) {
         let (replica, kept_bytes) = (&self.replica, &mut self.kept_bytes);
         self.places.retain(|(feed, after), place| {
@@ -315,7 +324,7 @@ impl<P: Clone> Meeting<P> {
                     }
                     _ => self.append(record, outputs),
                 },
-                // This run was read earlier and had to wait for the record that was just read.
+                // This signed event batch was read earlier and had to wait for the record that was just read.
                 TopicOutput::Taken(record) => self.keep_taken(record, None),
                 TopicOutput::Send(message) => outputs.push(MeetingOutput::Say(message)),
                 TopicOutput::Read {
@@ -355,9 +364,9 @@ impl<P: Clone> Meeting<P> {
         outputs.push(MeetingOutput::Append(record.bytes));
     }
 
-    /// Appends the runs by other authors that are due at this monotonic time in ms.
+    /// Appends the signed event batches by other authors that are due at this monotonic time in ms.
     fn append_for_others(&mut self, upto_ms: u64, outputs: &mut Vec<MeetingOutput<P>>) {
-        // The map's order, by feed and number, is the order in which replicas can accept the runs.
+        // The map's order, by feed and number, is the order in which replicas can accept the signed event batches.
         let due = (self.others).extract_if(.., |_, (due_ms, _)| *due_ms <= upto_ms);
         let due: Vec<TopicRecord> = due.map(|(_, (_, record))| record).collect();
         for record in due {

@@ -1,16 +1,17 @@
-//! The requests of neighbours that this process refuses before it executes them or passes them on.
+//! Access checks on neighbours' requests, applied before this process executes or relays a request.
 
 use dhlrs_link::Peer;
 use dhlrs_wire::access::{Right, writable_paths};
 use dhlrs_wire::{AnyRequest, HOPS_MAX, Refusal, RefusalKind, RequestEffect};
 
 use crate::requests::origin::Origin;
-use crate::requests::{NewRequest, Router};
+use crate::requests::{Body, NewRequest, Router};
 
 const AS_ADMIN: &str = "act as an admin: that needs a direct link, and a line `KEY admin` or, without --require-auth, a listener on loopback";
 
 impl Router<'_> {
-    /// Also replaces the source that a limited key claims.
+    /// Checks a neighbour's right to make a request. For a limited key, also replaces the claimed source, and any write
+    /// reason that the key may not use.
     pub(super) fn check_access(
         &self,
         peer: &Peer,
@@ -50,6 +51,13 @@ impl Router<'_> {
             {
                 return Err(denied(&what));
             }
+            if let (Body::Known(known), Some(store)) = (&mut request.body, &request.store) {
+                let ruled = self.stores.iter().filter(|(_, store)| store.has_rules());
+                sight
+                    .limit
+                    .check_reasons(known, store, ends_here, ruled.map(|(name, _)| name))
+                    .map_err(denied)?;
+            }
             request.source = sight
                 .limit
                 .source(peer, &request.source)
@@ -58,7 +66,8 @@ impl Router<'_> {
         self.check_passage(peer, request)
     }
 
-    /// A copy whose events are accepted also sends the attachments that they name.
+    /// Whether the request is an attachment upload from a granted replica. A replica whose events are accepted also
+    /// sends the attachments that those events reference.
     fn is_upload_of_granted_copy(&self, peer: &Peer, request: &NewRequest) -> bool {
         let (RequestEffect::Uploads, Some(name)) = (request.body.facts().effect, &request.store)
         else {
@@ -80,17 +89,17 @@ impl Router<'_> {
         let (node, ends_here) = (self.node(), self.answers_to(&request.target));
         if !ends_here && !self.peers.relays() {
             let message = format!(
-                "no route to {}: {node} passes no requests on",
+                "no route to {}: {node} does not relay requests",
                 request.target
             );
             return Err(Refusal::new(RefusalKind::NoRoute, message));
         }
         if self.requests.neighbours_only_read && request.body.facts().effect != Reads {
             let message =
-                format!("{node} signs only its own writes: write to another copy of the store");
+                format!("{node} signs only its own writes: write to another replica of the store");
             return Err(Refusal::new(RefusalKind::Denied, message));
         }
-        // A request has no store id, so a store of the same name elsewhere counts as a replica.
+        // A request has no store id, so a store of the same name elsewhere is treated as a replica.
         let has_revoked = |name: &&_| {
             self.stores
                 .get(name)
@@ -100,11 +109,12 @@ impl Router<'_> {
             return Ok(());
         };
         let kind = match request.body.facts().effect {
-            // The store checks who may decide.
+            // The store authorises control requests.
             Reads | ClosesSession | Decides => return Ok(()),
-            // The store refuses the neighbour's own writes for good. Those of others may find another route.
+            // The store permanently refuses the neighbour's own writes. Writes that the neighbour relays may find
+            // another route.
             OpensSession | Writes if ends_here && request.is_of_neighbour => return Ok(()),
-            // Senders know that this refusal has used no counter.
+            // Senders know that this refusal has consumed no session counter.
             Writes => RefusalKind::Denied,
             OpensSession | Maintains | Repairs | Uploads => RefusalKind::NotGranted,
         };

@@ -18,7 +18,7 @@ use crate::requests::pending::{Binding, Place};
 use crate::requests::{Event, Router};
 
 impl Router<'_> {
-    /// Takes the one answer to a request in flight.
+    /// Completes a request in flight with its answer.
     pub(crate) fn complete(&mut self, id: u64, answer: AnyAnswer) {
         let table = &mut self.requests.pending;
         let Some(pending) = table.get(id).filter(|pending| !pending.streaming) else {
@@ -76,7 +76,7 @@ impl Router<'_> {
         }
     }
 
-    /// Takes a piece of a watch's stream.
+    /// Passes a delivery of a watch's stream to the watcher.
     pub(crate) fn deliver(&mut self, id: u64, delivery: Delivery) {
         let table = &mut self.requests.pending;
         let Some(pending) = table.get(id).filter(|pending| pending.streaming) else {
@@ -102,7 +102,7 @@ impl Router<'_> {
         }
     }
 
-    /// Passes credit to the store or neighbour that serves a watch: the watcher can take `changes` more changes.
+    /// Passes credit to the store or neighbour that serves a watch: the watcher can accept `changes` more changes.
     pub(crate) fn credit(&mut self, id: u64, changes: u32) {
         let Some(pending) = self.requests.pending.get(id) else {
             return;
@@ -124,10 +124,10 @@ impl Router<'_> {
         }
     }
 
-    /// Handles one request whose deadline has passed. Returns `false` if there is none.
+    /// Handles one request whose deadline has passed. Returns `false` if there is no such request.
     ///
-    /// A patient request waits on while its link is up. The process that executes it has the timeout too, and answers by
-    /// then, so the request or its answer is still on a thin line.
+    /// A request with `is_patient` keeps waiting while its link is up. The executing process knows the timeout and
+    /// answers in time, so the request or its answer must still be in transit on a slow link.
     pub(crate) fn expire_next(&mut self) -> bool {
         let Some(id) = self.requests.pending.expired(self.now) else {
             return false;
@@ -155,8 +155,14 @@ impl Router<'_> {
         true
     }
 
-    /// Ends the requests that do not outlast the connection with this neighbour.
+    /// Ends the requests that do not survive the loss of the connection to this neighbour.
     pub(crate) fn connection_lost(&mut self, peer: &Arc<Peer>) {
+        for id in self.requests.pending.received_from(peer) {
+            let pending = self.requests.pending.get(id);
+            if pending.is_some_and(|pending| pending.is_for_lock) {
+                self.abort(id, link_lost(peer));
+            }
+        }
         for id in self.requests.pending.sent_to(peer) {
             let pending = self.requests.pending.get(id);
             if pending
@@ -167,7 +173,8 @@ impl Router<'_> {
         }
     }
 
-    /// Ends all requests from and to a neighbour whose link session is lost, because they can no longer be answered.
+    /// Ends all requests from and to a neighbour whose link session is lost, because those requests can no longer be
+    /// answered.
     pub(crate) fn session_lost(&mut self, peer: &Arc<Peer>) {
         self.peers.drop_queue(peer);
         for id in self.requests.pending.received_from(peer) {
@@ -214,7 +221,7 @@ impl Router<'_> {
         }
     }
 
-    /// Cancels a request at its place, and fails it.
+    /// Cancels a request at its destination, and fails it.
     pub(super) fn abort(&mut self, id: u64, refusal: Refusal) {
         if let Some(pending) = self.requests.pending.get(id) {
             self.cancel_at(id, &pending.place.clone());

@@ -1,4 +1,4 @@
-//! Several writes in one request, at their store. Each gets a request number of its own there, and one reply collects the
+//! Executes a batch of writes at its target store. Each write gets its own request number, and one reply collects the
 //! outcomes.
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::requests::Router;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Outcomes {
-    /// `None`: the store has not answered this write yet.
+    /// The outcome of each write. `None`: the store has not answered this write yet.
     each: Vec<Option<Result<Written, Refusal>>>,
     missing: usize,
 }
@@ -39,7 +39,7 @@ impl Router<'_> {
         intents: Vec<Intent>,
     ) {
         if intents.is_empty() {
-            let refusal = Refusal::new(RefusalKind::Invalid, "a list of writes without any");
+            let refusal = Refusal::new(RefusalKind::Invalid, "the list of writes is empty");
             return self.complete(id, Err(refusal));
         }
         self.requests.pending.split_newest(intents.len());
@@ -54,13 +54,13 @@ impl Router<'_> {
         self.stores.inputs(self.now, store, inputs);
     }
 
-    /// Takes the answer of a store to a request, or to one of its several writes.
+    /// Handles a store's answer to a request, or to one write of a batch.
     pub(crate) fn store_answered(&mut self, id: u64, result: AnyAnswer) {
         let Some((list_id, outcomes)) = self.requests.pending.outcomes_around(id) else {
             return self.complete(id, result);
         };
         let place = usize::try_from((id - list_id).wrapping_sub(1)).unwrap_or(usize::MAX);
-        // A number beyond them belongs to a request that has ended.
+        // A request id beyond the ids of the batch's writes belongs to a request that has already ended.
         let Some(outcome @ None) = outcomes.each.get_mut(place) else {
             return;
         };
@@ -68,7 +68,7 @@ impl Router<'_> {
             AnyReply::Written(written) => Ok(written),
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,
-                "the store has kept no answer of a write",
+                "the store no longer has the result of a write",
             )),
         }));
         outcomes.missing -= 1;

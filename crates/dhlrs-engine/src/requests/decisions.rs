@@ -9,7 +9,7 @@ use crate::requests::Router;
 use crate::requests::origin::Origin;
 
 impl Router<'_> {
-    /// The line to log if the request succeeds. `None`: it changes no grant.
+    /// Returns the line to log if the request succeeds. `None`: the request changes no grant.
     pub(super) fn decision_line(&self, origin: &Origin, request: &AnyRequest) -> Option<Box<str>> {
         let AnyRequest::Control(control) = request else {
             return None;
@@ -31,7 +31,7 @@ impl Router<'_> {
         Some(format!("{admin} has {decision}").into())
     }
 
-    /// `KEY[=NAME]`
+    /// Formats a key holder as `KEY[=NAME]`.
     fn holder(&self, key: &PublicKey) -> String {
         let (name, key) = (self.peers.listed_name(key), key.to_string());
         match name {
@@ -41,7 +41,7 @@ impl Router<'_> {
     }
 }
 
-/// In the words of `dhlrs grant`.
+/// Describes a capability's restrictions in the terms of `dhlrs grant`.
 fn restrictions(capability: &Capability) -> String {
     let all = Capability::default();
     let path = Path::from_labels(capability.prefix.iter().map(|label| label.as_str()));

@@ -1,4 +1,4 @@
-//! Finds the place that answers a request, and passes the request there.
+//! Finds the destination that answers a request, and passes the request to it.
 
 use std::sync::Arc;
 
@@ -19,7 +19,8 @@ use crate::requests::{Body, Event, NewRequest, Router};
 
 /// Time in ms for which a neighbour's request is kept after its timeout, so that the sender's timeout ends first.
 const GRACE_MS: u64 = 1_000;
-/// Time in ms for which a call of this process waits for a long read of a local store, if it has named no timeout.
+/// Time in ms for which a call of this process waits for a long read of a local store, if the caller specified no
+/// timeout.
 const LONG_READ_MS_MAX: u64 = 300_000;
 
 impl Router<'_> {
@@ -31,7 +32,8 @@ impl Router<'_> {
         }
     }
 
-    /// The neighbour that gets a request. `None`: this process executes it. A follower readdresses writes to its leader.
+    /// Returns the neighbour that gets a request. `None`: this process executes the request. A follower readdresses
+    /// writes to its leader.
     fn next_hop(&self, request: &mut NewRequest) -> Result<Option<(Arc<Peer>, Binding)>, Refusal> {
         let target = &request.target;
         if !self.answers_to(target) {
@@ -43,7 +45,7 @@ impl Router<'_> {
                 limit.check_delivery(peer, request.body.known(), request.store.as_ref())?;
             }
             let binding = match target.process() {
-                ANY => Binding::Connection,
+                ANY => Binding::AnyMember(target.clone()),
                 _ => Binding::Session,
             };
             return Ok(Some((peer.clone(), binding)));
@@ -62,7 +64,10 @@ impl Router<'_> {
         let Some(leader) =
             leader.filter(|leader| !was_passed_on && leader.peer.key == self.peers.key())
         else {
-            let message = format!("{} reaches no leader of the store {store}", self.node());
+            let message = format!(
+                "{} cannot reach the leader of the store {store}",
+                self.node()
+            );
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         };
         request.target = leader_name.clone();
@@ -80,7 +85,15 @@ impl Router<'_> {
         let is_patient = !request.origin.has_deadline() || request.body.is_transfer();
         let place = Place::Peer(peer.clone());
         let id = self.register(request.origin, place, facts.is_write(), request.timeout_ms);
+        if let Binding::AnyMember(target) = &binding
+            && !self.peers.is_slow(peer)
+        {
+            self.requests.probes.begin(self.now, target, peer);
+        }
         self.requests.pending.bind(id, binding, is_patient);
+        if let Some(AnyRequest::Lock(_)) = request.body.known() {
+            self.requests.pending.note_lock(id);
+        }
         let head = RequestMessage {
             id,
             source: request.source,
@@ -148,6 +161,9 @@ impl Router<'_> {
                 intents,
             );
         }
+        if let AnyRequest::Lock(_) = request {
+            self.requests.pending.note_lock(id);
+        }
         if let AnyRequest::Changes { .. } = request {
             self.stores.note_upstream(self.now, name);
         }
@@ -168,7 +184,8 @@ impl Router<'_> {
         self.requests.pending.allow_prolonging(call);
     }
 
-    /// Lets a call wait for a long read. A timeout guards against a store that does not answer, and this one is at work.
+    /// Extends a call's deadline for a long read. The timeout guards against an unresponsive store, and this store is
+    /// working on the request.
     pub(crate) fn prolong(&mut self, id: RequestId) {
         let until_ms = self.now.monotonic_ms.saturating_add(LONG_READ_MS_MAX);
         self.requests.pending.prolong_call(id.0, until_ms);
@@ -185,11 +202,11 @@ impl Router<'_> {
         let store = self.stores.get(name).ok_or_else(|| self.no_store(name))?;
         match target {
             RequestTarget::Attachments if store.role().is_some() => {
-                let message = "a strong store has no attachments: attach the file in an owned or a replicated store";
+                let message = "a strong store does not support attachments: attach the file in an owned or a replicated store";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
             RequestTarget::Attachments => Ok(Place::Blobs(name.clone())),
-            // The store refuses a request for the process.
+            // The store refuses a request type that is meant for the process.
             RequestTarget::Store | RequestTarget::Process => Ok(Place::Store(name.clone())),
         }
     }
@@ -197,7 +214,7 @@ impl Router<'_> {
     fn neighbour_key(&self, origin: &Origin, store: &StoreName) -> Option<PublicKey> {
         match origin {
             Origin::Link { peer, .. } => Some(peer.key),
-            // A forward repeats its writes after a restart, so it needs a request session in a local store too.
+            // A forward resends its writes after a restart, so it needs a request session in a local store too.
             Origin::Store { .. } => Some(self.peers.key()),
             _ => self.stores.is_strong(store).then_some(self.peers.key()),
         }
@@ -213,7 +230,7 @@ impl Router<'_> {
             .insert(self.now, origin, place, is_write, held_ms)
     }
 
-    /// Why the changes of a store cannot arrive now. `None`: no obstacle is known.
+    /// Returns why the changes of a store cannot arrive now. `None`: no obstacle is known.
     pub(crate) fn absence_of(&self, store: &StoreAddress) -> Option<Refusal> {
         let node = store.node();
         if !self.answers_to(node) {

@@ -1,4 +1,4 @@
-//! The requests and answers that neighbours send. Those of later builds are passed on by their header.
+//! The requests and answers that neighbours send. Messages from newer builds are relayed using only their header.
 
 use std::sync::Arc;
 
@@ -40,7 +40,8 @@ impl Router<'_> {
             },
             principal: Some(trust.principal.clone()),
             is_of_neighbour,
-            // A relay takes any source on trust, also its own name. But it counts the hop.
+            // A relay accepts any claimed source, even its own name. It always counts the hop, so the hop count reveals
+            // a relayed request.
             is_of_admin: trust.principal.is_admin() && is_of_neighbour && message.hops == HOPS_MAX,
             source: message.source,
             target: message.target,
@@ -56,14 +57,14 @@ impl Router<'_> {
         self.dispatch(request);
     }
 
-    /// Takes a neighbour's credit for its watch. `id` is the neighbour's number.
+    /// Handles flow-control credit for a neighbour's watch. `id` is the neighbour's request number.
     pub(crate) fn credit_from(&mut self, peer: &Arc<Peer>, id: u64, changes: u32) {
         if let Some(local_id) = self.requests.pending.of_neighbour(peer, id) {
             self.credit(local_id, changes);
         }
     }
 
-    /// Cancels a neighbour's request. `id` is the neighbour's number.
+    /// Cancels a neighbour's request. `id` is the neighbour's request number.
     pub(crate) fn cancel_from(&mut self, peer: &Arc<Peer>, id: u64) {
         self.peers.withdraw(peer, PieceOf::Reply(id));
         if let Some(local_id) = self.requests.pending.of_neighbour(peer, id) {
@@ -77,7 +78,7 @@ impl Router<'_> {
         pending.is_some_and(|pending| matches!(&pending.place, Place::Peer(at) if at == peer))
     }
 
-    /// Takes an encoded reply. Only the process that has made the request decodes it, and the neighbour of a limited key.
+    /// Handles an encoded reply. Only the requesting process and the direct neighbour of a limited key decode it.
     pub(crate) fn complete_opaquely(&mut self, local_id: u64, body: Vec<u8>) {
         let pending = self.requests.pending.get(local_id);
         let Some(pending) = pending.filter(|pending| !pending.streaming) else {
@@ -97,7 +98,7 @@ impl Router<'_> {
         }
     }
 
-    /// Passes on a piece of a stream that only a later build can decode.
+    /// Relays a stream delivery that only a newer build can decode.
     pub(crate) fn deliver_opaquely(&mut self, local_id: u64, body: Vec<u8>) {
         let pending = self.requests.pending.get(local_id);
         let Some(pending) = pending.filter(|pending| pending.streaming) else {
@@ -114,22 +115,22 @@ impl Router<'_> {
 
     fn admit(&self, peer: &Peer, request: &mut NewRequest) -> Result<(), Refusal> {
         if request.hops == 0 && !self.answers_to(&request.target) {
-            let message = format!("{} is more than {HOPS_MAX} processes away", request.target);
+            let message = format!("{} is more than {HOPS_MAX} hops away", request.target);
             return Err(Refusal::new(RefusalKind::HopLimit, message));
         }
         self.check_access(peer, request)?;
         if !self.requests.pending.has_room_for(peer) {
-            let message = "too many requests of this neighbour are under way: wait for answers";
+            let message = "too many requests from this neighbour are in flight: wait for answers";
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
         Ok(())
     }
 
-    /// The neighbour that gets an opaque answer, and its number for the request.
+    /// Returns the neighbour to which an undecoded answer is relayed, and that neighbour's id for the request.
     ///
     /// # Errors
     ///
-    /// The name of the process that would get the answer, if it is too old for opaque answers.
+    /// If the receiving process is too old for opaque answers, the error is that process's name.
     fn opaque_receiver(&self, origin: &Origin) -> Result<(Arc<Peer>, u64), NodeName> {
         match origin {
             Origin::Link {

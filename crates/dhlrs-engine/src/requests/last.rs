@@ -1,9 +1,10 @@
-//! The request that this process has executed last, so that the driver can name the cause of a long turn.
+//! The request that this process has executed last, so that the driver can report the cause of a long turn.
 
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_wire::{AnyRequest, Intent, Selection};
 
-/// A description in words, without values. It is empty if there was no request. Each request reuses its memory.
+/// A text description of the last request, without values. Empty if there was no request. The string's buffer is reused
+/// for each request.
 #[derive(Debug, Default)]
 pub(crate) struct LastRequest(pub(crate) String);
 
@@ -30,6 +31,7 @@ fn kind_and_path(request: &AnyRequest) -> (&'static str, &str) {
         AnyRequest::Writes(intents) => {
             ("writes that begin", intents.first().map_or("", first_path))
         }
+        AnyRequest::Lock(lock) => ("a request for a lock", lock.path.as_str()),
         AnyRequest::Read(read) => ("a read", text_of(&read.selection)),
         AnyRequest::NextPage(_) | AnyRequest::EndRead { .. } => ("the rest of a read", ""),
         AnyRequest::Watch(watch) => ("a watch", text_of(&watch.selection)),

@@ -1,4 +1,4 @@
-//! The origins of requests. Each has the data that its part of the engine needs to take the answer.
+//! The origins of requests. Each origin carries the data that its part of the engine needs to handle the answer.
 
 use std::sync::Arc;
 
@@ -18,14 +18,14 @@ pub(crate) enum Origin {
     Link {
         peer: Arc<Peer>,
         id: u64,
-        /// `None`: its key is not limited.
+        /// The filter for the answers. `None`: the neighbour's key is not limited.
         sight: Option<Arc<Sight>>,
     },
     /// A call by this process's own code.
     Call(CallId),
-    /// A local store that asks another one.
+    /// A local store that sends a request to another store.
     Store { store: StoreName, errand: ErrandId },
-    /// A write by a rule. If the write is lost, the rule repeats it as long as its conditions hold.
+    /// A write by a rule. If the write is lost, the rule retries it as long as its conditions hold.
     Rule { store: StoreName, errand: ErrandId },
     /// A write by a trigger. A refusal becomes a warning.
     Trigger,
@@ -38,7 +38,7 @@ pub(crate) enum Requester {
     /// A watch by this process's own code.
     Watch {
         call: CallId,
-        /// Whether the caller has its answer, so that the request resumes the stream.
+        /// Whether the caller has already received its answer, in which case this request resumes the stream.
         resumes: bool,
     },
     Outbox(Attempt),
@@ -48,7 +48,7 @@ pub(crate) enum Requester {
         flight: FlightId,
     },
     Download(Box<BlobQuery>),
-    /// A request for the root of a neighbour's store.
+    /// A request for the root key of a neighbour's store.
     Root(StoreAddress),
 }
 
@@ -56,7 +56,7 @@ pub(crate) enum Requester {
 #[derive(Clone, Debug)]
 pub(crate) struct Attempt {
     pub(crate) target: StoreAddress,
-    /// Counts the sessions of the outbox. An answer to an earlier session is ignored.
+    /// The sequence number of the outbox session. An answer to an earlier session is ignored.
     pub(crate) generation: u64,
     pub(crate) kind: AttemptKind,
 }
@@ -76,7 +76,7 @@ pub(crate) enum AttemptKind {
 #[derive(Clone, Debug)]
 pub(crate) struct BlobQuery {
     pub(crate) key: (StoreName, BlobId),
-    /// The number of the download.
+    /// The id of the download.
     pub(crate) number: u64,
     pub(crate) from: NodeName,
     pub(crate) kind: QueryKind,
@@ -90,7 +90,7 @@ pub(crate) enum QueryKind {
 }
 
 impl Origin {
-    /// The call by which this process's own code can cancel the request.
+    /// Returns the call by which this process's own code can cancel the request.
     pub(crate) const fn call(&self) -> Option<CallId> {
         match self {
             Self::Call(call) | Self::Part(Requester::Watch { call, .. }) => Some(*call),
@@ -98,8 +98,8 @@ impl Origin {
         }
     }
 
-    /// Whether a caller counts on an answer at the timeout. The outbox answers its callers by itself, and a neighbour
-    /// cancels its request.
+    /// Whether a caller relies on the router to answer at the timeout. The outbox answers its callers by itself, and a
+    /// neighbour cancels its request.
     pub(super) const fn has_deadline(&self) -> bool {
         matches!(
             self,

@@ -1,14 +1,14 @@
 //! Requests in flight: where each came from and where it went.
 //!
-//! A request has one number, both in a local store and on the link to a neighbour. So one look-up finds the way back for an
-//! answer.
+//! A request has the same id in a local store and on the link to a neighbour. So one look-up finds the return route for
+//! an answer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_link::Peer;
-use dhlrs_path::StoreName;
+use dhlrs_path::{NodeName, StoreName};
 
 use crate::port::CallId;
 use crate::requests::bulk::Outcomes;
@@ -17,7 +17,7 @@ use crate::requests::origin::{BlobQuery, Origin, Requester};
 /// Maximum number of requests in flight from one neighbour.
 pub const PENDING_OF_PEER_MAX: usize = 8_192;
 
-/// The place to which a request went, and which has to answer it.
+/// The destination of a request, which must answer it.
 #[derive(Clone, Debug)]
 pub(crate) enum Place {
     Store(StoreName),
@@ -33,10 +33,10 @@ pub(crate) enum Place {
 /// The event that ends the wait for a neighbour's answer early.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Binding {
-    /// The loss of the link's session. The request outlasts a connection that is resumed.
+    /// The loss of the link's session. The request survives a reconnection that resumes the session.
     Session,
-    /// The end of the connection, because another member of a cluster can answer.
-    Connection,
+    /// The connection ends, or the neighbour stops responding. Another member can then answer requests for this name.
+    AnyMember(NodeName),
     /// The end of the connection, or a change of this strong store's leader.
     Leader(StoreName),
 }
@@ -48,17 +48,21 @@ pub(crate) struct Pending {
     pub(crate) binding: Binding,
     /// Whether the request changes something, so that its loss leaves an unknown outcome.
     pub(crate) is_write: bool,
-    /// Whether the request outlasts its deadline while the link to its neighbour is up.
+    /// Whether the request keeps waiting past its deadline while the link to its neighbour is up.
     pub(crate) is_patient: bool,
+    /// Whether the request asks for a lock. Such a request ends with its caller's connection, so that a dead waiter
+    /// gets no lock.
+    pub(crate) is_for_lock: bool,
     /// Whether a long read postpones the deadline.
     is_prolongable: bool,
     /// Whether the request is a watch that has begun. It has no deadline then.
     pub(crate) streaming: bool,
     /// Monotonic time in ms at which the request times out. `None`: never.
     deadline_ms: Option<u64>,
-    /// The outcomes of its writes, if the request has several. They have the numbers behind its own.
+    /// The outcomes of the writes in a batched request. The writes use the request numbers that follow the batch's
+    /// number.
     pub(crate) outcomes: Option<Box<Outcomes>>,
-    /// The line that is logged if the request succeeds. `None`: it changes no grant.
+    /// The line that is logged if the request succeeds. `None`: the request changes no grant.
     pub(crate) decision: Option<Box<str>>,
 }
 
@@ -119,6 +123,7 @@ impl PendingTable {
             binding: Binding::Session,
             is_write,
             is_patient: false,
+            is_for_lock: false,
             is_prolongable: false,
             streaming: false,
             deadline_ms,
@@ -147,7 +152,7 @@ impl PendingTable {
         }
     }
 
-    /// Gives the newest request a number for each of its writes.
+    /// Reserves a request number for each write in the newest request.
     pub(crate) fn split_newest(&mut self, writes: usize) {
         if let Some(pending) = self.by_id.get_mut(&self.last_id) {
             pending.outcomes = Some(Box::new(Outcomes::new(writes)));
@@ -155,13 +160,15 @@ impl PendingTable {
         self.last_id += writes as u64;
     }
 
-    /// The request before this number, with the outcomes of its writes. `None`: it has no several writes.
+    /// Returns the pending request with the highest id up to `id`, and the outcomes of its writes. `None`: that request
+    /// is not a batch of writes.
     pub(crate) fn outcomes_around(&mut self, id: u64) -> Option<(u64, &mut Outcomes)> {
         let (first, pending) = self.by_id.range_mut(..=id).next_back()?;
         Some((*first, pending.outcomes.as_deref_mut()?))
     }
 
-    /// The time in ms that the next processes have for a request. `None`: the request has ended, or has timed out.
+    /// Returns a request's remaining timeout in ms, for the next processes on its route. `None`: the request has ended,
+    /// or has timed out.
     pub(crate) fn left_ms(&self, now: Time, id: u64) -> Option<u64> {
         let pending = self.by_id.get(&id)?;
         match pending
@@ -208,13 +215,19 @@ impl PendingTable {
         }
     }
 
+    pub(crate) fn note_lock(&mut self, id: u64) {
+        if let Some(pending) = self.by_id.get_mut(&id) {
+            pending.is_for_lock = true;
+        }
+    }
+
     pub(crate) fn note_decision(&mut self, id: u64, line: Box<str>) {
         if let Some(pending) = self.by_id.get_mut(&id) {
             pending.decision = Some(line);
         }
     }
 
-    /// The numbers of the requests that were passed on to the leader of a store.
+    /// Returns the ids of the requests that were passed on to the leader of a store.
     pub(crate) fn passed_on(&self, store: &StoreName) -> Vec<u64> {
         let is_passed_on =
             |pending: &Pending| matches!(&pending.binding, Binding::Leader(of) if of == store);
@@ -225,7 +238,7 @@ impl PendingTable {
         passed_on.map(|(id, _)| *id).collect()
     }
 
-    /// The watches that have begun.
+    /// Returns the watches that have begun.
     pub(crate) fn streams(&self) -> impl Iterator<Item = &Pending> {
         self.by_id.values().filter(|pending| pending.streaming)
     }
@@ -256,7 +269,7 @@ impl PendingTable {
         self.by_call.get(&call).copied()
     }
 
-    /// The numbers of all requests from a neighbour.
+    /// Returns the numbers of all requests from a neighbour.
     pub(crate) fn received_from(&self, peer: &Arc<Peer>) -> Vec<u64> {
         self.by_neighbour
             .get(peer)
@@ -265,7 +278,7 @@ impl PendingTable {
             .collect()
     }
 
-    /// The numbers of all requests to a neighbour.
+    /// Returns the numbers of all requests to a neighbour.
     pub(crate) fn sent_to(&self, peer: &Arc<Peer>) -> Vec<u64> {
         let at_peer = |pending: &Pending| matches!(&pending.place, Place::Peer(at) if at == peer);
         self.by_id
@@ -275,7 +288,7 @@ impl PendingTable {
             .collect()
     }
 
-    /// The requests of downloads, each with its number and the neighbour that has got it.
+    /// Returns the requests of downloads, each with its id and the neighbour that received it.
     pub(crate) fn blob_queries(&self) -> impl Iterator<Item = (u64, &BlobQuery, &Arc<Peer>)> {
         let pending = self.by_id.iter();
         pending.filter_map(|(id, pending)| match (&pending.origin, &pending.place) {
@@ -286,7 +299,7 @@ impl PendingTable {
         })
     }
 
-    /// The number of a request whose deadline has passed.
+    /// Returns the id of a request whose deadline has passed.
     pub(crate) fn expired(&self, now: Time) -> Option<u64> {
         let (deadline_ms, id) = self.by_deadline.first()?;
         (*deadline_ms <= now.monotonic_ms).then_some(*id)

@@ -11,7 +11,7 @@ use dhlrs_store::{Provenance, Role, Source, Store, stores_behind};
 use crate::stores::Stores;
 
 impl Stores {
-    /// Lets rules read each store, also those that are added later.
+    /// Lets rules read each store, including stores that are added later.
     pub(crate) fn expect_rules(&mut self) {
         self.has_rules = true;
         self.by_name.values_mut().for_each(Store::show_to_rules);
@@ -34,14 +34,14 @@ impl Stores {
         }
     }
 
-    /// Names the functions of the process with their options. Call it after the stores were added.
+    /// Registers the functions of the process with their options. Call it after the stores were added.
     pub(crate) fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         for store in self.by_name.values_mut() {
             store.know_functions(functions);
         }
     }
 
-    /// Notifies all stores when the last one has opened, and thus all rules have named the stores that they read.
+    /// Notifies all stores when the last store has opened, and thus all rules have declared the stores that they read.
     pub(crate) fn note_open_stores(&mut self) {
         if self.awaits_stores && self.by_name.values().all(Store::is_open) {
             self.awaits_stores = false;
@@ -51,17 +51,22 @@ impl Stores {
         }
     }
 
-    /// Gives a rule store the content of the stores that its rules read. A store that is not open yet follows when it opens.
+    /// Gives a rule store the content of the stores that its rules read. If a store is not open yet, its content is
+    /// sent when that store opens.
     pub(crate) fn rules_read(&mut self, now: Time, reader: StoreName, stores: BTreeSet<StoreName>) {
-        // The data directory may contain a rule store that the configuration does not name as one.
+        // The data directory may contain a rule store that the configuration does not declare as a rule store.
         self.expect_rules();
         let followed = std::mem::take(&mut self.follows);
         self.note_readers(reader.clone(), stores);
         let open = self.followed_by(&reader).map(|(_, store)| store);
-        let sources: Vec<_> = open
+        let mut sources: Vec<_> = open
             .filter_map(|store| Some((store.source()?, store.provenance())))
             .collect();
-        // The readers of this rule store follow its sources too. They must not skip the revisions that are still queued.
+        // Only a common source aligns two rule stores, so it must arrive first. A rule store follows more stores than
+        // any of its sources.
+        sources.sort_by_key(|(source, _)| self.follows.get(&source.store).map_or(0, BTreeSet::len));
+        // The readers of this rule store also track this store's sources. They must not skip the revisions that are
+        // still queued.
         let mut receivers = self.followers(&reader);
         receivers.push(reader.clone());
         for receiver in receivers {
@@ -78,7 +83,7 @@ impl Stores {
         }
     }
 
-    /// The rule stores that read a store, also through others.
+    /// Returns the rule stores that read a store, directly or through other rule stores.
     fn followers(&self, store: &StoreName) -> Vec<StoreName> {
         let followers = self
             .follows

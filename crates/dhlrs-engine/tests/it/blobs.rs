@@ -1,4 +1,4 @@
-//! A process without a copy gets one from whoever has it, and from nobody who lies.
+//! A process that lacks a blob fetches it from any process that has it, and rejects false data.
 
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
 use dhlrs_engine::{ARRIVALS_MAX, CallId};
@@ -156,7 +156,7 @@ fn the_next_source_goes_on_where_the_first_was_lost() {
         1
     };
     wires.cut_off(source);
-    // At once: nobody waits until the lost link's session is given up.
+    // This happens immediately, without waiting for the lost link's session to expire.
     wires.run();
     come(&wires, 0, &calls, &content);
     let pieces = pieces_of(&wires, 3 - source);
@@ -175,10 +175,10 @@ fn pieces_that_were_asked_for_over_a_lost_link_are_asked_for_over_another() {
         assert!(wires.step());
     }
     wires.cut(|one, other| one + other == 2 && one != other);
-    // At once: nobody waits until the lost link's session is given up.
+    // This happens immediately, without waiting for the lost link's session to expire.
     wires.run();
     come(&wires, 0, &calls, &content);
-    // Nor does anybody take the end of that session for an answer.
+    // The expiry of that session is not mistaken for an answer.
     wires.wait(200_000);
     assert!(wires.processes[0].warnings.is_empty());
 }

@@ -34,7 +34,7 @@ enum Process {
 struct Line {
     processes: Vec<Process>,
     inputs: VecDeque<(usize, LinkInput)>,
-    /// What came to processes that the test plays.
+    /// The messages received by the processes that the test simulates.
     received: Vec<VecDeque<Bytes>>,
     answers: Vec<Result<Reply, Refusal>>,
     ended: usize,
@@ -478,7 +478,8 @@ fn a_guarded_write_to_an_older_store_fails_alone_and_gives_up_its_counter() {
         let [Err(refusal)] = &line.answers[..] else {
             panic!("{:?}", line.answers);
         };
-        let said = "the write has a guard, and m1/p cannot decode the request: upgrade dhlrs there";
+        let said =
+            "the write has a precondition, and m1/p cannot decode the request: upgrade dhlrs there";
         assert_eq!(
             (refusal.message(), refusal.outcome_unknown()),
             (said, false)

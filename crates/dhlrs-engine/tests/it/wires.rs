@@ -22,7 +22,7 @@ pub(crate) const STREAM: ChannelProperties = ChannelProperties {
     point_to_point: true,
 };
 
-/// What a process says about blobs instead of what its disk has.
+/// Replaces a process's true reply about a blob with a false one.
 type Lie = fn(&BlobRequest, Option<BlobReply>) -> Option<BlobReply>;
 
 pub(crate) struct Process {
@@ -34,7 +34,7 @@ pub(crate) struct Process {
     last_peer: Option<Arc<Peer>>,
     /// Why its connections have ended.
     pub(crate) endings: Vec<EndingKind>,
-    /// What others and own calls asked the disk for.
+    /// The requests that reached the disk, from peers and from local calls.
     pub(crate) asked: Vec<BlobRequest>,
     answers: BTreeMap<CallId, Result<Reply, Refusal>>,
     /// Jobs stay undone while it is busy.
@@ -56,7 +56,7 @@ impl Wires {
         self.start(true)
     }
 
-    /// One that announces no name: a client of whoever it is linked to.
+    /// Adds a process that announces no name, and is thus a client of its neighbour.
     pub(crate) fn client(&mut self) -> usize {
         self.start(false)
     }
@@ -225,7 +225,7 @@ impl Wires {
         }
     }
 
-    /// What a call was answered, if it was.
+    /// The answer to a call, if there is one yet.
     pub(crate) fn answer(&self, process: usize, call: CallId) -> Option<Answer> {
         let answer = self.processes[process].answers.get(&call)?;
         Some(match answer {

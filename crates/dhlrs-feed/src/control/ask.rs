@@ -1,4 +1,5 @@
-//! Asks: requests of authors to the root for a new feed, because theirs has ended or must end.
+//! Feed requests (`Ask`). When an author's feed has ended or must end, the author requests a new feed from the root-key
+//! node.
 
 use dhlrs_identity::{Domain, PublicKey, Signature, Signer, Verifier};
 use serde::{Deserialize, Serialize};
@@ -8,18 +9,18 @@ use crate::{ControlError, ControlLog, Fault, FeedId, StoreId};
 
 const ASK: Domain = Domain::new("dhlrs 1 control ask");
 
-/// An author's request to the root for a new feed, because it cannot continue the one that it has.
+/// A feed request: an author that cannot continue its current feed requests a new one from the root-key node.
 ///
-/// Every replica relays it, so that it reaches the root over any number of replicas.
+/// Every replica relays feed requests, so they reach the root-key node over any number of hops.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Ask {
-    /// The author that asks.
+    /// The author that requests a new feed.
     pub author: PublicKey,
-    /// The number of the newest control record about the author. A newer one makes the ask void.
+    /// The sequence number of the newest control record about the author. A newer record invalidates the request.
     pub about: u64,
-    /// The author's clock, in milliseconds. Of two asks about one record, the later counts.
+    /// The author's clock, in milliseconds. If two requests refer to the same control record, the later request wins.
     pub wall_ms: u64,
-    /// The number that the answer repeats, so that an older answer is not taken for it. Above 0.
+    /// A non-zero nonce that the answer echoes, so that the author can match the answer to this request.
     pub nonce: u64,
     /// The author's signature.
     pub signature: Signature,
@@ -34,16 +35,16 @@ impl Ask {
         message
     }
 
-    /// Of two asks of one author about one record, the greater one is the newer.
+    /// The key that orders one author's feed requests if they refer to the same control record. Greater is newer.
     pub(crate) const fn order(&self) -> (u64, u64) {
         (self.wall_ms, self.nonce)
     }
 }
 
 impl ControlLog {
-    /// Signs the next ask of the signer, and keeps it as the newest. The nonce comes from a random source and is above 0.
-    /// The caller makes it durable before the ask is sent, because the author accepts only the Open that repeats it
-    /// ([`ControlLog::own_feed`]).
+    /// Signs a new feed request, which replaces the signer's previous request. The nonce must be random and non-zero.
+    /// The caller must persist the request before sending it, because the author accepts only an Open record that
+    /// echoes the nonce ([`ControlLog::own_feed`]).
     ///
     /// # Errors
     ///
@@ -65,7 +66,7 @@ impl ControlLog {
         if nonce == 0 {
             return Err(refused(Breach::NoNonce));
         }
-        // The new ask must be the newer one, even if the clock was set back.
+        // The new feed request must sort after the previous request, even if the clock was set back.
         let least = self
             .asks
             .get(&author)
@@ -82,14 +83,15 @@ impl ControlLog {
         Ok(ask)
     }
 
-    /// Takes an ask from a peer. Returns whether it is new here and must be relayed.
+    /// Accepts a feed request from a peer. Returns whether the request is new to this replica and must be relayed.
     ///
-    /// An ask is dropped if its author was revoked, if it names another record than the newest about its author, or if it is
-    /// older than the one that is kept.
+    /// A request is dropped if its author was revoked or a newer request by that author is stored. It is also dropped
+    /// unless it refers to the newest control record about the author.
     ///
     /// # Errors
     ///
-    /// [`BadSignature`](crate::ControlErrorKind::BadSignature) when the author did not sign the ask for this store.
+    /// [`BadSignature`](crate::ControlErrorKind::BadSignature) when the author did not sign the feed request for this
+    /// store.
     pub fn take_ask(&mut self, ask: &Ask, verifier: &dyn Verifier) -> Result<bool, ControlError> {
         let last = self.asks.get(&ask.author);
         let is_newer = last.is_none_or(|last| last.order() < ask.order());
@@ -109,7 +111,7 @@ impl ControlLog {
         Ok(true)
     }
 
-    /// Restores an ask that was checked before, unless a newer record has made it void.
+    /// Restores a previously verified feed request, unless a newer control record has invalidated the request.
     pub(crate) fn restore_ask(&mut self, ask: &Ask) {
         if self.newest_about(&ask.author) == Some(ask.about) {
             self.asks.insert(ask.author, *ask);
@@ -120,16 +122,16 @@ impl ControlLog {
         self.asks.get(author)
     }
 
-    /// The asks that wait for the root: the last of each author, in the order of authors.
+    /// Returns the newest unanswered feed request of each author, sorted by author.
     pub fn asks(&self) -> impl Iterator<Item = &Ask> + '_ {
         self.asks.values()
     }
 
-    /// The feed that an author may write; `None` if it has none.
+    /// Returns the feed that an author may write to, if any.
     ///
-    /// `last_ask` is the nonce of the last ask that the author has ever made; `None` if it has made none. Without an ask,
-    /// the author's feed is the first one that was opened for it; otherwise, the one that answers that ask. Any other feed
-    /// belongs to a copy of the author that is no longer in use.
+    /// `last_ask` is the nonce of the author's most recent feed request, or `None` if the author has made no request.
+    /// With `None`, the result is the first feed opened for the author. Otherwise it is the feed opened in answer to
+    /// that request. Any other feed belongs to an obsolete instance of the author.
     #[must_use]
     pub fn own_feed(&self, author: &PublicKey, last_ask: Option<u64>) -> Option<FeedId> {
         let first = self.grants_of(author).next().map(|(feed, _)| *feed);

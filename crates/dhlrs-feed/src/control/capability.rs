@@ -1,4 +1,5 @@
-//! Capabilities: the rights of an author, as a pure function of an event and of the record that opened its feed.
+//! Capabilities: the rights of an author. Whether an event is allowed depends only on the event and the record that
+//! opened its feed.
 
 use core::fmt;
 
@@ -8,23 +9,24 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::{Payload, TreeOp};
 
-/// The rights of an author. They are checked against home paths, never against the places where bag nodes appear at the
-/// moment.
+/// The rights of an author. Rights are checked against the path at which a bag node was created (its home path), even
+/// if the node has since moved.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Capability {
-    /// The labels that the home path of a written bag node must begin with; empty: any path.
+    /// The author may write only bag nodes whose creation path (`HomePath`) begins with these labels. Empty: any path.
     #[serde(deserialize_with = "dhlrs_codec::bounded_vec::<_, _, DEPTH_MAX>")]
     pub prefix: Vec<Label>,
-    /// The operations that are allowed there.
+    /// The operations that are allowed under `prefix`.
     pub operations: Operations,
-    /// The most steps in the home path of a written bag node; [`DEPTH_MAX`]: no limit.
+    /// The maximum depth at which the author may write, measured on the bag node's creation path. [`DEPTH_MAX`]: no
+    /// limit.
     pub depth_max: u16,
-    /// The most bytes of the feed's runs, and of the blobs that they name; `None`: no limit.
+    /// The feed's quota in bytes, covering its event batches and the blobs that they reference. `None`: no limit.
     pub feed_bytes_max: Option<u64>,
 }
 
 impl Default for Capability {
-    /// All operations, everywhere, without a limit.
+    /// Allows all operations on all paths, without a quota.
     fn default() -> Self {
         Self {
             prefix: Vec::new(),
@@ -36,9 +38,10 @@ impl Default for Capability {
 }
 
 impl Capability {
-    /// Whether an event may have this payload. The answer is equal on every replica, regardless of its other events.
+    /// Whether an event may have this payload. The answer is the same on every replica, whatever other events the
+    /// replica has.
     ///
-    /// The limit of bytes is not checked here, but when a replica accepts a run.
+    /// This method does not check the byte quota. A replica checks the quota when it accepts an event batch.
     #[must_use]
     pub fn allows(&self, payload: &Payload) -> bool {
         if !self.operations.has(Operations::of(payload)) {
@@ -52,7 +55,7 @@ impl Capability {
         let extra = match op {
             TreeOp::Move { parent, .. } => parent.begins_with(prefix) && parent.depth() < depth_max,
             TreeOp::Rename { node, label } => node.home().is_some_and(|(parent, _)| {
-                // The home path as it would be if the bag node had been created with the new label.
+                // Check the path that the bag node would have if it had been created with the new label.
                 parent.begins_with(prefix)
                     || prefix.split_last().is_some_and(|(last, before)| {
                         last == label
@@ -79,15 +82,15 @@ impl Operations {
     pub const WRITE: Self = Self(1 << 1);
     /// Move bag nodes into other bags.
     pub const MOVE: Self = Self(1 << 2);
-    /// Give bag nodes other labels.
+    /// Rename bag nodes.
     pub const RENAME: Self = Self(1 << 3);
-    /// Give bag nodes other places among their siblings.
+    /// Reorder bag nodes among their siblings.
     pub const REORDER: Self = Self(1 << 4);
     /// Remove bag nodes.
     pub const REMOVE: Self = Self(1 << 5);
     /// Remove the content of bag nodes.
     pub const CLEAR: Self = Self(1 << 6);
-    /// Write data for other reducers than the tree's.
+    /// Write events for custom reducers.
     pub const OTHER: Self = Self(1 << 7);
     /// All operations.
     pub const ALL: Self = Self((1 << 8) - 1);
@@ -116,13 +119,13 @@ impl Operations {
         Self(self.0 | others.0)
     }
 
-    /// Whether this set has all operations of `others`.
+    /// Whether this set contains all operations of `others`.
     #[must_use]
     pub const fn has(self, others: Self) -> bool {
         self.0 & others.0 == others.0
     }
 
-    /// The operation of an event; [`Operations::NONE`] for [`Payload::Seen`].
+    /// Returns the operation that a payload requires, or [`Operations::NONE`] for [`Payload::Seen`].
     #[must_use]
     pub const fn of(payload: &Payload) -> Self {
         match payload {
@@ -153,7 +156,7 @@ impl<'de> Deserialize<'de> for Operations {
         // If unknown operations were ignored, replicas could disagree about the rights of an author.
         match Self::ALL.has(bits) {
             true => Ok(bits),
-            false => Err(serde::de::Error::custom("an operation that is not known")),
+            false => Err(serde::de::Error::custom("unknown operation")),
         }
     }
 }

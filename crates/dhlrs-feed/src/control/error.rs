@@ -1,4 +1,4 @@
-//! Why a control record or an ask was refused.
+//! Why a control record or a feed request was refused.
 
 use core::fmt;
 
@@ -6,25 +6,28 @@ use dhlrs_identity::VerifyError;
 
 use crate::{CONTROL_FEEDS_MAX, CONTROL_RECORDS_MAX, EventError};
 
-/// Why a control record or an ask was refused.
+/// Why a control record or a feed request was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ControlErrorKind {
-    /// The bytes are no control record or ask, or they exceed a limit.
+    /// The bytes are not a valid control record or feed request, or they exceed a limit.
     Malformed,
-    /// The root did not sign the record, or the author did not sign the ask; or the signature is for another place or store.
+    /// The signature is invalid, or is for another position or store. A control record must be signed with the root
+    /// key, and a feed request by its author.
     BadSignature,
-    /// Earlier records, or events that the record lists, are missing here. They have to arrive first.
+    /// This replica first needs the preceding control records, or the events that this record lists.
     Gap,
-    /// The record is older than those that are kept, and is not the one that was here.
+    /// The received record differs from the local record with the same sequence number, and the local record has been
+    /// pruned.
     Pruned,
-    /// The earlier records of the control log rule out this record or ask.
+    /// The earlier records of the control log rule out this record or feed request.
     NotAllowed,
-    /// The control log has as many records or feeds as it can.
+    /// The control log has reached its limit of records or feeds.
     Full,
-    /// The key is not the root's, or the store has no root.
+    /// The signing key is not the root key, or the store has no root key.
     NotRoot,
-    /// The newest record came from a peer. A person must first confirm that there is no newer one ([`ControlLog::adopt`]).
+    /// The newest record came from a peer. An operator must first confirm that no newer record exists
+    /// ([`ControlLog::adopt`]).
     ///
     /// [`ControlLog::adopt`]: crate::ControlLog::adopt
     NotAdopted,
@@ -32,7 +35,7 @@ pub enum ControlErrorKind {
     Ended,
 }
 
-/// A control record or an ask was refused.
+/// A control record or a feed request was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControlError {
     number: u64,
@@ -55,7 +58,7 @@ enum Reason {
     Ended,
 }
 
-/// The rule that a control record or an ask breaks.
+/// The rule that a control record or a feed request breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Breach {
     HasOpenFeed,
@@ -140,13 +143,13 @@ impl ControlError {
 impl fmt::Display for Breach {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::HasOpenFeed => "the author has a feed open",
-            Self::Revoked => "the author was revoked, which is for good",
+            Self::HasOpenFeed => "the author already has an open feed",
+            Self::Revoked => "the author was revoked permanently",
             Self::NoOpenFeed => "the feed is not open",
             Self::NeverOpened => "the author never had a feed",
-            Self::BelowMark => "a Mark lists later events of the feed",
+            Self::BelowMark => "a compaction point lists later events of the feed",
             Self::NoProgress => {
-                "a Mark must list feeds that have advanced, in order, none beyond its end"
+                "a compaction point must list feeds that have advanced, in order, none beyond its end"
             }
             Self::NoNonce => "a request for a feed must have a nonce above 0",
         })
@@ -157,13 +160,13 @@ impl fmt::Display for ControlError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let number = self.number;
         match &self.reason {
-            Reason::NoRecord => f.write_str("no control record in these bytes"),
+            Reason::NoRecord => f.write_str("invalid control record encoding"),
             Reason::Malformed(_) => write!(f, "control record {number} is malformed or too large"),
             Reason::Signature(_) => write!(f, "control record {number} has an invalid signature"),
             Reason::Gap { head } => {
                 write!(
                     f,
-                    "control record {number} came too early: the newest record here is {head}"
+                    "control record {number} arrived out of order: the newest record here is {head}"
                 )
             }
             Reason::NotReached => {
@@ -172,7 +175,10 @@ impl fmt::Display for ControlError {
                     "events that control record {number} lists are missing here"
                 )
             }
-            Reason::Pruned => write!(f, "control record {number} is older than what is kept"),
+            Reason::Pruned => write!(
+                f,
+                "control record {number} is older than the oldest retained record"
+            ),
             Reason::NotAllowed(breach) => write!(f, "control record {number} refused: {breach}"),
             Reason::Full => write!(
                 f,

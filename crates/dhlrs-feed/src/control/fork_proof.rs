@@ -5,19 +5,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ControlError, EventError, EventId, RecordClaim, StoreId};
 
-/// The most bytes of an encoded [`ControlForkProof`].
+/// The maximum size in bytes of an encoded [`ControlForkProof`].
 pub const CONTROL_FORK_PROOF_BYTES_MAX: usize = 384;
 
-/// Two claims of the root that one control log cannot both have.
+/// Two contradictory claims signed by the root-key node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ControlForkProof {
-    // Invariant: the claims contradict each other; the one with the lower number is the first, then the one with the lower
-    // id.
+    // Invariant: the claims contradict each other, and are sorted by record number, then by id.
     claims: [RecordClaim; 2],
 }
 
 impl ControlForkProof {
-    /// The proof that two claims make; `None` if one control log can have both.
+    /// Builds a proof from two claims; `None` if they do not contradict each other.
     #[must_use]
     pub fn new(store: &StoreId, one: RecordClaim, other: RecordClaim) -> Option<Self> {
         let place = |claim: &RecordClaim| -> (u64, EventId) { (claim.number, claim.id(store)) };
@@ -36,25 +35,25 @@ impl ControlForkProof {
         })
     }
 
-    /// The number of the record at which the log forks: the lower one of the two claims.
+    /// Returns the sequence number at which the control log forks. This is the lower of the numbers in the two claims.
     #[must_use]
     pub const fn number(&self) -> u64 {
         let [one, _] = &self.claims;
         one.number
     }
 
-    /// The two claims, the one with the lower number first.
+    /// Returns the two claims, sorted by record number.
     #[must_use]
     pub const fn claims(&self) -> &[RecordClaim; 2] {
         &self.claims
     }
 
-    /// Checks both signatures, and that they contradict each other.
+    /// Checks both signatures, and that the claims contradict each other.
     ///
     /// # Errors
     ///
     /// [`Malformed`](crate::ControlErrorKind::Malformed) when the claims do not contradict each other,
-    /// [`BadSignature`](crate::ControlErrorKind::BadSignature) when the root did not sign both.
+    /// [`BadSignature`](crate::ControlErrorKind::BadSignature) when the root-key node did not sign both.
     pub fn verify(
         &self,
         store: &StoreId,
@@ -72,16 +71,16 @@ impl ControlForkProof {
     ///
     /// # Errors
     ///
-    /// Never: a proof has a fixed form, which is within the limit.
+    /// Never fails, because a proof always fits within the size limit.
     pub fn encode(&self) -> Result<Vec<u8>, EventError> {
         dhlrs_codec::encode(self, CONTROL_FORK_PROOF_BYTES_MAX).map_err(EventError::encode)
     }
 
-    /// Decodes a proof, which is still to be verified.
+    /// Decodes a proof without verifying it.
     ///
     /// # Errors
     ///
-    /// When the bytes are no proof.
+    /// When the bytes are not a valid proof.
     pub fn decode(bytes: &[u8]) -> Result<Self, EventError> {
         dhlrs_codec::decode(bytes, CONTROL_FORK_PROOF_BYTES_MAX).map_err(EventError::decode)
     }

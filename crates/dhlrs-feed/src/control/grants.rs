@@ -1,4 +1,4 @@
-//! Grants: the feeds that the control records open, and the ends of those that they close.
+//! Grants: which feeds the control records have opened, and where the closed feeds end.
 
 use std::collections::BTreeMap;
 
@@ -8,40 +8,40 @@ use serde::{Deserialize, Serialize};
 use crate::control::error::Breach;
 use crate::{Capability, CloseReason, ControlRecord, Epoch, FeedEnd, FeedId};
 
-/// The root's grant for a feed that it has opened.
+/// The permission to write one feed, granted by the root-key node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Grant {
     /// The rights of the author in this feed.
     pub capability: Capability,
-    /// The nonce of the ask that the grant answers; 0 if it answers none.
+    /// The nonce of the feed request that the grant answers; 0 if the grant was not requested.
     pub nonce: u64,
-    /// The end that the newest Mark with this feed lists; `None` if no Mark does. In a forked feed, it identifies the branch
-    /// that counts.
+    /// The feed's position according to the newest compaction point that includes the feed. `None`: no compaction point
+    /// includes it. If the feed has forked, this position identifies the valid branch.
     pub marked: Option<FeedEnd>,
     /// The end of the feed; `None` while the feed is open.
     pub close: Option<GrantClose>,
 }
 
-/// The end of a feed that the root has closed.
+/// The end of a feed that the root-key node has closed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct GrantClose {
     /// The number of the control record that closed the feed.
     pub number: u64,
-    /// The last event that counts; `None` if none does.
+    /// The last event that remains valid. `None`: all events of the feed are invalid.
     pub end: Option<FeedEnd>,
-    /// The reason.
+    /// Why the feed was closed.
     pub why: CloseReason,
 }
 
 impl Grant {
-    /// The greatest end of the feed that a record has listed; `None` if none has.
+    /// Returns the furthest position of the feed that any control record has listed, if any.
     #[must_use]
     pub fn listed(&self) -> Option<FeedEnd> {
         (self.close.and_then(|close| close.end)).or(self.marked)
     }
 }
 
-/// All grants, and the numbers of the Marks. A function of the records alone.
+/// All grants, and the numbers of the compaction points. Derived only from the control records.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Grants {
     feeds: BTreeMap<FeedId, Grant>,
@@ -82,7 +82,7 @@ impl Grants {
         close.is_some_and(|close| close.why.is_final())
     }
 
-    /// Whether there is a Mark with a number above `after` and at most `upto`.
+    /// Whether there is a compaction point with a number above `after` and at most `upto`.
     pub(crate) fn has_mark_between(&self, after: u64, upto: u64) -> bool {
         let at = self.marks.partition_point(|mark| *mark <= after);
         self.marks.get(at).is_some_and(|mark| *mark <= upto)
@@ -92,7 +92,7 @@ impl Grants {
         self.marks.last().copied()
     }
 
-    /// Checks whether the records before it allow this one.
+    /// Checks that `record` is valid after the preceding records.
     pub(crate) fn check(&self, record: &ControlRecord) -> Result<(), Breach> {
         match record {
             ControlRecord::Open { author, .. } => {

@@ -1,4 +1,5 @@
-//! Encoded control logs: one form for the replica's own checkpoint, and one for a replica that begins at a Mark.
+//! Two encodings of the control log: one for local checkpoints, and one for a replica that starts from a compaction
+//! point.
 
 use dhlrs_identity::PublicKey;
 use serde::{Deserialize, Serialize};
@@ -9,7 +10,7 @@ use crate::{
     SignedRecord, StoreId,
 };
 
-/// The most bytes of a control log in a checkpoint.
+/// The maximum size in bytes of a control log in a checkpoint.
 pub const CONTROL_IMAGE_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 #[derive(Serialize, Deserialize)]
@@ -19,7 +20,15 @@ struct Image {
     records: Vec<RecordBytes>,
     asks: Vec<Ask>,
     fork: Option<ControlForkProof>,
-    is_adopted: bool,
+    adoption: Adoption,
+}
+
+/// Earlier releases encoded the first two variants as a bool.
+#[derive(PartialEq, Serialize, Deserialize)]
+enum Adoption {
+    Awaited,
+    Adopted,
+    AdoptedAfterFork,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -36,7 +45,7 @@ impl ControlLog {
     ///
     /// # Errors
     ///
-    /// When it has more than [`CONTROL_IMAGE_BYTES_MAX`] bytes.
+    /// When the encoding exceeds [`CONTROL_IMAGE_BYTES_MAX`] bytes.
     pub fn image(&self) -> Result<Vec<u8>, EventError> {
         let records = self.records.iter();
         let image = Image {
@@ -47,17 +56,21 @@ impl ControlLog {
                 .collect(),
             asks: self.asks.values().copied().collect(),
             fork: self.fork().cloned(),
-            is_adopted: self.is_adopted,
+            adoption: match (self.is_adopted, self.is_fork_passed) {
+                (false, _) => Adoption::Awaited,
+                (true, false) => Adoption::Adopted,
+                (true, true) => Adoption::AdoptedAfterFork,
+            },
         };
         dhlrs_codec::encode(&image, CONTROL_IMAGE_BYTES_MAX).map_err(EventError::encode)
     }
 
-    /// Decodes an [`image`](ControlLog::image) that this replica wrote and whose checksum the caller has checked.
+    /// Decodes an [`image`](ControlLog::image) that this replica wrote. The caller must have verified its checksum.
     /// [`ControlLog::restore`] then adds the records that were stored since.
     ///
     /// # Errors
     ///
-    /// [`Malformed`](crate::ControlErrorKind::Malformed) when the bytes are no image.
+    /// [`Malformed`](crate::ControlErrorKind::Malformed) when the bytes are not a valid image.
     pub fn from_image(store: StoreId, root: PublicKey, bytes: &[u8]) -> Result<Self, ControlError> {
         let image: Image = dhlrs_codec::decode(bytes, CONTROL_IMAGE_BYTES_MAX)
             .map_err(|source| ControlError::malformed(0, EventError::decode(source)))?;
@@ -69,18 +82,19 @@ impl ControlLog {
             .map(|ask| (ask.author, ask))
             .collect();
         log.fork = image.fork.map(Box::new);
-        log.is_adopted = image.is_adopted;
+        log.is_adopted = image.adoption != Adoption::Awaited;
+        log.is_fork_passed = image.adoption == Adoption::AdoptedAfterFork;
         Ok(log)
     }
 
-    /// The ids of the records up to this number, and the grants that result from them. The bytes are equal on every replica
-    /// that has these records.
+    /// Encodes the ids of the records up to `number`, and the grants that result from them. The bytes are identical on
+    /// every replica that has these records.
     ///
     /// # Errors
     ///
-    /// [`Gap`](crate::ControlErrorKind::Gap) when the log has no record of this number yet,
-    /// [`Pruned`](crate::ControlErrorKind::Pruned) when later records were pruned too,
-    /// [`Malformed`](crate::ControlErrorKind::Malformed) above [`CONTROL_IMAGE_BYTES_MAX`].
+    /// [`Gap`](crate::ControlErrorKind::Gap) when the log has not reached `number`,
+    /// [`Pruned`](crate::ControlErrorKind::Pruned) when records after `number` have been pruned,
+    /// [`Malformed`](crate::ControlErrorKind::Malformed) when the summary exceeds [`CONTROL_IMAGE_BYTES_MAX`].
     pub fn summary(&self, number: u64) -> Result<Vec<u8>, ControlError> {
         let grants = self.grants_upto(number)?;
         let ids: Vec<_> = (1..=number)
@@ -90,11 +104,12 @@ impl ControlLog {
             .map_err(|source| ControlError::malformed(number, EventError::encode(source)))
     }
 
-    /// The control log that begins after the records of a [`summary`](ControlLog::summary), which the caller has checked.
+    /// Creates a control log that resumes after the records of a [`summary`](ControlLog::summary). The caller must have
+    /// verified the summary.
     ///
     /// # Errors
     ///
-    /// [`Malformed`](crate::ControlErrorKind::Malformed) when the bytes are no summary.
+    /// [`Malformed`](crate::ControlErrorKind::Malformed) when the bytes are not a valid summary.
     pub fn from_summary(
         store: StoreId,
         root: PublicKey,

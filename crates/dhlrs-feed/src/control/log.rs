@@ -1,4 +1,4 @@
-//! The control log of a store with a root, as each replica keeps it.
+//! The control log of a store with a root key, as each replica keeps it.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,16 +10,17 @@ use crate::{
     SignedRecord, StoreId,
 };
 
-/// The most records of a control log.
+/// The maximum number of records of a control log.
 pub const CONTROL_RECORDS_MAX: u64 = 1 << 20;
-/// The most feeds that a control log opens, closed feeds included.
+/// The maximum number of feeds that a control log opens, closed feeds included.
 pub const CONTROL_FEEDS_MAX: usize = 65_536;
 
-/// The chain of control records that the root signs and every replica follows.
+/// The chain of control records that the root-key node signs and every replica follows.
 ///
-/// The root appends records. Every other replica receives them in order and checks each signature. Both apply the same
-/// rules, so logs with equal heads have equal contents. Memory: 32 bytes a record, about 150 bytes a feed, and the records
-/// from the Mark on that `FeedSet::prune` was given.
+/// The root-key node appends records. Every other replica receives them in order and checks each signature. The
+/// root-key node and the other replicas apply the same rules, so logs with equal heads have equal contents. Memory: 32
+/// bytes per record, about 150 bytes per feed, and the records since the compaction point that was passed to
+/// `FeedSet::prune`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ControlLog {
     pub(crate) store: StoreId,
@@ -32,28 +33,30 @@ pub struct ControlLog {
     pub(crate) base: Grants,
     /// The grants that result from all records.
     pub(crate) grants: Grants,
-    /// For each author, its newest ask that the root has not answered.
+    /// Each author's latest request for a new feed, until the root-key node answers the request.
     pub(crate) asks: BTreeMap<PublicKey, Ask>,
     /// The proof that the root key signed two branches of the log; `None` if none is known.
     pub(crate) fork: Option<Box<ControlForkProof>>,
-    /// Whether this replica wrote the newest record, or a person has confirmed that no newer one exists. An empty log counts
-    /// as adopted.
+    /// Whether the local log is known to be complete: either this replica wrote the newest record, or an operator
+    /// confirmed that no newer record exists. `true` for an empty log.
     pub(crate) is_adopted: bool,
+    /// Whether the log was adopted after its fork was known.
+    pub(crate) is_fork_passed: bool,
 }
 
 /// The effect of a received record on the control log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecordOutcome {
-    /// The record is now the newest. The caller stores it, then reduces it.
+    /// The record was appended. The caller must persist it, then apply it.
     Stored,
     /// The log already had the record.
     Duplicate,
-    /// The record belongs to another branch of the log: [`ControlLog::fork`] has the proof.
+    /// The record belongs to another branch of the log: [`ControlLog::fork`] returns the proof.
     Forked,
 }
 
 impl ControlLog {
-    /// The empty control log of a store with this root.
+    /// Creates an empty control log for a store with the given root key.
     #[must_use]
     pub fn new(store: StoreId, root: PublicKey) -> Self {
         Self::after(store, root, Vec::new(), Grants::default())
@@ -70,21 +73,23 @@ impl ControlLog {
             base,
             asks: BTreeMap::new(),
             fork: None,
+            is_fork_passed: false,
         }
     }
 
-    /// Signs the next record with the root key and appends it. The caller makes it durable before it sends it to a peer.
+    /// Signs the next record with the root key and appends it. The caller must persist the record before sending it to
+    /// a peer.
     ///
     /// # Errors
     ///
     /// - [`NotRoot`](crate::ControlErrorKind::NotRoot): the signer does not have the root key.
     /// - [`NotAdopted`](crate::ControlErrorKind::NotAdopted): the newest record is not adopted; see [`ControlLog::adopt`].
     /// - [`Ended`](crate::ControlErrorKind::Ended): the log has forked.
-    /// - [`NotAllowed`](crate::ControlErrorKind::NotAllowed): the earlier records rule this one out.
-    /// - [`Full`](crate::ControlErrorKind::Full): the log has as many records or feeds as it can.
+    /// - [`NotAllowed`](crate::ControlErrorKind::NotAllowed): the record conflicts with earlier records.
+    /// - [`Full`](crate::ControlErrorKind::Full): the log has reached its limit of records or feeds.
     /// - [`Malformed`](crate::ControlErrorKind::Malformed): the record is too large.
     ///
-    /// After an error, nothing has changed.
+    /// On error, the log is unchanged.
     pub fn append(
         &mut self,
         wall_ms: u64,
@@ -96,7 +101,7 @@ impl ControlLog {
         if signer.public_key() != self.root {
             return Err(ControlError::not_root(number));
         }
-        if self.fork.is_some() {
+        if self.fork.is_some() && !self.is_fork_passed {
             return Err(ControlError::ended(number));
         }
         if !self.is_adopted {
@@ -108,20 +113,21 @@ impl ControlLog {
         Ok(signed)
     }
 
-    /// Appends a record from a peer. After that, this replica writes no record until [`ControlLog::adopt`].
+    /// Appends a record from a peer. This replica then cannot write records until [`ControlLog::adopt`] is called.
     ///
-    /// After a fork the log still takes the records of its own branch, so that all replicas on one branch end with the same
-    /// records.
+    /// After a fork the log still accepts the records of its own branch, so that all replicas on one branch end with
+    /// the same records.
     ///
     /// # Errors
     ///
-    /// - [`BadSignature`](crate::ControlErrorKind::BadSignature): the root did not sign the record.
-    /// - [`Gap`](crate::ControlErrorKind::Gap): records before it are missing.
-    /// - [`Pruned`](crate::ControlErrorKind::Pruned): it contradicts a record that was pruned, so the fork cannot be proven.
-    /// - [`NotAllowed`](crate::ControlErrorKind::NotAllowed): the earlier records rule it out.
-    /// - [`Full`](crate::ControlErrorKind::Full): the log has as many records or feeds as it can.
+    /// - [`BadSignature`](crate::ControlErrorKind::BadSignature): the root-key node did not sign the record.
+    /// - [`Gap`](crate::ControlErrorKind::Gap): earlier records are missing.
+    /// - [`Pruned`](crate::ControlErrorKind::Pruned): the record contradicts a pruned record, so the fork cannot be
+    ///   proven.
+    /// - [`NotAllowed`](crate::ControlErrorKind::NotAllowed): the record conflicts with earlier records.
+    /// - [`Full`](crate::ControlErrorKind::Full): the log has reached its limit of records or feeds.
     ///
-    /// After an error, nothing has changed.
+    /// On error, the log is unchanged.
     pub fn receive(
         &mut self,
         record: SignedRecord,
@@ -148,8 +154,8 @@ impl ControlLog {
         Ok(RecordOutcome::Stored)
     }
 
-    /// Appends a record that this replica had stored, without another check of its signature. The records come in the order
-    /// of the log. `is_own`: this replica wrote the record.
+    /// Appends a record from this replica's storage without verifying its signature again. Records must be restored in
+    /// log order. `is_own` is whether this replica wrote the record.
     ///
     /// # Errors
     ///
@@ -167,31 +173,33 @@ impl ControlLog {
         Ok(())
     }
 
-    /// Stops [`ControlLog::append`] until [`ControlLog::adopt`]. For use after a backup was restored, or the root has moved
-    /// to another machine.
+    /// Makes [`ControlLog::append`] fail until [`ControlLog::adopt`] is called. For use after a backup was restored, or
+    /// the root-key node has moved to another machine.
     pub const fn await_adoption(&mut self) {
         self.is_adopted = false;
     }
 
-    /// Lets this replica write the record after this one: a person has confirmed that the root has written none above it.
+    /// Allows this replica to append records after record `number`. Call this once an operator has confirmed that the
+    /// root-key node has written no later record.
     ///
     /// # Errors
     ///
-    /// [`NotAdopted`](crate::ControlErrorKind::NotAdopted) when another record is the newest of this log.
+    /// [`NotAdopted`](crate::ControlErrorKind::NotAdopted) when the given record is not the newest of this log.
     pub fn adopt(&mut self, number: u64, id: &EventId) -> Result<(), ControlError> {
         if self.head() != (number, *id) {
             return Err(ControlError::other_head(number, self.number()));
         }
         self.is_adopted = true;
+        self.is_fork_passed = self.fork.is_some();
         Ok(())
     }
 
-    /// Keeps a proof that the root key signed two branches of the log. Returns whether it is the first proof.
+    /// Stores a proof that the root key signed two branches of the log. Returns whether no proof was known before.
     ///
     /// # Errors
     ///
     /// [`Malformed`](crate::ControlErrorKind::Malformed) when the two claims do not contradict each other,
-    /// [`BadSignature`](crate::ControlErrorKind::BadSignature) when the root did not sign both.
+    /// [`BadSignature`](crate::ControlErrorKind::BadSignature) when the root-key node did not sign both.
     pub fn take_fork(
         &mut self,
         proof: &ControlForkProof,
@@ -210,19 +218,19 @@ impl ControlLog {
         self.fork = Some(Box::new(proof.clone()));
     }
 
-    /// Drops the records below number `first`. Their grants stay, in `base`.
+    /// Drops the records before sequence number `first`. The grants that they made are kept in `base`.
     pub(crate) fn prune(&mut self, first: u64) {
         while let Some(record) = self.records.pop_front_if(|record| record.number() < first) {
             self.base.follow(record.number(), record.record());
         }
     }
 
-    /// The grants that result from the records up to this number.
+    /// Returns the grants that result from the records up to `number`.
     ///
     /// # Errors
     ///
-    /// [`Gap`](crate::ControlErrorKind::Gap) when the log has no record of this number yet,
-    /// [`Pruned`](crate::ControlErrorKind::Pruned) when later records were pruned too.
+    /// [`Gap`](crate::ControlErrorKind::Gap) when the log has not reached `number`,
+    /// [`Pruned`](crate::ControlErrorKind::Pruned) when records after `number` have been pruned.
     pub(crate) fn grants_upto(&self, number: u64) -> Result<Grants, ControlError> {
         if number > self.number() {
             return Err(ControlError::gap(number, self.number()));
@@ -238,8 +246,8 @@ impl ControlLog {
         Ok(grants)
     }
 
-    /// Takes over from `other`, the previous log of this replica: its records above the last one here, its asks, its fork
-    /// proof and whether it is adopted.
+    /// Takes over state from `other`, this replica's previous control log. Copies any newer records, the feed requests,
+    /// the fork proof and the adoption state.
     ///
     /// # Errors
     ///
@@ -263,6 +271,7 @@ impl ControlLog {
         }
         other.asks.values().for_each(|ask| self.restore_ask(ask));
         self.fork.clone_from(&other.fork);
+        self.is_fork_passed = other.is_fork_passed;
         self.is_adopted = other.is_adopted && other.number() >= number;
         Ok(())
     }
@@ -285,7 +294,8 @@ impl ControlLog {
 
     fn push(&mut self, record: SignedRecord) {
         self.grants.follow(record.number(), record.record());
-        // A pending ask names the record that was the newest about its author until now, so it is void.
+        // A feed request must refer to the newest record about its author, so this new record invalidates any pending
+        // request.
         if let Some(author) = record.record().about() {
             self.asks.remove(author);
         }
@@ -293,7 +303,7 @@ impl ControlLog {
         self.records.push_back(record);
     }
 
-    /// The store.
+    /// Returns the id of the store.
     #[must_use]
     pub const fn store(&self) -> &StoreId {
         &self.store
@@ -320,8 +330,8 @@ impl ControlLog {
         )
     }
 
-    /// The id of the record of this number; [`EventId::NONE`] for 0, `None` above the newest record. The signatures of runs
-    /// cover it.
+    /// Returns the id of record `number`: [`EventId::NONE`] for 0, and `None` beyond the newest record. The signatures
+    /// of event batches cover this id.
     #[must_use]
     pub fn id_at(&self, number: u64) -> Option<EventId> {
         let Some(at) = number.checked_sub(1) else {
@@ -330,13 +340,13 @@ impl ControlLog {
         self.ids.get(usize::try_from(at).ok()?).copied()
     }
 
-    /// The number of the oldest record that was not pruned; if all were, the number of the next record.
+    /// Returns the sequence number of the oldest retained record, or the next record number if all records were pruned.
     #[must_use]
     pub fn first(&self) -> u64 {
         self.number() + 1 - self.records.len() as u64
     }
 
-    /// The record of this number; `None` if it was pruned or is not here yet.
+    /// Returns record `number`, or `None` if it was pruned or has not arrived yet.
     #[must_use]
     pub fn record(&self, number: u64) -> Option<&SignedRecord> {
         let first = self.records.front()?.number();
@@ -344,20 +354,20 @@ impl ControlLog {
         self.records.get(at)
     }
 
-    /// The root's clock when it wrote the newest record, in milliseconds; 0 if there is none.
+    /// The time of the newest record in milliseconds, by the root-key node's clock. 0 if the log is empty.
     #[must_use]
     pub fn wall_ms(&self) -> u64 {
         let newest = self.records.back();
         newest.map_or(0, |record| record.claim().wall_ms)
     }
 
-    /// The root's grant for a feed; `None` if the root never opened the feed.
+    /// The root-key node's grant for a feed; `None` if the root-key node never opened the feed.
     #[must_use]
     pub fn grant(&self, feed: &FeedId) -> Option<&Grant> {
         self.grants.get(feed)
     }
 
-    /// The grants of all feeds that were ever opened, in the order of feeds.
+    /// Returns the grants of all feeds that were ever opened, sorted by feed id.
     pub fn grants(&self) -> impl DoubleEndedIterator<Item = (&FeedId, &Grant)> {
         self.grants.iter()
     }
@@ -380,28 +390,35 @@ impl ControlLog {
         self.grants.is_revoked(author)
     }
 
-    /// The number of the newest Mark; `None` if there is none.
+    /// The number of the newest compaction point; `None` if there is none.
     #[must_use]
     pub fn last_mark(&self) -> Option<u64> {
         self.grants.last_mark()
     }
 
-    /// Whether there is a Mark with a number above `after` and at most `upto`.
+    /// Whether there is a compaction point with a number above `after` and at most `upto`.
     #[must_use]
     pub fn has_mark_between(&self, after: u64, upto: u64) -> bool {
         self.grants.has_mark_between(after, upto)
     }
 
-    /// The proof that the root key signed two branches of the log; `None` if none is known. After a fork the root writes
-    /// no more records, and a person decides how to go on.
+    /// The proof that the root key signed two branches of the log; `None` if none is known. After a fork the root-key
+    /// node writes no records until [`ControlLog::adopt`] continues this branch.
     #[must_use]
     pub fn fork(&self) -> Option<&ControlForkProof> {
         self.fork.as_deref()
     }
 
-    /// Whether the root can write the next record on this replica: the log is adopted and has not forked.
+    /// Whether the root key can append a record on this replica. The log must be confirmed as complete (adopted), and
+    /// must not have forked since then.
     #[must_use]
     pub const fn may_append(&self) -> bool {
-        self.is_adopted && self.fork.is_none()
+        self.is_adopted && !self.is_stopped_by_fork()
+    }
+
+    /// Whether appending records on this replica is blocked only by a proven fork of the control log.
+    #[must_use]
+    pub const fn is_stopped_by_fork(&self) -> bool {
+        self.is_adopted && self.fork.is_some() && !self.is_fork_passed
     }
 }

@@ -1,4 +1,4 @@
-//! Control records as replicas store and send them: numbered, chained, and signed by the root.
+//! Control records as replicas store and send them: numbered, chained, and signed by the root-key node.
 
 use dhlrs_clock::STAMP_WALL_MS_MAX;
 use dhlrs_identity::{Domain, PublicKey, Signature, Signer, Verifier};
@@ -13,26 +13,26 @@ const RECORD: Domain = Domain::new("dhlrs 1 control record");
 static ID: Context = Context::new("dhlrs 1 control record id");
 const FORMAT: u8 = 1;
 
-/// The most bytes of a [`SignedRecord`].
+/// The maximum size in bytes of a [`SignedRecord`].
 pub const SIGNED_RECORD_BYTES_MAX: usize = CONTROL_RECORD_BYTES_MAX + 128;
 
-/// The root's signed statement that this record, and no other, follows the one before it.
+/// A statement, signed with the root key, that a given record is the only successor of the record `prev`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RecordClaim {
     /// The number of the record; the first is 1.
     pub number: u64,
-    /// The root's clock when it wrote the record, in milliseconds.
+    /// The root-key node's clock when it wrote the record, in milliseconds.
     pub wall_ms: u64,
-    /// The id of the record before it; [`EventId::NONE`] for the first record.
+    /// The id of the previous record; [`EventId::NONE`] for the first record.
     pub prev: EventId,
     /// The blake3 hash of the encoded [`ControlRecord`].
     pub content: [u8; 32],
-    /// The root's signature.
+    /// The root-key node's signature.
     pub signature: Signature,
 }
 
 impl RecordClaim {
-    /// The id of the record, which covers all records before it.
+    /// Returns the id of the record: a chained hash that also covers all earlier records.
     #[must_use]
     pub fn id(&self, store: &StoreId) -> EventId {
         let hash = ID
@@ -50,7 +50,8 @@ impl RecordClaim {
     ///
     /// # Errors
     ///
-    /// [`BadSignature`](crate::ControlErrorKind::BadSignature) when the root did not sign the claim for this store.
+    /// [`BadSignature`](crate::ControlErrorKind::BadSignature) when the root-key node did not sign the claim for this
+    /// store.
     pub fn verify(
         &self,
         store: &StoreId,
@@ -64,7 +65,7 @@ impl RecordClaim {
     }
 }
 
-/// One record of the control log, with its place there. [`ControlLog`](crate::ControlLog) checks the signature.
+/// One record of the control log, with its position in the log. [`ControlLog`](crate::ControlLog) checks the signature.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SignedRecord {
     claim: RecordClaim,
@@ -109,7 +110,7 @@ impl SignedRecord {
     ///
     /// # Errors
     ///
-    /// [`Malformed`](crate::ControlErrorKind::Malformed) when the bytes are no record.
+    /// [`Malformed`](crate::ControlErrorKind::Malformed) when the bytes are not a valid record.
     pub fn decode(bytes: &[u8]) -> Result<Self, ControlError> {
         let mut from = Cursor::new(bytes);
         let claim = take_claim(&mut from).ok_or(ControlError::no_record())?;
@@ -122,13 +123,13 @@ impl SignedRecord {
         })
     }
 
-    /// The claim that the root signed.
+    /// The claim that the root-key node signed.
     #[must_use]
     pub const fn claim(&self) -> &RecordClaim {
         &self.claim
     }
 
-    /// Its number.
+    /// Returns the record number.
     #[must_use]
     pub const fn number(&self) -> u64 {
         self.claim.number

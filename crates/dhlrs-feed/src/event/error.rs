@@ -7,7 +7,7 @@ use dhlrs_path::DEPTH_MAX;
 
 use crate::{DEPS_MAX, ORDER_KEY_BYTES_MAX, TRANSACTION_EVENTS_MAX};
 
-/// A home path would have more than [`DEPTH_MAX`] steps.
+/// A creation path would have more than [`DEPTH_MAX`] steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomePathError(());
 
@@ -33,18 +33,18 @@ pub enum OrderKeyError {
     NotBetween,
     /// The key would be longer than [`ORDER_KEY_BYTES_MAX`]; give the siblings new keys.
     TooLong,
-    /// The last digit is 0.
+    /// The last digit of an order key must not be 0.
     LastDigit,
 }
 
 impl fmt::Display for OrderKeyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotBetween => {
-                f.write_str("no order key: the lower bound is not below the upper one")
-            }
+            Self::NotBetween => f.write_str(
+                "cannot create an order key: the lower bound is not below the upper one",
+            ),
             Self::TooLong => write!(f, "order key too long: limit {ORDER_KEY_BYTES_MAX} bytes"),
-            Self::LastDigit => f.write_str("no order key: its last digit is 0"),
+            Self::LastDigit => f.write_str("invalid order key: the last digit must not be 0"),
         }
     }
 }
@@ -57,7 +57,7 @@ impl core::error::Error for OrderKeyError {}
 pub enum EventErrorKind {
     /// The event or record exceeds a limit: of bytes, of dependencies, or of events in its transaction.
     TooLarge,
-    /// The bytes are no valid event, control record or proof.
+    /// The bytes are not a valid event, control record or proof.
     Malformed,
 }
 
@@ -114,8 +114,8 @@ impl EventError {
 impl fmt::Display for EventError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            Reason::Encode(_) => f.write_str("event not encoded"),
-            Reason::Decode(_) => f.write_str("no event in these bytes"),
+            Reason::Encode(_) => f.write_str("cannot encode the event"),
+            Reason::Decode(_) => f.write_str("invalid event encoding"),
             Reason::Transaction(following) => write!(
                 f,
                 "transaction too large: {following} more events follow, limit {TRANSACTION_EVENTS_MAX} in all"

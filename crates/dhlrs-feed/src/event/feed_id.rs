@@ -1,4 +1,4 @@
-//! The name of a feed: its author, and the epoch that tells apart the feeds of one author.
+//! The id of a feed: its author, and the epoch that distinguishes the feeds of one author.
 
 use core::fmt;
 
@@ -19,7 +19,7 @@ pub struct FeedId {
 }
 
 impl FeedId {
-    /// The feed of this author and epoch.
+    /// Creates the feed id for an author and an epoch.
     #[must_use]
     pub const fn new(author: PublicKey, epoch: Epoch) -> Self {
         Self { author, epoch }
@@ -37,10 +37,11 @@ impl fmt::Display for FeedId {
     }
 }
 
-/// Tells apart the feeds of one author, of which at most one is open.
+/// Distinguishes the feeds of one author. An author has at most one open feed at a time.
 ///
-/// In a store with a root, it is the number of the control record that opened the feed. Without a root, it is the stamp at
-/// which the feed began, and random bits that differ between two restored copies of one author.
+/// In a store with a root key, the epoch is the sequence number of the control record that opened the feed. Otherwise
+/// it consists of the feed's start timestamp and random bits. The random bits distinguish two instances of an author
+/// that were restored from a backup.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -50,32 +51,33 @@ pub struct Epoch {
 }
 
 impl Epoch {
-    /// The epoch that the control record `number` opened.
+    /// Creates the epoch of the feed opened by control record `number`.
     #[must_use]
     pub const fn numbered(number: u64) -> Self {
         Self { number, random: 0 }
     }
 
-    /// An epoch of a store without a root.
+    /// Creates an epoch for a store without a root key.
     #[must_use]
     pub const fn stamped(opening: Stamp, random: u64) -> Self {
         let number = opening.wall_ms() << 16 | opening.counter() as u64;
         Self { number, random }
     }
 
-    /// The epoch of these parts.
+    /// Creates an epoch from its number and random bits.
     #[must_use]
     pub const fn from_parts(number: u64, random: u64) -> Self {
         Self { number, random }
     }
 
-    /// The random bits; 0 in a store with a root.
+    /// The random bits; 0 in a store with a root key.
     #[must_use]
     pub const fn random(self) -> u64 {
         self.random
     }
 
-    /// The number of the control record that opened the feed; without a root, the packed stamp.
+    /// Returns the number of the control record that opened the feed. In a store without a root key, returns the feed's
+    /// packed start timestamp.
     #[must_use]
     pub const fn number(self) -> u64 {
         self.number

@@ -1,4 +1,4 @@
-//! Home paths: the original place of a bag node, as the steps from the root that its id is derived from.
+//! Creation paths, called home paths in the code. The path at which a bag node was created determines the node's id.
 
 use core::fmt;
 
@@ -14,10 +14,11 @@ use crate::keyed_hash::Context;
 static LABELLED: Context = Context::new("dhlrs 1 labelled node id");
 static ANONYMOUS: Context = Context::new("dhlrs 1 anonymous node id");
 
-/// A bag node of a replicated store, named by the steps from the root to its original place.
+/// A bag node of a replicated store, identified by the steps from the tree's root to its original position.
 ///
-/// The id is derived from the steps, so replicas that create a path concurrently create one bag node. A move or a rename
-/// changes where the bag node appears, never its home path. A clone is a pointer; at most [`DEPTH_MAX`] steps.
+/// The id is derived from the steps, so replicas that create a path concurrently create one bag node. A move or a
+/// rename changes where the bag node appears, never its creation path. Cloning copies only a pointer. A creation path
+/// has at most [`DEPTH_MAX`] steps.
 #[derive(Clone)]
 pub struct HomePath(Arc<Node>);
 
@@ -30,19 +31,20 @@ struct Node {
 /// One step of a [`HomePath`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum HomeStep {
-    /// The slot of a label in its bag.
+    /// A child that is identified by its label in the parent bag.
     Labelled {
         /// The label.
         label: Label,
-        /// 0 for the first bag node in the slot; higher if those with lower numbers were moved or renamed away.
+        /// 0 for the first bag node created under this label. Higher if earlier bag nodes with the label were moved or
+        /// renamed.
         incarnation: u32,
     },
-    /// A place outside all slots, by random bytes that no other replica chooses.
+    /// A child that is not tied to a label, identified by random bytes that are unique across replicas.
     Anonymous([u8; 16]),
 }
 
 impl HomePath {
-    /// The root.
+    /// The tree's root.
     #[must_use]
     pub fn root() -> Self {
         Self(Arc::new(Node {
@@ -51,7 +53,7 @@ impl HomePath {
         }))
     }
 
-    /// The home path of the child in this bag node's slot of `label`.
+    /// Returns the creation path of the child with the given label and incarnation.
     ///
     /// # Errors
     ///
@@ -60,7 +62,7 @@ impl HomePath {
         self.step_down(HomeStep::Labelled { label, incarnation })
     }
 
-    /// The home path of a child that is in no slot of this bag node.
+    /// Returns the creation path of a child that is identified by random bytes instead of a label.
     ///
     /// # Errors
     ///
@@ -69,7 +71,7 @@ impl HomePath {
         self.step_down(HomeStep::Anonymous(random))
     }
 
-    /// The home path one step below this one.
+    /// Returns this creation path extended by `step`.
     ///
     /// # Errors
     ///
@@ -91,28 +93,28 @@ impl HomePath {
         self.0.id
     }
 
-    /// Whether this is the root.
+    /// Whether this is the tree's root.
     #[must_use]
     #[inline]
     pub fn is_root(&self) -> bool {
         self.0.home.is_none()
     }
 
-    /// The number of steps from the root. O(depth).
+    /// The number of steps from the tree's root. O(depth).
     #[must_use]
     pub fn depth(&self) -> usize {
         std::iter::successors(self.home(), |(parent, _)| parent.home()).count()
     }
 
-    /// The parent's home path, and the step from there; `None` for the root.
+    /// Returns the parent's creation path and the last step, or `None` for the tree's root.
     #[must_use]
     #[inline]
     pub fn home(&self) -> Option<(&Self, &HomeStep)> {
         self.0.home.as_ref().map(|(parent, step)| (parent, step))
     }
 
-    /// This path with `parent` as its parent, so that many paths share one copy of it. Unchanged if its parent is another
-    /// path.
+    /// Returns an equal path that reuses the allocation of `parent`, to save memory. If `parent` is not this path's
+    /// parent, returns the path unchanged.
     #[must_use]
     pub fn sharing(&self, parent: &Self) -> Self {
         match &self.0.home {
@@ -124,7 +126,7 @@ impl HomePath {
         }
     }
 
-    /// The steps from the root. O(depth).
+    /// The steps from the tree's root. O(depth).
     #[must_use]
     pub fn steps(&self) -> Vec<&HomeStep> {
         let mut steps = Vec::with_capacity(self.depth());
@@ -151,8 +153,8 @@ impl HomePath {
     }
 }
 
-// The contexts tell the two kinds apart. Parent and incarnation have a fixed width, so different steps never hash equal
-// bytes.
+// Labelled and anonymous steps use different hash contexts. Parent and incarnation have a fixed width, so different
+// steps never hash equal bytes.
 fn derive(parent: NodeId, step: &HomeStep) -> NodeId {
     let hash = match step {
         HomeStep::Labelled { label, incarnation } => {
@@ -202,7 +204,7 @@ impl fmt::Debug for HomePath {
 
 impl Serialize for HomePath {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // A home path has at most `DEPTH_MAX` steps.
+        // The recursion is bounded, because a `HomePath` has at most `DEPTH_MAX` steps.
         fn put<S: SerializeSeq>(path: &HomePath, steps: &mut S) -> Result<(), S::Error> {
             let Some((parent, step)) = path.home() else {
                 return Ok(());

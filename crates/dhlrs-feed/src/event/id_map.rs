@@ -1,4 +1,5 @@
-//! Maps and sets by the id of a bag node. Their order never shows: code that iterates over one sorts first.
+//! Maps and sets keyed by bag node id. Their order is never observable, because code that iterates over them sorts
+//! first.
 
 #![expect(
     clippy::disallowed_types,
@@ -15,10 +16,10 @@ pub type IdMap<T> = HashMap<NodeId, T, BuildHasherDefault<IdHasher>>;
 /// A set of bag nodes.
 pub type IdSet = HashSet<NodeId, BuildHasherDefault<IdHasher>>;
 
-/// The hasher of [`IdMap`]: ids are the bytes of a cryptographic hash, so that half of one is a good hash of it.
+/// The hasher of [`IdMap`]. Ids are already cryptographic hashes, so half of an id's bytes make a good hash value.
 ///
-/// To make two paths whose ids share their first n bits, an attacker has to try about 2^n labels, and adds n steps to a
-/// look-up.
+/// To make two paths whose ids share their first n bits, an attacker has to try about 2^n labels, which adds only n
+/// steps to a look-up.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct IdHasher(u64);
 
@@ -47,8 +48,8 @@ impl Hasher for IdHasher {
 
 #[inline]
 pub(crate) fn hash_of_id(id: &NodeId) -> u64 {
-    // The ids in a fork of a tree are small numbers. A map looks at the lowest bits, in which these differ, and at the
-    // highest, to which the product carries them.
+    // In a temporary copy (fork) of a tree, ids are small numbers that differ only in their low bits. A hash map also
+    // uses the highest bits, so multiply to spread the difference upwards.
     let id = u128::from_be_bytes(*id.as_bytes());
     (id as u64 ^ (id >> 64) as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }

@@ -1,4 +1,4 @@
-//! Order keys: the place of a child among its siblings, which replicas choose without coordination.
+//! Order keys: the position of a child among its siblings, which replicas choose without coordination.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -10,22 +10,24 @@ use smallvec::SmallVec;
 
 use crate::OrderKeyError;
 
-/// The most bytes of an [`OrderKey`].
+/// The maximum size in bytes of an [`OrderKey`].
 pub const ORDER_KEY_BYTES_MAX: usize = 255;
-/// Digits after the leading 255s that appended keys count with: enough for 4 billion children.
+/// Keys for appended children consist of leading 255s and a counter. This is the counter's maximum number of digits,
+/// enough for 4 billion children.
 const COUNTING_DIGITS_MAX: usize = 4;
 
 /// A fractional index: between any two keys there is another one.
 ///
-/// The bytes are the digits of a fraction in base 256. The empty key is 0, the place of children that were given none.
+/// The bytes are the digits of a fraction in base 256. The empty key is 0, the position of children that were never
+/// assigned a key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct OrderKey(Digits);
 
-/// The most digits that need no allocation. A key takes 16 bytes then.
+/// The maximum number of digits stored inline, without allocation. Chosen so that a key occupies 16 bytes.
 const SHORT_DIGITS_MAX: usize = 14;
 
-// Invariant: at most `ORDER_KEY_BYTES_MAX` digits, and the last is not 0: a key with a 0 at its end would be a second encoding
-// of a fraction, with no key between the two.
+// Invariant: there are at most `ORDER_KEY_BYTES_MAX` digits, and the last digit is not 0. A trailing 0 would allow two
+// encodings of one fraction, and no key would fit between them.
 #[derive(Clone, PartialEq, Eq)]
 enum Digits {
     /// The number of digits, and the digits followed by zeros.
@@ -34,16 +36,15 @@ enum Digits {
 }
 
 impl OrderKey {
-    /// A key above `below` and below `above`; `None` is the end of the bag on that side.
+    /// Returns a key strictly between `below` and `above`. `None` leaves that side unbounded.
     ///
-    /// Appended keys stay short: a million children, each appended behind the one before, need at most 7 bytes. Keys
-    /// before the first child grow by one byte for every 255 children, keys between two children by one bit for each
-    /// child that is put into the same gap.
+    /// Appended keys stay short: after a million appends, a key has at most 7 bytes. Prepended keys grow by one byte
+    /// per 255 children. Keys between two children grow by one bit per insertion into the same gap.
     ///
     /// # Errors
     ///
-    /// When `below` is not less than `above`, or every key between them has more than [`ORDER_KEY_BYTES_MAX`] bytes: then
-    /// give the siblings new keys.
+    /// When `below` is not less than `above`, or every key between them has more than [`ORDER_KEY_BYTES_MAX`] bytes. In
+    /// either case, give the siblings new keys.
     pub fn between(below: Option<&Self>, above: Option<&Self>) -> Result<Self, OrderKeyError> {
         let low = below.map_or(&[][..], Self::as_bytes);
         let Some(above) = above else {
@@ -62,7 +63,7 @@ impl OrderKey {
             let to = high.map_or(256, |high| u16::from(high.get(at).copied().unwrap_or(0)));
             let gap = to.saturating_sub(u16::from(from));
             if gap > 1 {
-                // A small step before the first child, because others will be put there, one before another.
+                // When prepending, take only a small step, because more children are likely to be prepended.
                 let step = match below {
                     None => gap - 1,
                     Some(_) => gap / 2,
@@ -78,10 +79,11 @@ impl OrderKey {
         Err(OrderKeyError::TooLong)
     }
 
-    /// The key of an appended child: `low` plus one, read as a number. More digits follow where all are 255.
+    /// Returns the key for an appended child: `low`, read as a number, plus one. If all digits are 255, the key gets
+    /// more digits.
     fn following(low: &[u8]) -> Result<Self, OrderKeyError> {
         let full = low.iter().take_while(|digit| **digit == 255).count();
-        // The last key may be long, because it was put between two others. The keys after it need not be.
+        // The last key may be long, because it was put between two others. Appended keys can still be short.
         let mut key =
             SmallVec::<[u8; 16]>::from_slice(low.get(..full + COUNTING_DIGITS_MAX).unwrap_or(low));
         if full == low.len() {
@@ -99,7 +101,7 @@ impl OrderKey {
                 }
             }
         }
-        // A key does not end in 0, so these numbers are left out.
+        // A key must not end in 0, so skip such values.
         if let Some(last) = key.last_mut() {
             *last = (*last).max(1);
         }
@@ -118,11 +120,11 @@ impl OrderKey {
         Some(Self(Digits::Short(count, digits)))
     }
 
-    /// The key of these digits.
+    /// Creates a key from its base-256 digits.
     ///
     /// # Errors
     ///
-    /// When there are more than [`ORDER_KEY_BYTES_MAX`], or the last one is 0.
+    /// When there are more than [`ORDER_KEY_BYTES_MAX`] digits, or the last digit is 0.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, OrderKeyError> {
         if bytes.len() > ORDER_KEY_BYTES_MAX {
             return Err(OrderKeyError::TooLong);

@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 
 const STORE: &str = "dhlrs 1 store id";
 
-/// Names a replicated store, so that processes that never met open the same one.
+/// Identifies a replicated store. Processes derive the same id independently, without ever having communicated.
 ///
-/// Every signature covers it, so a run of one store is invalid in another.
+/// Every signature covers the store id, so an event batch of one store is invalid in another.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct StoreId([u8; 32]);
 
 impl StoreId {
-    /// The id of the store with this name and this root; `None`: without a root.
+    /// Derives the id from the store's name and root key. Pass `None` for a store without a root key.
     #[must_use]
     pub fn new(name: &str, root: Option<&PublicKey>) -> Self {
         let none = PublicKey::from_bytes([0; 32]);
@@ -26,7 +26,7 @@ impl StoreId {
         Self(*hash.as_bytes())
     }
 
-    /// The bytes.
+    /// Returns the raw bytes of the id.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0

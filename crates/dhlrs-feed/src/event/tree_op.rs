@@ -1,4 +1,4 @@
-//! Changes of the tree. Their ids and keys mean the same on every replica.
+//! Tree operations. Their node ids and order keys have the same meaning on every replica.
 
 use dhlrs_bag::{Label, Name, Value};
 use serde::{Deserialize, Serialize};
@@ -7,19 +7,20 @@ use crate::{HomePath, OrderKey};
 
 /// One change of the replicated tree.
 ///
-/// It names the bag node that its author resolved. The reducer decides its effect beside concurrent changes.
+/// An operation targets the bag node that was at the edited path on the author's replica. The reducer merges the
+/// operation with concurrent changes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum TreeOp {
-    /// Asserts that the bag node exists, and gives its place in its home bag.
+    /// Asserts that the bag node exists, and sets its position in its original parent bag.
     Create {
-        /// The bag node; not the root.
+        /// The bag node to create. Must not be the tree's root.
         node: HomePath,
-        /// Its place among its siblings.
+        /// The bag node's position among its siblings.
         order: OrderKey,
     },
     /// Writes the scalar or an attribute.
     Write {
-        /// The bag node. The root has attributes and no scalar.
+        /// The bag node to write to. The tree's root has attributes but no scalar.
         node: HomePath,
         /// The scalar or an attribute.
         cell: Cell,
@@ -28,37 +29,37 @@ pub enum TreeOp {
     },
     /// Moves the bag node into another bag, with all nodes below it.
     Move {
-        /// The bag node; not the root.
+        /// The bag node to move. Must not be the tree's root.
         node: HomePath,
         /// The new parent.
         parent: HomePath,
-        /// Its place among its new siblings.
+        /// The bag node's position among its new siblings.
         order: OrderKey,
     },
-    /// Gives the bag node another label.
+    /// Changes the label of the bag node.
     Rename {
-        /// The bag node; not the root.
+        /// The bag node to rename. Must not be the tree's root.
         node: HomePath,
         /// The new label.
         label: Label,
     },
-    /// Gives the bag node another place among its siblings, which counts while it appears in that bag.
+    /// Changes the bag node's position among its siblings. The position applies only while the node is in `parent`.
     Reorder {
-        /// The bag node; not the root.
+        /// The bag node to reorder. Must not be the tree's root.
         node: HomePath,
-        /// The bag in which the place counts.
+        /// The bag in which the position applies.
         parent: HomePath,
-        /// Its new place.
+        /// The bag node's new position.
         order: OrderKey,
     },
-    /// Removes the bag node and all nodes below it, as far as the author has seen them.
+    /// Removes the bag node and all descendants that the author has seen.
     Remove {
-        /// The bag node; not the root.
+        /// The bag node to remove. Must not be the tree's root.
         node: HomePath,
         /// The effect on concurrent writes, which the author has not seen.
         unseen: OnConcurrentWrite,
     },
-    /// Removes the content of the bag node, as far as the author has seen it: its scalar, and all nodes below it.
+    /// Removes the content of the bag node that the author has seen: its scalar and its descendants.
     Clear {
         /// The bag node.
         node: HomePath,
@@ -82,7 +83,7 @@ impl TreeOp {
         }
     }
 
-    /// Whether the operation is valid for its bag node: on the root, only a Clear and a write of an attribute are.
+    /// Whether the operation is valid for its bag node. The tree's root accepts only a Clear or an attribute write.
     #[must_use]
     pub fn is_well_formed(&self) -> bool {
         !self.node().is_root()
@@ -100,7 +101,7 @@ impl TreeOp {
 /// One of the values of a bag node.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Cell {
-    /// The value that the bag node holds beside its children.
+    /// The bag node's own value, as opposed to its children and attributes.
     Scalar,
     /// The attribute of this name.
     Attribute(Name),
@@ -109,8 +110,8 @@ pub enum Cell {
 /// The effect of a Remove or Clear on concurrent writes, which its author has not seen.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum OnConcurrentWrite {
-    /// The writes stay; the bag nodes around them stay as empty shells.
+    /// The concurrent writes survive. Their ancestor bag nodes remain, but are otherwise empty.
     Keep,
-    /// The writes are removed too.
+    /// The concurrent writes are removed too.
     Remove,
 }

@@ -1,4 +1,5 @@
-//! The encoding of events in a run, which omits all that the run's header or an earlier event of the run has.
+//! The encoding of events in a batch. It omits data that is already in the batch's header or in an earlier event of the
+//! batch.
 
 use dhlrs_bag::{Label, Name, Text, VALUE_BYTES_MAX, Value};
 use dhlrs_clock::{Dot, Stamp};
@@ -12,8 +13,8 @@ use crate::{
     TreeOp,
 };
 
-/// The most bytes of an encoded value. The limit holds for writers and readers, so every event that is read can be kept and
-/// sent on.
+/// The maximum size in bytes of an encoded value. The limit applies to both writers and readers, so every event that is
+/// read can be stored and forwarded.
 const ENCODED_VALUE_BYTES_MAX: usize = VALUE_BYTES_MAX * 2;
 
 const SEEN: u8 = 0;
@@ -40,7 +41,8 @@ const HAS_DEPS: u8 = 0x40;
 const HAS_FOLLOWING: u8 = 0x80;
 
 impl Dictionary {
-    /// Appends the event without its feed, number and control number, which follow from the run's header and place.
+    /// Appends the encoded event. The feed id, sequence number and control record number are omitted, because readers
+    /// derive them from the batch header and the event's position.
     pub(crate) fn encode(&mut self, event: &Event, bytes: &mut Vec<u8>) -> Result<(), RunError> {
         let expected = self.next_stamp();
         if self.is_begun && event.stamp <= self.stamp || event.stamp < self.stamp {
@@ -76,7 +78,7 @@ impl Dictionary {
         self.put_payload(&event.payload, bytes)
     }
 
-    /// Reads the next event, whose name is `dot`.
+    /// Decodes the next event, whose feed and sequence number are `dot`.
     pub(crate) fn decode(
         &mut self,
         from: &mut Cursor<'_>,
@@ -97,7 +99,7 @@ impl Dictionary {
             }
             _ => None,
         };
-        // After the first event, a stamp that does not rise is invalid. That also excludes a delta of 0.
+        // After the first event, a timestamp that does not increase is invalid. That also excludes a delta of 0.
         let rises = |stamp: &Stamp| !self.is_begun || *stamp > self.stamp;
         let stamp = stamp.filter(rises).ok_or_else(|| from.malformed())?;
         self.stamp = stamp;
@@ -320,7 +322,7 @@ fn take_order(from: &mut Cursor<'_>) -> Result<OrderKey, RunError> {
     OrderKey::from_bytes(from.take(length)?).map_err(|_| from.malformed())
 }
 
-/// Refuses what no reader would take.
+/// Rejects sizes that readers would not accept.
 const fn check_bytes(found: usize, most: usize) -> Result<(), RunError> {
     match found > most {
         true => Err(RunError::part(found, most)),
@@ -328,7 +330,7 @@ const fn check_bytes(found: usize, most: usize) -> Result<(), RunError> {
     }
 }
 
-/// The bytes of the longest text or byte string in a value.
+/// Returns the length in bytes of the longest string or byte string in a value.
 fn longest(value: &Value) -> usize {
     match value {
         Value::Text(text) => text.len(),

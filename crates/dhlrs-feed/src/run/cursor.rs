@@ -1,8 +1,8 @@
-//! Bytes of a run, read one after another.
+//! A cursor that reads the bytes of an event batch sequentially.
 
 use crate::RunError;
 
-/// Reads bytes in order. Its errors have the offset of the first invalid byte.
+/// Reads bytes in order. Errors report the offset of the first invalid byte.
 pub(crate) struct Cursor<'a> {
     input: &'a [u8],
     at: usize,
@@ -52,7 +52,7 @@ impl<'a> Cursor<'a> {
         self.take(N)?.try_into().map_err(|_| self.malformed())
     }
 
-    /// Reads a number, seven bits a byte, the lowest first. Each number has exactly one encoding.
+    /// Reads a varint: seven bits per byte, least significant first. Each integer has exactly one valid encoding.
     pub(crate) fn varint(&mut self) -> Result<u64, RunError> {
         let mut number = 0u64;
         for shift in (0..64).step_by(7) {
@@ -79,7 +79,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Writes what [`Cursor::varint`] reads.
+/// Writes a number in the format of [`Cursor::varint`].
 pub(crate) fn put_varint(bytes: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         bytes.push((number & 0x7f) as u8 | 0x80);

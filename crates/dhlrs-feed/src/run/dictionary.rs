@@ -1,4 +1,5 @@
-//! The dictionary of a run: the paths, texts and feeds that its events have named, so that later events name them by index.
+//! The dictionary of an event batch: the paths, strings and feeds used so far. Later events refer to these entries by
+//! index.
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
@@ -20,30 +21,33 @@ const STEP_ALIKE_LABEL: u64 = 2;
 const STEP_OTHER: u64 = 3;
 const OTHER_ANONYMOUS: u64 = 0;
 const OTHER_INCARNATION: u64 = 1;
-// The most bytes that a label can share with the one beside it. So few keep decoded labels in proportion to the input.
+// A label can reuse a prefix of the previous label at the same depth. This is the maximum length of that prefix in
+// bytes. The small limit keeps the decoded size proportional to the input.
 const ALIKE_BYTES: u64 = 4;
 
-// Initial capacity: a run of 64 events that each name another bag node, with room to spare.
+// Initial capacity: enough for a batch of 64 events that each target a different bag node, with room to spare.
 const NAMED: usize = 100;
 
-/// The paths, texts and feeds that the events of a run have named so far. Each run starts with an empty dictionary.
+/// The paths, strings and feeds that the events of a batch have used so far. Each batch starts with an empty
+/// dictionary.
 #[derive(Clone, Debug)]
 pub(crate) struct Dictionary {
     paths: Vec<HomePath>,
-    /// For each depth, the index of the path that was named last and ends in a label; 0 if there is none.
+    /// For each depth, the index of the most recently added path that ends in a label; 0 if there is none.
     beside: Vec<u32>,
     texts: Vec<Text>,
     feeds: Vec<FeedId>,
-    /// The stamp of the last event; before the first event, the wall-clock time of the run's header.
+    /// The timestamp of the last event; before the first event, the wall-clock time of the batch's header.
     pub(crate) stamp: Stamp,
-    /// Whether the run has an event.
+    /// Whether the batch has an event.
     pub(crate) is_begun: bool,
-    /// The indexes that only a writer needs; `None` until it needs them, and after a read or [`Dictionary::go_back`].
+    /// The reverse lookup tables, which only a writer needs. Built on demand, and reset to `None` by a read or
+    /// [`Dictionary::go_back`].
     pub(crate) refs: Option<References>,
     hasher: FixedState,
 }
 
-/// The index of each path, text and feed in the lists of the dictionary.
+/// The index of each path, string and feed in the lists of the dictionary.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct References {
     paths: HashTable<u32>,
@@ -51,7 +55,7 @@ pub(crate) struct References {
     feeds: BTreeMap<FeedId, u32>,
 }
 
-/// The state of a dictionary at one moment, to go back to.
+/// A saved state of a dictionary, for rolling back.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Watermark {
     paths: usize,
@@ -62,8 +66,8 @@ pub(crate) struct Watermark {
 }
 
 impl Dictionary {
-    /// An empty dictionary. If the texts that are written come from others, they must not know the seed: they could choose
-    /// texts that collide.
+    /// Creates an empty dictionary. Keep the seed secret from anyone who supplies strings, or they could choose strings
+    /// that collide.
     pub(crate) fn new(wall: Stamp, seed: u64) -> Self {
         Self {
             paths: vec![HomePath::root()],
@@ -87,7 +91,7 @@ impl Dictionary {
         }
     }
 
-    /// Forgets all names since the watermark.
+    /// Removes all entries added since the watermark.
     pub(crate) fn go_back(&mut self, to: Watermark) {
         self.paths.truncate(to.paths);
         self.texts.truncate(to.texts);
@@ -122,7 +126,7 @@ impl Dictionary {
         }
     }
 
-    /// The label that was named last at this depth; empty if none was.
+    /// Returns the most recently added label at this depth, or an empty string if there is none.
     fn label_beside(&self, depth: usize) -> &str {
         let at = self.beside.get(depth).copied().unwrap_or(0);
         let path = self.paths.get(at as usize);
@@ -139,7 +143,7 @@ impl Dictionary {
         self.refs.get_or_insert_with(
             #[cold]
             || {
-                // Most runs name no more, so that the lists need not grow.
+                // This is enough for most event batches, so the lists rarely grow.
                 paths.reserve(NAMED);
                 texts.reserve(NAMED);
                 let mut refs = References {
@@ -161,7 +165,7 @@ impl Dictionary {
         )
     }
 
-    /// Makes room for the paths of a long transaction, in which a new bag node has about two events.
+    /// Reserves capacity for the paths of a long transaction, assuming about two events per new bag node.
     pub(crate) fn make_room(&mut self, events: usize) {
         let more = events / 2;
         if more > NAMED {
@@ -174,7 +178,7 @@ impl Dictionary {
     }
 
     fn known_path(&mut self, id: NodeId) -> Option<u64> {
-        // A new bag node is named by several events in a row.
+        // Several consecutive events usually refer to the same new bag node.
         if self.paths.last().is_some_and(|last| last.id() == id) {
             return Some(self.paths.len() as u64 - 1);
         }
@@ -189,7 +193,7 @@ impl Dictionary {
         found.map(|at| u64::from(*at))
     }
 
-    /// The index of a known text; for a new one, its hash as the error.
+    /// Returns `Ok` with the index of a known string, or `Err` with the hash of a new string.
     fn place_of_text(&mut self, text: &str) -> Result<u64, u64> {
         let hash = self.hasher.hash_one(text);
         self.refs();
@@ -203,7 +207,8 @@ impl Dictionary {
         found.map(|at| u64::from(*at)).ok_or(hash)
     }
 
-    /// Writes a path as the index of a known one, or as a known one and the steps below it.
+    /// Writes a known path as its index. Writes a new path as the index of a known ancestor, followed by the remaining
+    /// steps.
     pub(crate) fn put_path(
         &mut self,
         path: &HomePath,
@@ -213,7 +218,7 @@ impl Dictionary {
             put_varint(bytes, known << 1);
             return Ok(());
         }
-        // The new bags between the known path and this one; nearly always there is none.
+        // The new bags between the known ancestor and this path. Nearly always empty.
         let mut bags = Vec::new();
         let mut base = 0;
         let mut at = path;
@@ -247,7 +252,7 @@ impl Dictionary {
         Ok(path)
     }
 
-    /// Writes the last step of a path, which becomes known. `more`: another step follows.
+    /// Writes the last step of a path, and adds the path to the dictionary. `more` is whether another step follows.
     fn put_step(
         &mut self,
         path: &HomePath,
@@ -297,7 +302,7 @@ impl Dictionary {
         Ok(())
     }
 
-    /// Reads a step to this depth. Returns it, and whether another one follows.
+    /// Reads a path step at the given depth. Returns the step, and whether another step follows.
     fn take_step(
         &mut self,
         depth: usize,
@@ -350,7 +355,7 @@ impl Dictionary {
         Ok(text)
     }
 
-    /// Reads a text that begins like the label beside it.
+    /// Reads a string that shares a prefix with the previous label at the same depth.
     fn take_alike_text(
         &mut self,
         depth: usize,
@@ -382,7 +387,7 @@ impl Dictionary {
         self.texts.get(at).cloned().ok_or_else(|| from.malformed())
     }
 
-    /// Adds a new text, with its hash.
+    /// Adds a new string, with its hash.
     fn learn(&mut self, text: Text, hash: u64) {
         let at = self.texts.len() as u32;
         self.texts.push(text);
@@ -392,7 +397,7 @@ impl Dictionary {
         }
     }
 
-    /// Writes a feed as the index of a known one, or in full.
+    /// Writes a feed id as its dictionary index if known, otherwise in full.
     pub(crate) fn put_feed(&mut self, feed: &FeedId, bytes: &mut Vec<u8>) {
         match self.refs().feeds.get(feed).copied() {
             Some(known) => put_varint(bytes, u64::from(known) + 1),
@@ -436,7 +441,7 @@ impl Dictionary {
     }
 }
 
-/// Refuses the empty label of a tree's root, which no reader takes.
+/// Refuses the empty label of a tree's root, because readers would reject it.
 pub(crate) fn check_label(label: &Label, written: &[u8]) -> Result<(), RunError> {
     match label.is_empty() {
         true => Err(RunError::malformed(written.len())),
@@ -453,14 +458,14 @@ fn hash_at(hasher: &FixedState, texts: &[Text], at: u32) -> u64 {
     hasher.hash_one(texts.get(at as usize).map_or("", |text| text))
 }
 
-/// The number of bytes of a label to leave out because the label beside it begins with them; 0 if that saves nothing.
+/// Returns the length of the prefix that `label` shares with `beside`, or 0 if omitting the prefix saves no space.
 fn shared_bytes(label: &str, beside: &str) -> usize {
     let pairs = label.bytes().zip(beside.bytes()).take(ALIKE_BYTES as usize);
     let mut alike = pairs.take_while(|(step, other)| step == other).count();
     while !label.is_char_boundary(alike) {
         alike -= 1;
     }
-    // If 4 bytes or more are left, the step's number takes another byte.
+    // If 4 bytes or more are left, the varint that starts the step needs another byte.
     let more = usize::from(label.len() - alike >= 4);
     if alike > more { alike } else { 0 }
 }

@@ -1,4 +1,4 @@
-//! Why a run was refused.
+//! Why an event batch was refused.
 
 use core::fmt;
 
@@ -7,23 +7,23 @@ use dhlrs_identity::VerifyError;
 
 use crate::{EventError, EventErrorKind, RUN_BYTES_MAX, RUN_EVENTS_MAX};
 
-/// Why a run was refused.
+/// Why an event batch was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RunErrorKind {
-    /// The run exceeds a limit of bytes or events.
+    /// The batch exceeds a limit of bytes or events.
     TooLarge,
-    /// The bytes are no valid run.
+    /// The bytes are not a valid event batch.
     Malformed,
-    /// The author did not sign the run, or the signature is for another place or store.
+    /// The author did not sign the event batch, or the signature is for another position or store.
     BadSignature,
-    /// An event's stamp is not above that of the event before.
+    /// An event's timestamp is not greater than the previous event's timestamp.
     StampNotRising,
-    /// The logged record does not continue the records before it.
+    /// The log record is out of sequence.
     OutOfPlace,
 }
 
-/// A run was refused.
+/// An event batch was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunError {
     reason: Reason,
@@ -118,15 +118,15 @@ impl fmt::Display for RunError {
                 write!(f, "part of an event too large: {bytes} bytes, limit {most}")
             }
             Reason::Events(count) => {
-                write!(f, "run of {count} events, limit {RUN_EVENTS_MAX}")
+                write!(f, "run too long: {count} events, limit {RUN_EVENTS_MAX}")
             }
             Reason::Malformed(at) => write!(f, "malformed run: byte {at}"),
             Reason::Value { at, .. } => write!(f, "malformed value in a run: byte {at}"),
-            Reason::Encode(_) => f.write_str("value not encoded"),
+            Reason::Encode(_) => f.write_str("cannot encode the value"),
             Reason::Event(_) => f.write_str("event refused"),
             Reason::Signature(_) => f.write_str("run not signed by its author"),
             Reason::StampNotRising => {
-                f.write_str("event refused: its stamp is not above the one before")
+                f.write_str("event refused: its timestamp is not later than the previous one")
             }
             Reason::OutOfPlace(seq) => {
                 write!(f, "logged events do not continue the feed: event {seq}")

@@ -1,4 +1,4 @@
-//! Packed events: a compact piece of a feed that a replica keeps for itself, and decodes only on demand.
+//! Packed events: a compact segment of a feed that a replica stores locally, and decodes only on demand.
 
 use dhlrs_clock::{Dot, Stamp};
 use serde::{Deserialize, Serialize};
@@ -10,15 +10,15 @@ use crate::run::cursor::{Cursor, put_varint};
 use crate::run::dictionary::Dictionary;
 use crate::{Event, EventId, FeedId, RunError};
 
-/// The most bytes of each of the two byte fields of a piece.
+/// The maximum size in bytes of each of the two byte arrays of a `Piece`.
 const PIECE_BYTES_MAX: usize = 1 << 30;
-/// The bytes of an id, a stamp and a small control number.
+/// The encoded size in bytes of an id, a timestamp and a small control record number.
 const PLACE_BYTES_MIN: usize = 41;
 
 /// Successive events of one feed, with their ids: about 50 bytes each, 32 of which are the id.
 ///
-/// The caller makes sure that a stored piece comes back unchanged: neither signatures nor hashes are checked. A clone is a
-/// pointer.
+/// The caller must ensure the integrity of stored bytes, because neither signatures nor hashes are verified. Cloning
+/// copies only a pointer.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PackedEvents(Arc<Piece>);
 
@@ -27,7 +27,7 @@ struct Piece {
     feed: FeedId,
     first: u64,
     count: u32,
-    /// The id, stamp and control number of each event.
+    /// The id, timestamp and control number of each event.
     #[serde(
         serialize_with = "dhlrs_codec::as_bytes",
         deserialize_with = "dhlrs_codec::bounded_bytes::<_, PIECE_BYTES_MAX>"
@@ -44,27 +44,28 @@ struct Piece {
 /// The parts of a packed event that are read without decoding its payload.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EventPlace {
-    /// Its id.
+    /// The event's id.
     pub id: EventId,
-    /// Its stamp.
+    /// The event's timestamp.
     pub stamp: Stamp,
-    /// The number of the newest control record that its author had reduced; 0 in a store without a root.
+    /// The sequence number of the newest control record that the event's author had applied; 0 in a store without a
+    /// root key.
     pub control: u64,
 }
 
 impl PackedEvents {
-    /// Packs events; `None` if there are none. They must be successive events of one feed, because only the name of the
-    /// first is kept.
+    /// Packs events, or returns `None` if `events` is empty. The events must be consecutive in one feed, because only
+    /// the first event's feed and sequence number are stored.
     ///
     /// # Errors
     ///
-    /// When [`unpack`](Self::unpack) would refuse an event. It takes every event from a run.
+    /// When [`unpack`](Self::unpack) would reject an event. Events that came from a batch are always accepted.
     pub fn pack(events: &[(Event, EventId)]) -> Result<Option<Self>, RunError> {
         let Some(((first, _), (_, last))) = events.first().zip(events.last()) else {
             return Ok(None);
         };
-        // An author that knew the seed could choose texts that collide. This id covers the texts, so it is not known before
-        // them.
+        // An author who knew the seed could choose colliding strings. The last event id depends on the strings, so it
+        // cannot be known before they are chosen.
         let &[a, b, c, d, e, f, g, h, ..] = last.as_bytes();
         let mut named = Dictionary::new(Stamp::ZERO, u64::from_le_bytes([a, b, c, d, e, f, g, h]));
         let mut places = Vec::with_capacity(events.len() * PLACE_BYTES_MIN);
@@ -97,14 +98,15 @@ impl PackedEvents {
         &self.0.feed
     }
 
-    /// The numbers of the events.
+    /// Returns the range of the events' sequence numbers.
     #[must_use]
     pub fn numbers(&self) -> core::ops::Range<u64> {
         let first = self.0.first;
         first..first.saturating_add(u64::from(self.0.count))
     }
 
-    /// The place of each event; fewer than there are events if the bytes are damaged.
+    /// The id, timestamp and control number of each event. Yields fewer items than there are events if the bytes are
+    /// damaged.
     pub fn places(&self) -> impl Iterator<Item = EventPlace> + '_ {
         let mut from = Cursor::new(&self.0.places);
         self.numbers().map_while(move |_| {
@@ -116,7 +118,7 @@ impl PackedEvents {
         })
     }
 
-    /// The events. Never panics; memory is in proportion to the bytes.
+    /// Decodes the events. Never panics, and uses memory proportional to the encoded size.
     ///
     /// # Errors
     ///

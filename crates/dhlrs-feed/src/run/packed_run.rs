@@ -1,4 +1,4 @@
-//! Packed runs: the events of a run as their author encoded them, which a replica decodes only on demand.
+//! Packed batches: the events of a batch as their author encoded them, which a replica decodes only on demand.
 
 use dhlrs_clock::Dot;
 use serde::{Deserialize, Serialize};
@@ -8,10 +8,10 @@ use crate::run::cursor::Cursor;
 use crate::run::dictionary::Dictionary;
 use crate::{Event, EventId, FeedId, RUN_BYTES_MAX, RunError, RunHeader};
 
-/// The events of a run, without their ids: about 8 bytes for a small event.
+/// The events of a batch, without their ids: about 8 bytes for a small event.
 ///
-/// Unlike [`PackedEvents`](crate::PackedEvents), it costs no second encoding, but each read hashes all its events again. The
-/// caller makes sure that a stored one comes back unchanged. A clone is a pointer.
+/// Unlike [`PackedEvents`](crate::PackedEvents), a packed batch needs no second encoding, but each read hashes all its
+/// events again. The caller must ensure the integrity of stored bytes. Cloning copies only a pointer.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PackedRun(Arc<Encoded>);
 
@@ -19,7 +19,7 @@ pub struct PackedRun(Arc<Encoded>);
 struct Encoded {
     feed: FeedId,
     header: RunHeader,
-    /// The hash that the ids of the events start from.
+    /// The initial hash for the chain of event ids.
     opening: EventId,
     #[serde(
         serialize_with = "dhlrs_codec::as_bytes",
@@ -44,20 +44,20 @@ impl PackedRun {
         &self.0.feed
     }
 
-    /// The numbers of the events.
+    /// Returns the range of the events' sequence numbers.
     #[must_use]
     pub fn numbers(&self) -> core::ops::Range<u64> {
         let RunHeader { first, count, .. } = self.0.header;
         first..first.saturating_add(u64::from(count))
     }
 
-    /// The number of the newest control record that the author had reduced; 0 in a store without a root.
+    /// The sequence number of the newest control record that the author had applied; 0 in a store without a root key.
     #[must_use]
     pub fn control(&self) -> u64 {
         self.0.header.control
     }
 
-    /// The events with their ids. Never panics; memory is in proportion to the bytes.
+    /// Decodes the events with their ids. Never panics, and uses memory proportional to the encoded size.
     ///
     /// # Errors
     ///
@@ -69,7 +69,7 @@ impl PackedRun {
     }
 }
 
-/// Decodes the events of a run, which must fill the rest of the bytes. Their ids start from `opening`.
+/// Decodes the events of a batch, which must fill the rest of the bytes. Their ids start from `opening`.
 pub(crate) fn decode_events(
     feed: &FeedId,
     header: &RunHeader,

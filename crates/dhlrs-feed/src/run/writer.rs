@@ -1,4 +1,4 @@
-//! The writer of this replica's feed: it logs events one by one, and signs them together in runs.
+//! The writer of this replica's feed: it logs events one by one, and signs them together in batches.
 
 use dhlrs_clock::{Dot, Stamp, Time};
 use dhlrs_identity::{Signature, Signer};
@@ -12,15 +12,17 @@ use crate::{
     Run, RunClaim, RunError, RunHeader, StoreId,
 };
 
-/// The limits at which an author ends a run and signs it.
+/// The limits at which an author ends an event batch and signs it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RunLimits {
-    /// The most events of a run. Only a longer transaction exceeds it, in a run of its own.
+    /// The maximum number of events of a batch. A transaction above this limit is not split, but gets a batch of its
+    /// own.
     pub events_max: usize,
-    /// The most bytes of a run's event bodies. Only a longer transaction exceeds it, in a run of its own.
+    /// The maximum size in bytes of a batch's event bodies. A transaction above this limit is not split, but gets a
+    /// batch of its own.
     pub bytes_max: usize,
-    /// Time from a run's first event to its signature, in ms. The run is signed at once if none was signed for as long
-    /// before it.
+    /// The delay in ms between a batch's first event and signing the batch. If no batch was signed in the preceding
+    /// `flush_ms`, the batch is signed immediately.
     pub flush_ms: u64,
 }
 
@@ -35,24 +37,25 @@ impl Default for RunLimits {
     }
 }
 
-/// An event that has no number in its feed yet.
+/// An event that has not been assigned a sequence number yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NewEvent {
-    /// When it was made, by its author's clock; above the stamp of the event before.
+    /// The event's timestamp from its author's clock, greater than that of the previous event.
     pub stamp: Stamp,
-    /// The heads of the other feeds that have advanced since the author's event before, in the order of feeds.
+    /// The event's dependencies: the latest event of each other feed, sorted by feed. Feeds that are unchanged since
+    /// the author's previous event are omitted.
     pub deps: Vec<Dep>,
     /// The change.
     pub payload: Payload,
 }
 
-/// The log record of one transaction. The caller makes it durable before it acknowledges the transaction.
+/// The log record of one transaction. The caller must persist the record before acknowledging the transaction.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct OwnRecord {
     first: u64,
     count: u16,
-    /// The wall-clock time in ms, control number and control head of the run that begins here; `None` if the run began
-    /// earlier.
+    /// Set if this transaction starts a new event batch. Contains the batch's wall-clock time in ms, then the sequence
+    /// number and id of the control record that the batch refers to.
     opens: Option<(u64, u64, EventId)>,
     last: EventId,
     #[serde(
@@ -63,13 +66,13 @@ pub struct OwnRecord {
 }
 
 impl OwnRecord {
-    /// Whether a run begins with this transaction.
+    /// Whether an event batch begins with this transaction.
     #[must_use]
     pub const fn begins_run(&self) -> bool {
         self.opens.is_some()
     }
 
-    /// The number of events before it in its feed.
+    /// Returns the number of events in the feed before this transaction.
     #[must_use]
     pub const fn before(&self) -> u64 {
         self.first.saturating_sub(1)
@@ -85,20 +88,20 @@ impl OwnRecord {
     }
 }
 
-/// The log record of a run's signature, which covers the events logged since the run before. The caller makes it durable
-/// before it sends the run.
+/// The log record of a batch's signature, which covers the events logged since the previous batch. The caller must
+/// persist the record before sending the batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SealRecord {
     header: RunHeader,
     signature: Signature,
 }
 
-/// A signed run, and the record to log before the run is sent.
+/// A signed event batch, and the record to log before the batch is sent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Sealed {
-    /// The run.
+    /// The event batch.
     pub run: Run,
-    /// The record for the log, which has the events of the run already.
+    /// The signature record to append to the log. The batch's events are already logged.
     pub record: SealRecord,
 }
 
@@ -108,17 +111,18 @@ pub type WrittenEvents = SmallVec<[(Event, EventId); 1]>;
 /// The result of [`RunWriter::append`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Written {
-    /// The run that was signed because the transaction did not fit into it; log its record first. `None` if there was none.
+    /// The previous event batch, if it had to be signed because the transaction did not fit. Log this batch's record
+    /// before `record`.
     pub sealed: Option<Sealed>,
-    /// Its events, with their ids.
+    /// The transaction's events, with their ids.
     pub events: WrittenEvents,
     /// The record to log.
     pub record: OwnRecord,
 }
 
-/// Gives the events of this replica's author their numbers and ids, and signs them in runs.
+/// Assigns sequence numbers and ids to locally written events, and signs the events in batches.
 ///
-/// An event costs its encoding and one hash; a run costs one signature. Memory: the open run.
+/// An event costs its encoding and one hash; a batch costs one signature. Only the unsigned batch is kept in memory.
 #[derive(Clone, Debug)]
 pub struct RunWriter {
     store: StoreId,
@@ -141,8 +145,8 @@ struct OpenRun {
 }
 
 impl RunWriter {
-    /// The writer of an empty feed. After a restart, [`RunWriter::replay`] and [`RunWriter::replay_seal`] restore the logged
-    /// events and runs.
+    /// Creates a writer for an empty feed. After a restart, [`RunWriter::replay`] and [`RunWriter::replay_seal`]
+    /// restore the logged events and batches.
     #[must_use]
     pub fn new(store: StoreId, feed: FeedId, limits: RunLimits) -> Self {
         let none = FeedEnd {
@@ -152,7 +156,7 @@ impl RunWriter {
         Self::resume(store, feed, limits, none, None)
     }
 
-    /// The writer of a feed from a checkpoint: all events up to `head` are signed, and the last one has the stamp
+    /// Resumes writing a feed from a checkpoint. All events up to `head` are signed, and the last one has the timestamp
     /// `last_stamp`.
     #[must_use]
     pub fn resume(
@@ -182,13 +186,13 @@ impl RunWriter {
         &self.feed
     }
 
-    /// The last event, signed or not; seq 0 if there is none.
+    /// Returns the position of the last event, signed or not. `seq` is 0 if the feed is empty.
     #[must_use]
     pub const fn head(&self) -> FeedEnd {
         self.head
     }
 
-    /// Whether there is an open run: events that are not signed yet.
+    /// Whether there is an open batch: events that are not signed yet.
     #[must_use]
     pub const fn is_open(&self) -> bool {
         self.open.is_some()
@@ -207,16 +211,17 @@ impl RunWriter {
         ))
     }
 
-    /// Appends a transaction of one or more events. If the open run has no room for it, or names another control record,
-    /// that run is signed first.
+    /// Appends a transaction of one or more events. If the open batch has no room for the transaction, or refers to a
+    /// different control record, that batch is signed first.
     ///
-    /// `control` is the number and id of the newest control record that was reduced; 0 and [`EventId::NONE`] without a root.
+    /// `control` is the sequence number and id of the newest applied control record. In a store without a root key,
+    /// pass 0 and [`EventId::NONE`].
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](crate::RunErrorKind::TooLarge), also for a transaction without events;
-    /// [`StampNotRising`](crate::RunErrorKind::StampNotRising); or [`Malformed`](crate::RunErrorKind::Malformed) when
-    /// dependencies are out of order. Then nothing has changed.
+    /// [`TooLarge`](crate::RunErrorKind::TooLarge) when the transaction is too large or empty;
+    /// [`StampNotRising`](crate::RunErrorKind::StampNotRising) when timestamps do not increase; or
+    /// [`Malformed`](crate::RunErrorKind::Malformed) when dependencies are out of order. The writer is then unchanged.
     pub fn append(
         &mut self,
         now: Time,
@@ -261,7 +266,7 @@ impl RunWriter {
         Ok(self.advance(sealed, events, record))
     }
 
-    /// When to [`seal`](RunWriter::seal) the open run; `None` if there is none.
+    /// Returns the time at which to call [`seal`](RunWriter::seal), or `None` if no event batch is open.
     #[must_use]
     pub fn due(&self) -> Option<Time> {
         let open = self.open.as_ref()?;
@@ -276,7 +281,7 @@ impl RunWriter {
         })
     }
 
-    /// Ends the open run and signs it; `None` if there is none.
+    /// Ends and signs the open event batch. Returns `None` if no batch is open.
     pub fn seal(&mut self, now: Time, signer: &dyn Signer) -> Option<Sealed> {
         let open = self.open.take()?;
         self.sealed_at = Some(now);
@@ -296,7 +301,7 @@ impl RunWriter {
     ///
     /// # Errors
     ///
-    /// [`RunError`] when the record is not the next one or is damaged: the log has lost something.
+    /// [`RunError`] when the record is out of sequence or damaged, which means that the log has lost data.
     pub fn replay(&mut self, record: &OwnRecord) -> Result<Vec<(Event, EventId)>, RunError> {
         let out_of_place = RunError::out_of_place(record.first);
         if record.first != self.head.seq + 1 || record.opens.is_some() == self.open.is_some() {
@@ -333,11 +338,12 @@ impl RunWriter {
         Ok(events)
     }
 
-    /// Restores the logged signature of the events replayed so far, and returns their run.
+    /// Restores the logged signature of the events replayed so far, and returns their batch.
     ///
     /// # Errors
     ///
-    /// [`OutOfPlace`](crate::RunErrorKind::OutOfPlace) when the signature is about other events: the log has lost something.
+    /// [`OutOfPlace`](crate::RunErrorKind::OutOfPlace) when the signature covers different events, which means that the
+    /// log has lost data.
     pub fn replay_seal(&mut self, record: &SealRecord) -> Result<Run, RunError> {
         let open = self.open.take_if(|open| open.header == record.header);
         let open = open.ok_or(RunError::out_of_place(record.header.first))?;
@@ -426,7 +432,7 @@ impl OpenRun {
             count: 0,
             control: control.0,
         };
-        // The head was fixed before the texts that are written next, so they cannot influence the seed.
+        // The head was fixed before the next strings were chosen, so these strings cannot influence the seed.
         let &[a, b, c, d, e, f, g, h, ..] = head.id.as_bytes();
         let seed = u64::from_le_bytes([a, b, c, d, e, f, g, h]);
         Self {
@@ -439,7 +445,8 @@ impl OpenRun {
         }
     }
 
-    /// Appends events and sets their ids. `id` is the id before the first of them; at the start of a run, its opening.
+    /// Appends events and sets their ids. `id` is the previous event's id, or the batch's initial hash at the start of
+    /// a batch.
     fn put(
         &mut self,
         mut id: EventId,

@@ -1,79 +1,82 @@
-//! The result of accepting a run, a proof or a control record.
+//! The result of accepting an event batch, a proof or a control record.
 
 use crate::{CloseProof, Event, EventId, FeedEnd, FeedId, Run, RunClaim};
 
-/// A run that has joined the set, with its events. The caller stores the run, then reduces the events.
+/// A batch that was added to the set, with its events. The caller must store the batch, then apply the events.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NewRun {
-    /// The run.
+    /// The event batch.
     pub run: Run,
-    /// Its events, with their ids.
+    /// The batch's events, with their ids.
     pub events: Vec<(Event, EventId)>,
 }
 
-/// The final end of a feed: the events above it are void. Reported again if a later proof ends the feed lower.
+/// The final position of a closed feed. Later events are invalid. Reported again if another proof moves this position
+/// earlier.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FeedClosed {
     /// The feed.
     pub feed: FeedId,
-    /// The number of its last event.
+    /// The sequence number of the feed's last valid event.
     pub at: u64,
     /// Whether the feed was forked; if not, its author has ended it.
     pub is_forked: bool,
-    /// The end of the held runs that are left; `None` if none is. Lower than `at` while runs up to there are missing.
+    /// The end of the last remaining stored event batch, or `None` if no batch remains. Less than `at` while some
+    /// batches up to `at` are missing.
     pub end: Option<FeedEnd>,
 }
 
-/// The held events of a feed above this number are void: the root has closed the feed below them, or listed another branch.
-/// The reducer withdraws them; their author keeps them as drafts.
+/// Reports that a feed's stored events after `at` have become invalid. The root-key node either closed the feed before
+/// these events or chose another branch. The reducer undoes the events, and their author keeps them as drafts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FeedCut {
     /// The feed.
     pub feed: FeedId,
-    /// The number of the last event that is left; 0 if none is.
+    /// The sequence number of the last remaining event, or 0 if no event remains.
     pub at: u64,
 }
 
-/// A checked claim that contradicts a stored run. [`FeedSet::prove`](crate::FeedSet::prove) needs that run to prove the
-/// fork.
+/// A verified signed statement that contradicts a stored event batch. [`FeedSet::prove`](crate::FeedSet::prove) needs
+/// the stored batch to prove the fork.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Conflict {
     /// The feed.
     pub feed: FeedId,
     /// The claim.
     pub claim: RunClaim,
-    /// The number of the stored run's first event.
+    /// The sequence number of the stored batch's first event.
     pub first: u64,
-    /// The id of the event before the stored run.
+    /// The id of the event before the stored batch.
     pub prev: EventId,
 }
 
-/// The effect of a received run on the set.
+/// The effect of a received event batch on the set.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// The run has joined the set.
+    /// The event batch was added to the set.
     Stored,
-    /// The run waits for earlier runs, while there is room.
+    /// The event batch arrived out of order. It is buffered for as long as the buffer has room.
     Pending,
-    /// The set already had the run.
+    /// The set already had the event batch.
     Duplicate,
-    /// The feed ends below the run, or the root has listed another branch.
+    /// The feed was closed before this event batch, or the root-key node has chosen another branch.
     Closed,
-    /// The run contradicts a held one.
+    /// The event batch contradicts a stored batch.
     Forked,
-    /// The run would exceed the feed's grant, or names an older control record than the run before it. All replicas refuse
-    /// it.
+    /// The event batch would exceed the feed's grant, or refers to an older control record than the previous batch
+    /// does. All replicas refuse such a batch.
     NotGranted,
 }
 
-/// The result of accepting a run, a proof or a control record.
+/// The result of accepting an event batch, a proof or a control record.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Accepted {
-    /// The effect of the run, proof or record itself.
+    /// The effect of the event batch, proof or record itself.
     pub outcome: Outcome,
-    /// Held events that are void now, in a store with a root. Cuts are processed before `runs`.
+    /// Stored events that have become invalid. Only used in a store with a root key. Process this field before `runs`.
     pub cuts: Vec<FeedCut>,
-    /// The runs that have joined the set, in order: the accepted one, and those that had waited for it.
+    /// The event batches added to the set, in order: the received batch, then any buffered batches that were waiting
+    /// for it.
     pub runs: Vec<NewRun>,
     /// Feeds that have ended.
     pub closed: Vec<FeedClosed>,
@@ -81,7 +84,7 @@ pub struct Accepted {
     pub conflicts: Vec<Conflict>,
     /// A new proof, to be stored and sent to peers; `None` if there is none.
     pub proof: Option<CloseProof>,
-    /// Whether peers must be told another end of a feed than its runs alone would give.
+    /// Whether a feed changed other than by appending events, so that the feeds must be compared with all peers again.
     pub(crate) is_rearranged: bool,
 }
 
@@ -98,7 +101,7 @@ impl Accepted {
         }
     }
 
-    /// Notes that the events of a feed above `at` are void, also those of runs that have just joined.
+    /// Records that the events of a feed after `at` are invalid, including events of the batches just added.
     pub(crate) fn has_cut(&mut self, feed: &FeedId, at: u64) {
         self.runs
             .retain(|new| new.run.feed() != feed || new.run.claim().header.last() <= at);

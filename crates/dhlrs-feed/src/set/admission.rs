@@ -1,4 +1,4 @@
-//! Feeds of a store with a root: the control log decides whose runs are accepted, how many bytes, and on which branch.
+//! Admission in a store with a root key. The control log determines each feed's author, byte quota and valid branch.
 
 use dhlrs_identity::{Signer, Verifier};
 
@@ -11,8 +11,8 @@ use crate::{
 };
 
 impl FeedSet {
-    /// The set of a store with a root, without any runs. It accepts only feeds that the control log has opened, within their
-    /// grants.
+    /// Creates an empty set for a store with a root key. The set accepts only feeds that the control log has opened,
+    /// within their grants.
     #[must_use]
     pub fn with_root(control: ControlLog, limits: FeedLimits) -> Self {
         let mut set = Self::new(*control.store(), limits);
@@ -22,7 +22,7 @@ impl FeedSet {
         set
     }
 
-    /// The control log; `None` in a store without a root.
+    /// The control log; `None` in a store without a root key.
     #[must_use]
     pub fn control(&self) -> Option<&ControlLog> {
         self.control.as_deref()
@@ -32,11 +32,12 @@ impl FeedSet {
         self.control.as_deref_mut().ok_or(ControlError::not_root(0))
     }
 
-    /// Writes the next control record, as the root, with [`ControlLog::append`], and applies it to the feeds.
+    /// Writes the next control record, as the root-key node, with [`ControlLog::append`], and applies it to the feeds.
     ///
     /// # Errors
     ///
-    /// Those of [`ControlLog::append`], and [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without one.
+    /// The errors of [`ControlLog::append`], and [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a
+    /// root key.
     pub fn append_record(
         &mut self,
         wall_ms: u64,
@@ -48,11 +49,12 @@ impl FeedSet {
         Ok((signed, accepted))
     }
 
-    /// Takes a control record from a peer with [`ControlLog::receive`], and applies it to the feeds if it is new.
+    /// Accepts a control record from a peer with [`ControlLog::receive`], and applies it to the feeds if it is new.
     ///
     /// # Errors
     ///
-    /// Those of [`ControlLog::receive`], and [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without one.
+    /// The errors of [`ControlLog::receive`], and [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a
+    /// root key.
     pub fn accept_record(
         &mut self,
         record: &SignedRecord,
@@ -70,7 +72,8 @@ impl FeedSet {
     ///
     /// # Errors
     ///
-    /// Those of [`ControlLog::restore`], and [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a root.
+    /// The errors of [`ControlLog::restore`], and [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a
+    /// root key.
     pub fn restore_record(
         &mut self,
         record: &SignedRecord,
@@ -80,11 +83,11 @@ impl FeedSet {
         Ok(self.follow_record(record))
     }
 
-    /// Restores the stored ask of this replica's author.
+    /// Restores the stored feed request of this replica's author.
     ///
     /// # Errors
     ///
-    /// [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a root.
+    /// [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a root key.
     pub fn restore_ask(&mut self, ask: &Ask) -> Result<(), ControlError> {
         self.control_mut()?.restore_ask(ask);
         Ok(())
@@ -94,31 +97,33 @@ impl FeedSet {
     ///
     /// # Errors
     ///
-    /// [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a root.
+    /// [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a root key.
     pub fn restore_control_fork(&mut self, proof: &ControlForkProof) -> Result<(), ControlError> {
         self.control_mut()?.restore_fork(proof);
         Ok(())
     }
 
-    /// Stops the root from writing records until [`FeedSet::adopt`]. For use after a backup was restored, or the root has
-    /// moved to another machine.
+    /// Stops the root-key node from writing records until [`FeedSet::adopt`] is called. For use after a backup was
+    /// restored, or the root-key node has moved to another machine.
     pub fn await_adoption(&mut self) {
         if let Some(log) = &mut self.control {
             log.await_adoption();
         }
     }
 
-    /// Lets the root write the record after this one, with [`ControlLog::adopt`]. Call it again after a restart.
+    /// Lets the root-key node append records after record `number`; see [`ControlLog::adopt`]. Call this method again
+    /// after a restart.
     ///
     /// # Errors
     ///
-    /// Those of [`ControlLog::adopt`], and [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a root.
+    /// The errors of [`ControlLog::adopt`], and [`NotRoot`](crate::ControlErrorKind::NotRoot) in a store without a root
+    /// key.
     pub fn adopt(&mut self, number: u64, id: &EventId) -> Result<(), ControlError> {
         self.control_mut()?.adopt(number, id)
     }
 
-    /// The number of bytes by which a feed may still grow; `None`: no limit. When the root opens a new feed for the same
-    /// author, it grants these bytes.
+    /// Returns the feed's remaining quota in bytes, or `None` if it is unlimited. When the root-key node opens a new
+    /// feed for the same author, the remaining quota carries over.
     #[must_use]
     pub fn bytes_left(&self, feed: &FeedId) -> Option<u64> {
         let grant = self.control()?.grant(feed);
@@ -126,8 +131,9 @@ impl FeedSet {
         Some(most.saturating_sub(self.spent(feed).bytes))
     }
 
-    /// Whether the author may write more events to a feed: it is open and not forked, and this replica holds all events of
-    /// it that the root has listed. Otherwise the author asks the root for a new feed.
+    /// Whether the author may write more events to a feed. The feed must be open and not forked. This replica must also
+    /// have the feed up to the position recorded in the control log. Otherwise the author requests a new feed from the
+    /// root-key node.
     #[must_use]
     pub fn may_write(&self, feed: &FeedId) -> bool {
         !self.is_closed(feed) && !self.lacks_listed(feed)
@@ -144,7 +150,7 @@ impl FeedSet {
         held.map(|branch| branch.spent()).unwrap_or_default()
     }
 
-    /// The id of the control record that a run with this header names, and that its signature covers.
+    /// Returns the id of the control record that an event batch header refers to. The batch's signature covers this id.
     pub(crate) fn control_head(
         &self,
         feed: &FeedId,
@@ -178,7 +184,7 @@ impl FeedSet {
             return proof.verify(self.store(), verifier).map_err(refused);
         }
         if !proof.is_fork() {
-            // With a root, only the root closes feeds; an author cannot.
+            // In a store with a root key, only the root-key node can close feeds.
             return Err(FeedError::new(FeedErrorKind::Refused, feed));
         }
         proof.claims().iter().try_for_each(|claim| {
@@ -187,7 +193,7 @@ impl FeedSet {
         })
     }
 
-    /// The part of the feed's grant that an own run uses.
+    /// Returns how much of the feed's quota a local event batch uses.
     pub(crate) fn cost(&self, run: &Run) -> Cost {
         let prev = &run.claim().prev;
         let read = || Run::read_own(self.store(), run.feed(), prev, run.bytes()).ok();
@@ -195,8 +201,8 @@ impl FeedSet {
         read.map_or(Cost::default(), |(run, events)| Cost::of(&run, &events))
     }
 
-    /// The part of its grant that the feed has used after its next run; `None` without a root, where nothing is counted.
-    /// Returns an [`Outcome`] as the error if all replicas refuse the run.
+    /// Returns how much quota the feed will have used after its next event batch; `None` in a store without a root key,
+    /// which has no grants. Fails with an [`Outcome`] if every replica would reject the batch.
     pub(crate) fn weigh(
         &self,
         feed: &FeedId,
@@ -217,7 +223,7 @@ impl FeedSet {
         let places = claim.header.first..=claim.header.last();
         let passes = |listed: FeedEnd| places.contains(&listed.seq) && claim.end() != listed;
         match grant.listed().is_some_and(passes) {
-            // The run is of another branch than the one that the root has listed.
+            // The batch is not on the branch that the control log declares valid.
             true => Err(Outcome::Closed),
             false => Ok(Some(spent)),
         }
@@ -244,7 +250,8 @@ impl FeedSet {
         held.branch.get_or_insert_default();
     }
 
-    /// Drops the held runs of a feed that are void by the control log, and ends the feed where it was closed or forked.
+    /// Drops a feed's stored event batches if the control log has invalidated them. Ends the feed where it was closed
+    /// or forked.
     pub(crate) fn arrange(&mut self, feed: &FeedId, accepted: &mut Accepted) {
         self.settle(feed);
         let Some(grant) = self.grant(feed) else {
@@ -257,7 +264,8 @@ impl FeedSet {
         let forked_at = held.close.as_ref().map(|proof| proof.close_at());
         let before = (held.head(), held.last());
         if !held.has(&listed) {
-            // Runs that reach the listed event are of another branch. Runs below it may be of either.
+            // The stored events do not match the position recorded in the control log. Batches that reach that position
+            // are on the wrong branch. Batches before it may be on either branch.
             held.drop_above(listed.seq.saturating_sub(1));
         }
         let upto = match closed {
@@ -282,7 +290,8 @@ impl FeedSet {
         }
     }
 
-    /// Notes that this replica holds the feed up to the end that the root has listed, if it does.
+    /// Marks the feed as final up to the position recorded in the control log, once this replica has the events up to
+    /// that position.
     pub(crate) fn settle(&mut self, feed: &FeedId) {
         let Some(grant) = self.grant(feed) else {
             return;
@@ -292,7 +301,7 @@ impl FeedSet {
             if let Some(branch) = &mut held.branch {
                 branch.settled = listed.seq;
             }
-            // Once the root has closed the feed, a proof is no longer needed.
+            // Once the root-key node has closed the feed, a proof is no longer needed.
             if is_closed {
                 held.close = None;
             }
@@ -303,7 +312,8 @@ impl FeedSet {
         self.control()?.grant(feed)
     }
 
-    /// Whether the root has closed a feed and this replica holds it up to that end, so that a proof of a fork is of no use.
+    /// Whether a feed's fork proof is no longer needed. This is the case once the root-key node has closed the feed and
+    /// this replica has all events up to the closing position.
     pub(crate) fn is_decided(&self, feed: &FeedId) -> bool {
         let closed = self.grant(feed).and_then(|grant| grant.close);
         closed.is_some_and(|close| {
@@ -316,7 +326,8 @@ impl FeedSet {
         self.feeds.get(feed).map_or(0, Feed::settled)
     }
 
-    /// Whether the root has listed a branch of a forked feed, and it is not known yet if the held runs lead there.
+    /// Whether the stored events of a forked feed may still be on a different branch from the one chosen in the control
+    /// log.
     fn is_disputed(&self, feed: &FeedId) -> bool {
         let listed = self.grant(feed).and_then(Grant::listed);
         let (Some(listed), Some(proof)) = (listed, self.proof(feed)) else {
@@ -325,8 +336,8 @@ impl FeedSet {
         listed.seq > proof.close_at().max(self.settled(feed))
     }
 
-    /// The number of the last held event of a feed that is known to be on the branch that counts. Later events are not sent
-    /// to peers.
+    /// Returns the sequence number of the last stored event of a feed that is known to be on the valid branch. Later
+    /// events are not sent to peers.
     pub(crate) fn sure(&self, feed: &FeedId) -> u64 {
         let head = self.head(feed).seq;
         match self.proof(feed) {
@@ -337,14 +348,16 @@ impl FeedSet {
         }
     }
 
-    /// The proof that a feed has ended, if peers need it; `None` if there is none, or the root has closed the feed.
+    /// Returns the closing proof to send to peers. Returns `None` if there is no proof, or if the root-key node has
+    /// closed the feed.
     pub(crate) fn told_proof(&self, feed: &FeedId) -> Option<&CloseProof> {
         let closed = self.grant(feed).and_then(|grant| grant.close);
         self.proof(feed).filter(|_| closed.is_none())
     }
 
-    /// Whether to send one of the held runs to a peer that has another branch of the feed. With a root, only a replica that
-    /// holds all listed events does so: two replicas without them would swap their branches for ever.
+    /// Whether to send a stored event batch to a peer that is on another branch of the feed. In a store with a root
+    /// key, the sender must have the feed up to the position recorded in the control log. Otherwise two incomplete
+    /// replicas could swap branches forever.
     pub(crate) fn shows_other(&self, feed: &FeedId) -> bool {
         match self.control {
             None => !self.is_closed(feed),
@@ -352,8 +365,9 @@ impl FeedSet {
         }
     }
 
-    /// Drops the held runs that a run of another branch contradicts, while it is not known which branch leads to the event
-    /// that the root has listed. Only a peer that holds that event sends such a run.
+    /// Drops the stored event batches that contradict an incoming batch from another branch. Applies only while this
+    /// replica cannot tell which branch the control log has chosen. The incoming batch wins, because a peer sends a
+    /// conflicting batch only if that peer has the chosen branch.
     pub(crate) fn give_way(&mut self, feed: &FeedId, claim: &RunClaim, accepted: &mut Accepted) {
         let before = claim.header.first - 1;
         let held = self.feeds.get(feed).filter(|_| self.is_disputed(feed));

@@ -1,4 +1,4 @@
-//! The state of a feed that only a store with a root has: the branch that counts, and the used part of the author's grant.
+//! Per-feed state in a store with a root key: the valid branch, and the quota used.
 
 use std::collections::BTreeSet;
 
@@ -8,20 +8,21 @@ use serde::{Deserialize, Serialize};
 use crate::set::feed::NOTHING;
 use crate::{Cell, ControlLog, Event, EventId, FeedEnd, Payload, RUN_BYTES_MAX, Run, TreeOp};
 
-// A bag node that names a blob has these attributes.
+// The attributes with which a bag node references a blob.
 const BLOB: &str = "blob";
 const BLOB_BYTES: &str = "size";
 
-/// The root's view of one feed, and the used part of its grant.
+/// The root-key node's view of one feed, and the quota that the feed has used.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Branch {
     pub(crate) base: Base,
-    // Invariant: one element for each held end of a run.
+    // Invariant: one element per stored event batch.
     pub(crate) spent: Vec<Spent>,
-    /// The number of the last held event that the root has listed.
+    /// The sequence number of the last stored event that a control record confirms.
     pub(crate) settled: u64,
-    /// The number of the last event that the feed can take; `None` while it is neither closed nor forked. Runs above were
-    /// held before this replica learned of the fork: the root may still list them.
+    /// The highest sequence number that the feed accepts. `None`: the feed is neither closed nor forked. Event batches
+    /// stored before the fork was discovered may go beyond this number, and are kept because the root-key node may
+    /// still choose their branch.
     pub(crate) upto: Option<u64>,
 }
 
@@ -32,12 +33,12 @@ pub(crate) struct Base {
     pub(crate) spent: Spent,
 }
 
-/// The part of a feed's grant that was used up to the end of a run.
+/// The quota that a feed has used up to the end of an event batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Spent {
-    /// Bytes of its runs, and of the blobs that they name.
+    /// The total size in bytes of the feed's event batches and the blobs that they reference.
     pub(crate) bytes: u64,
-    /// The control number of the run.
+    /// The sequence number of the control record that the event batch refers to.
     pub(crate) control: u64,
 }
 
@@ -57,17 +58,17 @@ impl Default for Branch {
 }
 
 impl Branch {
-    /// The part of the grant that all held runs have used.
+    /// Returns the quota used by all stored event batches.
     pub(crate) fn spent(&self) -> Spent {
         self.spent.last().copied().unwrap_or(self.base.spent)
     }
 }
 
-/// The part of a feed's grant that one run uses.
+/// The quota that one event batch uses.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Cost {
     pub(crate) bytes: u64,
-    /// Whether all events of the run are [`Payload::Seen`].
+    /// Whether all events of the batch are [`Payload::Seen`].
     is_seen: bool,
 }
 
@@ -84,12 +85,12 @@ impl Cost {
 }
 
 impl Spent {
-    /// The used part of the grant after the feed's next run. `control` is the control number of that run, `opened` the
-    /// number of the record that opened the feed.
+    /// Returns the quota used after the feed's next event batch. `control` is the sequence number of the control record
+    /// that the batch refers to, and `opened` is the sequence number of the record that opened the feed.
     pub(crate) fn with(&self, log: &ControlLog, opened: u64, control: u64, cost: &Cost) -> Self {
-        // A run that has only [`Payload::Seen`] is free if it is the first one after a Mark. Otherwise an author without
-        // bytes left could not report that it has reduced the Mark, and compaction would wait for it. It is free as the
-        // first run of a feed too, because the feed may have been opened without bytes left.
+        // A batch of only [`Payload::Seen`] events uses no quota if it is the first batch after a compaction point.
+        // Otherwise an author with no quota left could not acknowledge the compaction point, and would block
+        // compaction. Such a batch is also free at the start of a feed, which may have been opened with no quota left.
         let is_first = self.control == 0;
         let is_free =
             cost.is_seen && (is_first || log.has_mark_between(self.control.max(opened), control));
@@ -100,11 +101,11 @@ impl Spent {
     }
 }
 
-/// The most bytes that a transaction uses of its author's grant. The caller adds those of many dependencies. The exact
-/// number is known when its run is signed.
+/// Returns an upper bound on the quota, in bytes, that a transaction uses. If there are many dependencies, the caller
+/// must add their size. The exact size is known only once the event batch is signed.
 #[must_use]
 pub fn bytes_needed(transaction: &[Payload]) -> u64 {
-    // A stamp, a few dependencies, and in the worst case a run of its own.
+    // Overhead in bytes for a timestamp, a few dependencies and, in the worst case, a separate event batch.
     const AROUND: u64 = 1_024;
     let encoded = transaction.iter().map(|payload| {
         let bytes = dhlrs_codec::encode(payload, RUN_BYTES_MAX);
@@ -116,7 +117,7 @@ pub fn bytes_needed(transaction: &[Payload]) -> u64 {
         .saturating_add(blobs)
 }
 
-/// The stated sizes of the blobs that these events name.
+/// Returns the total declared size of the blobs that these events reference.
 fn blob_bytes<'a>(payloads: impl Iterator<Item = &'a Payload> + Clone) -> u64 {
     let attributes = || {
         payloads.clone().filter_map(|payload| match payload {

@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{EventError, EventId, FeedId, ForkProof, RunClaim, RunError, StoreId};
 
-/// The most bytes of an encoded [`CloseProof`].
+/// The maximum size in bytes of an encoded [`CloseProof`].
 pub const CLOSE_PROOF_BYTES_MAX: usize = 512;
 
 const CLOSE: Domain = Domain::new("dhlrs 1 feed close");
 
-/// The proof that a feed has ended. Of several proofs, the one with the lowest end counts.
+/// The proof that a feed has ended. If there are several proofs, the earliest end applies.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum CloseProof {
     /// The feed was forked.
@@ -24,13 +24,13 @@ pub enum CloseProof {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct AuthorClose {
     feed: FeedId,
-    /// The last run that counts; `None` if none does.
+    /// The last event batch that remains valid. `None`: all batches of the feed are invalid.
     last: Option<RunClaim>,
     signature: Signature,
 }
 
 impl AuthorClose {
-    /// Ends a feed after the run `last`; `None`: before its first run.
+    /// Signs a statement that ends a feed after the event batch `last`, or before its first batch if `last` is `None`.
     #[must_use]
     pub fn sign(
         store: &StoreId,
@@ -77,7 +77,7 @@ impl CloseProof {
         }
     }
 
-    /// The number of the feed's last event; 0 if none counts.
+    /// Returns the sequence number of the feed's last valid event, or 0 if all events are invalid.
     #[must_use]
     pub fn close_at(&self) -> u64 {
         match self {
@@ -92,7 +92,7 @@ impl CloseProof {
         matches!(self, Self::Fork(_))
     }
 
-    /// The signed claims in the proof. A run that contradicts one of them proves that the feed was forked.
+    /// The signed claims in the proof. An event batch that contradicts one of them proves that the feed was forked.
     #[must_use]
     pub const fn claims(&self) -> &[RunClaim] {
         match self {
@@ -105,7 +105,7 @@ impl CloseProof {
     ///
     /// # Errors
     ///
-    /// [`BadSignature`](crate::RunErrorKind::BadSignature) when the author has not made one of them.
+    /// [`BadSignature`](crate::RunErrorKind::BadSignature) when any signature is not the author's.
     pub fn verify(&self, store: &StoreId, verifier: &dyn Verifier) -> Result<(), RunError> {
         match self {
             Self::Fork(proof) => proof.verify(store, verifier),
@@ -117,16 +117,16 @@ impl CloseProof {
     ///
     /// # Errors
     ///
-    /// Never: a proof has a fixed form, which is within the limit.
+    /// Never fails, because a proof always fits within the size limit.
     pub fn encode(&self) -> Result<Vec<u8>, EventError> {
         dhlrs_codec::encode(self, CLOSE_PROOF_BYTES_MAX).map_err(EventError::encode)
     }
 
-    /// Decodes a proof. Its signatures are still to be checked.
+    /// Decodes a proof without verifying its signatures.
     ///
     /// # Errors
     ///
-    /// When the bytes are no proof, a claim has no events, or two claims do not contradict each other.
+    /// When the bytes are not a valid proof, a claim has no events, or two claims do not contradict each other.
     pub fn decode(bytes: &[u8]) -> Result<Self, EventError> {
         let proof: Self =
             dhlrs_codec::decode(bytes, CLOSE_PROOF_BYTES_MAX).map_err(EventError::decode)?;

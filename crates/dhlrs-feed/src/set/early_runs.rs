@@ -1,15 +1,16 @@
-//! Runs that name a control record which is not here yet, so that they cannot be checked.
+//! A buffer for event batches that arrive before the control record needed to verify them.
 
 use std::collections::BTreeMap;
 
 use crate::{EventId, FeedId, FeedLinkId, RunHeader};
 
-/// The most bytes of early runs. Links that keep the order of messages deliver none.
+/// The maximum total size in bytes of event batches that wait for a control record. Such batches occur only on links
+/// that reorder messages.
 const EARLY_BYTES_MAX: usize = 1024 * 1024;
-// The memory that the map needs for one run.
+// The map's memory overhead per event batch, in bytes.
 const OVERHEAD_BYTES: usize = 256;
 
-/// Unchecked runs, the ones with the lowest control number first.
+/// Unverified event batches, sorted by control record number.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Early {
     runs: BTreeMap<(u64, u64), EarlyRun>,
@@ -26,7 +27,8 @@ pub(crate) struct EarlyRun {
 }
 
 impl Early {
-    /// Keeps a run. Above the limit, drops the runs with the highest control numbers, which would wait longest.
+    /// Buffers an event batch. If the buffer is full, drops the batches that need the newest control records, which
+    /// would wait longest.
     pub(crate) fn keep(
         &mut self,
         link: FeedLinkId,
@@ -51,7 +53,7 @@ impl Early {
         }
     }
 
-    /// Takes out a run that can be checked with the control records up to this number; `None` if there is none.
+    /// Removes and returns an event batch that can be verified with the control records up to `number`, if any.
     pub(crate) fn take(&mut self, number: u64) -> Option<EarlyRun> {
         let first = self.runs.first_entry()?;
         if first.key().0 > number {

@@ -1,32 +1,35 @@
-//! Why a replica refuses a run or a proof.
+//! Why a replica refuses an event batch or a proof.
 
 use core::fmt;
 
 use crate::{FeedId, RunError};
 
-/// Why a replica refuses a run or a proof.
+/// Why a replica refuses an event batch or a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FeedErrorKind {
-    /// The run or proof is invalid; the peer that sent it is at fault.
+    /// The event batch or proof is invalid; the peer that sent it is at fault.
     Refused,
-    /// The run cannot be checked: the id of the event before it is not known here and was not sent.
+    /// The batch cannot be verified, because this replica does not know the previous event's id and the peer did not
+    /// send it.
     Unconnected,
-    /// The feed is new, and the replica has as many feeds as it can.
+    /// The feed is new, and the replica has reached its feed limit.
     Full,
-    /// The run names a control record in a store without a root, or one from before its feed was opened.
+    /// The event batch refers to a control record although the store has no root key, or to a record that predates the
+    /// batch's feed.
     NoControl,
-    /// The run names a control record that is not here yet.
+    /// The event batch refers to a control record that has not arrived yet.
     ControlUnknown,
-    /// The root has not opened the feed.
+    /// The root-key node has not opened the feed.
     NotAdmitted,
-    /// The run would exceed the feed's grant, or names an older control record than the run before it.
+    /// The event batch would exceed the feed's grant, or refers to an older control record than the previous batch
+    /// does.
     NotGranted,
-    /// The run does not follow the runs of the feed that the replica holds.
+    /// The event batch does not continue the replica's stored batches of the feed.
     OutOfPlace,
 }
 
-/// A replica has refused a run or a proof.
+/// A replica has refused an event batch or a proof.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeedError {
     kind: FeedErrorKind,
@@ -57,7 +60,7 @@ impl FeedError {
         self.kind
     }
 
-    /// The feed of the run or proof.
+    /// The feed of the event batch or proof.
     #[must_use]
     pub const fn feed(&self) -> &FeedId {
         &self.feed
@@ -70,19 +73,19 @@ impl fmt::Display for FeedError {
             FeedErrorKind::Refused => "refused",
             FeedErrorKind::Unconnected => "not checked: the event before it is unknown",
             FeedErrorKind::Full => {
-                "not taken: the replica has reached authors_max, its limit of feeds"
+                "not accepted: the replica has reached authors_max, its limit of feeds"
             }
             FeedErrorKind::NoControl => {
                 "refused: its control record is from before the feed was opened, or the store has \
                  no root key"
             }
-            FeedErrorKind::ControlUnknown => "not checked: it names a later control record",
+            FeedErrorKind::ControlUnknown => "not checked: it refers to a later control record",
             FeedErrorKind::NotAdmitted => "refused: the root key has not opened the feed",
             FeedErrorKind::NotGranted => {
-                "refused: it exceeds the feed's grant, or names an older control record than \
+                "refused: it exceeds the feed's grant, or refers to an older control record than \
                  the run before it"
             }
-            FeedErrorKind::OutOfPlace => "not taken: it does not continue the feed",
+            FeedErrorKind::OutOfPlace => "not accepted: it does not continue the feed",
         };
         write!(f, "run of {} {what}", self.feed)
     }

@@ -1,20 +1,20 @@
-//! Proofs of forks: an author's key has signed two different runs for one place in a feed.
+//! Proofs of forks: an author's key has signed two different event batches for one position in a feed.
 
 use dhlrs_identity::Verifier;
 use serde::{Deserialize, Serialize};
 
 use crate::{EventId, FeedId, RunClaim, RunError, StoreId};
 
-/// Two claims of one author that one feed cannot both have.
+/// Two contradictory claims signed by the author of a feed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ForkProof {
     feed: FeedId,
-    // Invariant: the claims contradict each other, and the one with the lower beginning is the first.
+    // Invariant: the claims contradict each other, and are sorted by their first sequence number.
     claims: [RunClaim; 2],
 }
 
 impl ForkProof {
-    /// The proof that two claims make; `None` if one feed can have both.
+    /// Builds a proof from two claims; `None` if they do not contradict each other.
     #[must_use]
     pub fn new(feed: FeedId, one: RunClaim, other: RunClaim) -> Option<Self> {
         let order = |claim: &RunClaim| (claim.header, claim.prev, claim.last);
@@ -31,13 +31,13 @@ impl ForkProof {
         &self.feed
     }
 
-    /// The two claims, the one with the lower beginning first.
+    /// Returns the two claims, sorted by their first sequence number.
     #[must_use]
     pub const fn claims(&self) -> &[RunClaim; 2] {
         &self.claims
     }
 
-    /// The number of the last event below both claims, where the feed ends in a store without a root.
+    /// Returns the last sequence number before both claims. In a store without a root key, the feed ends at this event.
     #[must_use]
     pub fn close_at(&self) -> u64 {
         let [low, _] = &self.claims;
@@ -48,7 +48,7 @@ impl ForkProof {
     ///
     /// # Errors
     ///
-    /// [`BadSignature`](crate::RunErrorKind::BadSignature) when the author did not sign both.
+    /// [`BadSignature`](crate::RunErrorKind::BadSignature) when the author did not sign both claims.
     pub fn verify(&self, store: &StoreId, verifier: &dyn Verifier) -> Result<(), RunError> {
         (self.claims.iter())
             .try_for_each(|claim| claim.verify(store, &self.feed, &EventId::NONE, verifier))

@@ -1,4 +1,4 @@
-//! The frontier of a replica: the state of all its feeds, as peers are told.
+//! The frontier of a replica: the state of all its feeds, as announced to peers.
 
 use core::fmt;
 
@@ -9,8 +9,8 @@ const DIGEST: &str = "dhlrs 1 frontier";
 const HEAD: &str = "dhlrs 1 head prefix";
 const END: &str = "dhlrs 1 feed end";
 
-/// The short name of a feed, for peers that know the feed. It has 16 bytes because an author chooses its epochs, and must
-/// not find two with one tag.
+/// A short identifier of a feed, for peers that already know the feed. Authors can influence their feed ids, so the tag
+/// has 16 bytes to prevent deliberate collisions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct FeedTag(pub(crate) [u8; 16]);
 
@@ -32,7 +32,7 @@ impl fmt::Debug for FeedTag {
     }
 }
 
-/// The state of one feed on a replica, as peers are told.
+/// The state of one feed on a replica, as announced to peers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Entry {
     pub(crate) tag: FeedTag,
@@ -41,8 +41,8 @@ pub(crate) struct Entry {
     pub(crate) end: EndByte,
 }
 
-/// A few bytes of a salted hash of an id. Each message has its own salt: two heads that an author has made to collide in one
-/// message differ in the next.
+/// A few bytes of a salted hash of an id. Each message has its own salt, so a deliberate collision of two ids does not
+/// carry over to the next message.
 pub(crate) type HeadPrefix = [u8; 4];
 
 pub(crate) fn head_prefix(id: &EventId, salt: u64) -> HeadPrefix {
@@ -70,7 +70,7 @@ pub(crate) fn end_byte(proof: Option<&CloseProof>, salt: u64) -> EndByte {
 }
 
 impl Entry {
-    /// The entry of a feed of which nothing is held.
+    /// Creates the entry for a feed of which this replica has no events.
     pub(crate) const fn none(tag: FeedTag) -> Self {
         Self {
             tag,
@@ -80,7 +80,7 @@ impl Entry {
         }
     }
 
-    /// The entry of a feed that is held up to `at`, with the proof that it has ended, if there is one.
+    /// Creates the entry for a feed that is stored up to `at`. `proof` is the feed's closing proof, if any.
     pub(crate) fn new(tag: FeedTag, at: &FeedEnd, proof: Option<&CloseProof>, salt: u64) -> Self {
         Self {
             tag,
@@ -99,8 +99,8 @@ impl FeedSet {
         })
     }
 
-    /// The hash of the frontier, which covers the whole ids of all heads. O(feeds). In a store with a root, it can be
-    /// compared only between replicas with equal control logs.
+    /// Returns the hash of the frontier, which covers the full ids of all heads. O(feeds). In a store with a root key,
+    /// hashes can be compared only between replicas with equal control logs.
     #[must_use]
     pub fn digest(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new_derive_key(DIGEST);

@@ -1,4 +1,4 @@
-//! The encoded feed set in a checkpoint, so that a start reads no runs.
+//! The encoded feed set in a checkpoint, so that startup does not have to read any event batches.
 
 use dhlrs_identity::PublicKey;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use crate::{
     FeedLimits, FeedSet, StoreId,
 };
 
-/// The most bytes of a feed set in a checkpoint: about 26 million runs.
+/// The maximum size in bytes of a feed set in a checkpoint: about 26 million event batches.
 pub const FEED_IMAGE_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 #[derive(Serialize, Deserialize)]
@@ -21,7 +21,7 @@ struct Row {
     close: Option<Box<CloseProof>>,
 }
 
-/// The feed set of a store with a root.
+/// The feed set of a store with a root key.
 #[derive(Serialize, Deserialize)]
 struct RootedImage {
     #[serde(
@@ -33,12 +33,12 @@ struct RootedImage {
 }
 
 impl FeedSet {
-    /// Encodes the set for a checkpoint, with about 40 bytes a run. Runs that wait for earlier ones are left out: peers send
-    /// them again.
+    /// Encodes the set for a checkpoint, with about 40 bytes per event batch. Buffered out-of-order batches are left
+    /// out: peers send them again.
     ///
     /// # Errors
     ///
-    /// When it has more than [`FEED_IMAGE_BYTES_MAX`] bytes.
+    /// When the encoding exceeds [`FEED_IMAGE_BYTES_MAX`] bytes.
     pub fn image(&self) -> Result<Vec<u8>, EventError> {
         let rows = self.feeds.iter().map(|(feed, held)| row(feed, held));
         let bytes = match self.control() {
@@ -56,12 +56,12 @@ impl FeedSet {
         bytes.map_err(EventError::encode)
     }
 
-    /// Decodes an [`image`](FeedSet::image) that this replica wrote and whose checksum the caller has checked.
-    /// [`FeedSet::restore`] then adds the runs that were stored since.
+    /// Decodes an [`image`](FeedSet::image) that this replica wrote. The caller must have verified its checksum.
+    /// [`FeedSet::restore`] then adds the event batches that were stored since.
     ///
     /// # Errors
     ///
-    /// When the bytes are no image of a store without a root.
+    /// When the bytes are not a valid image of a store without a root key.
     pub fn from_image(
         store: StoreId,
         limits: FeedLimits,
@@ -83,12 +83,14 @@ impl FeedSet {
         Ok(set)
     }
 
-    /// Decodes an [`image`](FeedSet::image) of a store with this root, whose checksum the caller has checked.
-    /// [`FeedSet::restore_record`] and [`FeedSet::restore`] then add the control records and runs that were stored since.
+    /// Decodes an [`image`](FeedSet::image) of a store with the given root key. The caller must have verified the
+    /// image's checksum. [`FeedSet::restore_record`] and [`FeedSet::restore`] then add the control records and event
+    /// batches that were stored since.
     ///
     /// # Errors
     ///
-    /// [`Malformed`](crate::ControlErrorKind::Malformed) when the bytes are no image of a store with a root.
+    /// [`Malformed`](crate::ControlErrorKind::Malformed) when the bytes are not a valid image of a store with a root
+    /// key.
     pub fn from_image_with_root(
         store: StoreId,
         root: PublicKey,

@@ -1,4 +1,5 @@
-//! Compaction at a Mark: the history below it that replicas drop, and the state that a replica needs to begin there.
+//! Compaction of feeds. Drops the history before a compaction point (`Mark`), and encodes the state that a replica
+//! needs to start from that point.
 
 use dhlrs_identity::Verifier;
 use serde::{Deserialize, Serialize};
@@ -10,29 +11,30 @@ use crate::{
     FeedEnd, FeedId, FeedSet, FeedState, Grant, Outcome, SignedRecord,
 };
 
-/// The most bytes of a [`FeedSet::mark_base`].
+/// The maximum size in bytes of a [`FeedSet::mark_base`].
 pub const MARK_BASE_BYTES_MAX: usize = CONTROL_IMAGE_BYTES_MAX;
 
 #[derive(Serialize, Deserialize)]
 struct MarkBase {
-    /// The [`ControlLog::summary`] of the records before the Mark.
+    /// The [`ControlLog::summary`] of the records before the compaction point.
     #[serde(
         serialize_with = "dhlrs_codec::as_bytes",
         deserialize_with = "dhlrs_codec::bounded_bytes::<_, CONTROL_IMAGE_BYTES_MAX>"
     )]
     control: Vec<u8>,
-    /// For each feed, the part of its grant that was used up to the end that the Marks have listed.
+    /// For each feed, the quota used up to its compacted position.
     spent: Vec<(FeedId, Spent)>,
 }
 
 impl FeedSet {
-    /// The state of the feeds that a replica needs to begin at a Mark, beside the reducer's checkpoint. `number` and `ends`
-    /// are those of the Mark. The bytes are equal on every replica, and the Mark's hash covers them.
+    /// Encodes the feed state that a replica needs, in addition to the reducer's checkpoint, to start from a compaction
+    /// point. `number` and `ends` describe the compaction point. The bytes are identical on every replica, and are
+    /// covered by the compaction point's hash.
     ///
     /// # Errors
     ///
-    /// [`Gap`](crate::ControlErrorKind::Gap) while this replica lacks events that the Marks list,
-    /// [`Pruned`](crate::ControlErrorKind::Pruned) when it has pruned its history to a later Mark.
+    /// [`Gap`](crate::ControlErrorKind::Gap) while this replica lacks events that the compaction points list,
+    /// [`Pruned`](crate::ControlErrorKind::Pruned) when it has pruned its history to a later compaction point.
     pub fn mark_base(
         &self,
         number: u64,
@@ -48,8 +50,8 @@ impl FeedSet {
             let Some(end) = listed.map(|(_, end)| *end).or(grant.marked) else {
                 continue;
             };
-            // An author's next feed is granted the bytes that its newest one has left. An older feed needs no entry once it
-            // is closed and the Marks list it to its end.
+            // An author's next feed inherits the remaining quota of its newest feed. An older feed needs no entry once
+            // it is closed and fully compacted.
             let is_newest = grants
                 .peek()
                 .is_none_or(|(next, _)| next.author != feed.author);
@@ -67,13 +69,14 @@ impl FeedSet {
         spent.ok_or(ControlError::not_reached(number))
     }
 
-    /// Drops the history below a Mark: the control records before it, and the ends of runs up to the end that the Marks have
-    /// listed for each feed. A peer that lacks some of it takes the Mark's checkpoint, so the caller keeps that from now on.
+    /// Drops the history before a compaction point: the earlier control records, and the metadata of the compacted
+    /// event batches. From now on the caller must keep that point's checkpoint, for peers that lack the dropped
+    /// history.
     ///
     /// # Errors
     ///
-    /// [`Gap`](crate::ControlErrorKind::Gap) while this replica lacks events that the Marks list,
-    /// [`Pruned`](crate::ControlErrorKind::Pruned) when it holds no record of this number, or the record is no Mark.
+    /// [`Gap`](crate::ControlErrorKind::Gap) while this replica lacks events that the compaction points list,
+    /// [`Pruned`](crate::ControlErrorKind::Pruned) when record `mark` is not stored or is not a compaction point.
     pub fn prune(&mut self, mark: u64) -> Result<(), ControlError> {
         let log = self.control().ok_or(ControlError::not_root(mark))?;
         let record = log.record(mark).map(SignedRecord::record);
@@ -98,17 +101,18 @@ impl FeedSet {
         Ok(())
     }
 
-    /// Continues from a Mark, because the replica is new, or no peer has the events that it lacks below. `base` is the
-    /// [`mark_base`](FeedSet::mark_base) of the Mark. The caller has checked it, with the reducer's checkpoint, against the
-    /// Mark's hash, and has stored both. Held runs above the Mark stay, and the caller reduces them again on top of the
-    /// checkpoint; the cuts name those that are void.
+    /// Resumes from a compaction point. Used when the replica is new, or lacks earlier events that no peer still has.
+    /// `base` is the [`mark_base`](FeedSet::mark_base) of the compaction point. The caller must have verified `base`
+    /// and the reducer's checkpoint against the compaction point's hash, and stored both. Stored event batches after
+    /// the compaction point are kept, and the caller must apply them again on top of the checkpoint. The result
+    /// identifies any batches that became invalid.
     ///
     /// # Errors
     ///
-    /// [`Ended`](crate::ControlErrorKind::Ended) if the Mark belongs to another branch of the control log,
-    /// [`Pruned`](crate::ControlErrorKind::Pruned) if this replica has pruned its history to a later Mark,
-    /// [`Malformed`](crate::ControlErrorKind::Malformed) if `base` is not that of the Mark, and those of
-    /// [`ControlLog::receive`]; then nothing has changed.
+    /// [`Ended`](crate::ControlErrorKind::Ended) if the compaction point belongs to another branch of the control log,
+    /// [`Pruned`](crate::ControlErrorKind::Pruned) if this replica has pruned its history to a later compaction point,
+    /// [`Malformed`](crate::ControlErrorKind::Malformed) if `base` does not belong to the compaction point, and the
+    /// errors of [`ControlLog::receive`]. On error, the set is unchanged.
     pub fn begin_at(
         &mut self,
         mark: &SignedRecord,
@@ -150,11 +154,11 @@ impl FeedSet {
         Ok(accepted)
     }
 
-    /// Whether this replica lacks events that a Mark lists and that a peer has compacted.
+    /// Whether this replica lacks any of the events covered by a peer's compaction point.
     ///
     /// # Errors
     ///
-    /// [`BadSignature`](crate::ControlErrorKind::BadSignature): the root has written no such Mark.
+    /// [`BadSignature`](crate::ControlErrorKind::BadSignature): the root-key node has written no such compaction point.
     pub(crate) fn lacks_below(
         &self,
         mark: &SignedRecord,
@@ -172,8 +176,8 @@ impl FeedSet {
         Ok(id == mark.claim().id(log.store()) && log.grants().any(lacks))
     }
 
-    /// The feeds that peers with equal control logs compare. A replica leaves out a closed feed that a Mark lists to its
-    /// end, if it holds all of it.
+    /// Returns the feeds to compare with a peer that has an equal control log. Omits closed feeds that are fully
+    /// covered by a compaction point and complete on this replica.
     pub(crate) fn compared(&self) -> impl Iterator<Item = (FeedId, FeedState)> + '_ {
         self.frontier().filter(|(feed, state)| {
             let over = self.left_out(feed);
@@ -181,8 +185,8 @@ impl FeedSet {
         })
     }
 
-    /// The end up to which a peer holds a feed that it leaves out of the comparison; `None` if it leaves it out because it
-    /// has nothing of it.
+    /// Returns the position to assume for a peer that omits `feed` from a comparison. Peers omit closed feeds that are
+    /// fully compacted. `None`: assume that the peer has no events of the feed.
     pub(crate) fn left_out(&self, feed: &FeedId) -> Option<FeedEnd> {
         let grant = self.grant(feed)?;
         let close = grant.close.filter(|close| close.end == grant.marked)?;

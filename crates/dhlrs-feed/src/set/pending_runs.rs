@@ -1,21 +1,22 @@
-//! Checked runs that arrived before earlier runs of their feed, kept while there is room.
+//! A bounded buffer for verified event batches that arrived out of order.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use crate::{EventId, FeedId, Run};
 
-/// The key of a waiting run: its feed, its first number, and its last id, because runs of both branches of a fork may wait.
+/// The key of a buffered batch: its feed, first sequence number and last event id. The id distinguishes batches from
+/// different branches of a fork.
 type Place = (FeedId, u64, EventId);
 
-// The memory that the maps need for a waiting run: their nodes may be half empty.
+// The maps' memory overhead per buffered event batch, allowing for half-empty B-tree nodes.
 const OVERHEAD_BYTES: usize = 2 * size_of::<(Place, Run)>() + 2 * size_of::<(FeedId, usize)>();
 
-/// Checked runs that wait for the ones before them.
+/// Verified event batches that wait for a gap in their feed to be filled.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pending {
     runs: BTreeMap<Place, Run>,
-    // Bytes of waiting runs, for each feed that has some.
+    // The total size in bytes of the buffered event batches, per feed.
     feed_bytes: BTreeMap<FeedId, usize>,
     bytes: usize,
 }
@@ -25,8 +26,8 @@ impl Pending {
         self.bytes
     }
 
-    /// Keeps a run. Above the limit of a feed, drops the last runs of that feed; above the limit of all feeds, the last runs
-    /// of the feed with the most bytes.
+    /// Buffers an event batch. If its feed exceeds `feed_bytes_max`, drops that feed's latest batches. If the total
+    /// exceeds `bytes_max`, drops the latest batches of the feed with the most buffered bytes.
     pub(crate) fn keep(&mut self, run: Run, feed_bytes_max: usize, bytes_max: usize) {
         let feed = *run.feed();
         let place = (feed, run.claim().header.first, run.claim().last);
@@ -51,13 +52,13 @@ impl Pending {
         }
     }
 
-    /// The feed and the last event number of each waiting run.
+    /// The feed and the last event number of each waiting batch.
     pub(crate) fn ends(&self) -> impl Iterator<Item = (FeedId, u64)> + '_ {
         let runs = self.runs.values();
         runs.map(|run| (*run.feed(), run.claim().header.last()))
     }
 
-    /// Takes out the runs of the feed that begin at or below `first`.
+    /// Removes and returns the event batches of the feed that begin at or below `first`.
     pub(crate) fn take(&mut self, feed: &FeedId, first: u64) -> Vec<Run> {
         let places = self.places(feed).take_while(|place| place.1 <= first);
         let ready: Vec<Place> = places.collect();
@@ -67,7 +68,7 @@ impl Pending {
             .collect()
     }
 
-    /// Drops the waiting runs of a feed that begin above `last`.
+    /// Drops the waiting event batches of a feed that begin above `last`.
     pub(crate) fn cut(&mut self, feed: &FeedId, last: u64) {
         let late = self.places(feed).rev().take_while(|place| place.1 > last);
         for place in late.collect::<Vec<_>>() {
@@ -83,7 +84,7 @@ impl Pending {
     }
 
     fn places(&self, feed: &FeedId) -> impl DoubleEndedIterator<Item = Place> + '_ {
-        // No run begins at `u64::MAX`, because its first number and its count must add up to a valid number.
+        // No batch begins at `u64::MAX`, because adding the event count to that sequence number would overflow.
         let all = (*feed, 0, EventId::NONE)..(*feed, u64::MAX, EventId::NONE);
         self.runs.range(all).map(|(place, _)| *place)
     }

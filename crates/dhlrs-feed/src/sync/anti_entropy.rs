@@ -1,4 +1,4 @@
-//! The state machine that brings replicas to equal feeds, over links that lose messages.
+//! The anti-entropy state machine, which makes the feeds of replicas converge over lossy links.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,25 +19,27 @@ use crate::{
     Refusal, Run, RunClaim,
 };
 
-/// The most bytes of recent runs that stay in memory, so that they are sent on without a read from the storage.
+/// The maximum number of bytes of recent event batches that stay in memory, so that they can be forwarded without
+/// reading from storage.
 const RECENT_BYTES_MAX: usize = 256 * 1024;
-/// The most incomplete messages that are kept after their link has closed, so that another peer can send the rest.
+/// The maximum number of incomplete messages that are kept after their link has closed, so that another peer can send
+/// the rest.
 const ORPHANS_MAX: usize = 4;
 
 /// Keeps the feeds of one replica and exchanges them with its peers.
 ///
-/// It does no IO: it takes inputs and returns actions. Peers in any two states end with equal feeds, over links that lose,
-/// repeat and reorder messages, and with messages of 256 bytes; then they are silent. Each run is sent over a link once
-/// unless the link loses something.
+/// This state machine does no IO: it takes inputs and returns actions. Peers in any two states converge to equal feeds,
+/// over links that lose, duplicate and reorder messages, even if messages are limited to 256 bytes. Once converged,
+/// peers send nothing. Each event batch is sent over a link once unless the link loses a message.
 ///
-/// Own runs join the feeds at once, except in a feed that another process may have written too
+/// Local event batches are added to the feeds immediately, except in a feed that another process may have written too
 /// ([`AntiEntropy::continue_feed`]).
 ///
-/// In a store with a root, the control log is sent before the runs, and every replica relays the asks of authors to the
-/// root.
+/// In a store with a root key, the control log is sent before the event batches, and every replica relays the feed
+/// requests of authors to the root-key node.
 ///
-/// Memory: the [`FeedSet`]; for each link, about 120 bytes for each feed in which the peer differs, and at most 2 MiB for
-/// messages in parts; 256 KiB of recent runs; 200 bytes for each own run that waits.
+/// Memory: the [`FeedSet`]; for each link, about 120 bytes for each feed in which the peer differs, and at most 2 MiB
+/// for fragmented messages; 256 KiB of recent event batches; 200 bytes for each queued local batch.
 pub struct AntiEntropy {
     pub(crate) set: FeedSet,
     pub(crate) local_key: Option<PublicKey>,
@@ -50,16 +52,17 @@ pub struct AntiEntropy {
     recent: VecDeque<(FeedId, u64, Vec<u8>)>,
     recent_bytes: usize,
     orphans: VecDeque<Partial>,
-    /// The own feed that an earlier process began and this one continues; `None` if there is none.
+    /// The local feed that this process continues from before a restart, if any.
     continued: Option<FeedId>,
-    /// The own runs that wait to join the set, until a peer has reported how far it holds their feed.
+    /// Locally written event batches that are not replicated yet. They wait until a peer reports its position in the
+    /// feed, to avoid forking the feed.
     unheard: UnheardRuns,
-    /// The state of the own control log, as peers are told; `None` in a store without a root.
+    /// The state of the local control log, as announced to peers; `None` in a store without a root key.
     pub(crate) control: Option<ControlState>,
-    /// The number of the Mark whose checkpoint was requested; 0 if none was.
+    /// The sequence number of the compaction point whose checkpoint was requested; 0 if none was.
     pub(crate) awaits: u64,
     pub(crate) early: Early,
-    /// The salt of the last message that had one. The next message takes the next number.
+    /// The most recently used message salt. Incremented for each salted message.
     pub(crate) salt: u64,
 }
 
@@ -72,18 +75,19 @@ impl core::fmt::Debug for AntiEntropy {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Reading {
-    /// Read a run to send it to a peer.
+    /// Read an event batch to send it to a peer.
     Serve {
         link: FeedLinkId,
         feed: FeedId,
         after: FeedEnd,
     },
-    /// Read a run to prove a fork.
+    /// Read an event batch to prove a fork.
     Prove(Box<Conflict>),
 }
 
 impl AntiEntropy {
-    /// The exchange for the feeds of a replica. `local_key` is the key of the replica's author; `None` if it writes nothing.
+    /// Creates the state machine for the feeds of a replica. `local_key` is the key of the replica's author, or `None`
+    /// for a replica that never writes.
     #[must_use]
     pub fn new(set: FeedSet, local_key: Option<PublicKey>, verifier: Box<dyn Verifier>) -> Self {
         let mut machine = Self {
@@ -117,13 +121,14 @@ impl AntiEntropy {
         &self.set
     }
 
-    /// Whether nothing is to be sent to any peer, and nothing is expected of one.
+    /// Whether all peers are in sync: nothing remains to be sent or received.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.peers.values().all(Peer::is_whole)
     }
 
-    /// When to give it the next [`FeedInput::Tick`]; `None`: not before another input.
+    /// Returns the time at which the next [`FeedInput::Tick`] is due. `None`: no tick is needed until another input
+    /// arrives.
     #[must_use]
     pub fn wake_at(&self) -> Option<Time> {
         self.peers.wake_at()
@@ -142,7 +147,7 @@ impl AntiEntropy {
                 self.remember(&run);
                 let cost = self.set.cost(&run);
                 self.unheard.push_back((*run.feed(), *run.claim(), cost));
-                // With a root, an earlier process may have written to any own feed.
+                // In a store with a root key, an earlier process may have written to any feed of the local author.
                 match self.control.is_some() || self.continued == Some(*run.feed()) {
                     true => self.tell_own_if_heard(outputs),
                     false => self.tell_own(outputs),
@@ -163,7 +168,7 @@ impl AntiEntropy {
         self.run(now, outputs);
     }
 
-    /// Declares an open link slow: its peer gets 300 s for an answer, and twice as long after each retry.
+    /// Marks an open link as slow. The response timeout is then 300 s, and doubles after each retry.
     pub fn set_slow(&mut self, now: Time, link: FeedLinkId) {
         if let Some(peer) = self.peers.get_mut(&link) {
             peer.is_slow = true;
@@ -172,7 +177,8 @@ impl AntiEntropy {
         }
     }
 
-    /// With `only_reads`, accepts no events over a link. Records of the root still pass, because the peer cannot make them.
+    /// If `only_reads` is set, rejects events that arrive over the link. Control records are still accepted, because
+    /// the peer cannot forge them.
     #[doc(hidden)]
     pub fn set_reader(&mut self, link: FeedLinkId, only_reads: bool) {
         if let Some(peer) = self.peers.get_mut(&link) {
@@ -180,7 +186,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Asks the peer no question before `until`, because the link is still carrying earlier messages.
+    /// Sends the peer no state request before `until`, because the link is still carrying earlier messages.
     #[doc(hidden)]
     pub fn postpone_retry(&mut self, link: FeedLinkId, until: Time) {
         if let Some(retry_at) = self
@@ -247,7 +253,8 @@ impl AntiEntropy {
                     FeedRef::Named(feed) => Some(feed),
                     FeedRef::Tag(tag) => self.feeds.get(&tag).copied(),
                 };
-                // If the tag is unknown, the message that named its feed was lost, and is sent again.
+                // An unknown tag means that the message with the full feed id was lost. The peer will resend that
+                // message.
                 if let Some(feed) = feed {
                     self.take_run(now, link, feed, prev, bytes, outputs);
                 }
@@ -273,7 +280,7 @@ impl AntiEntropy {
                 if let Some(message) = arrived.acknowledge {
                     self.send(now, link, &message, outputs);
                 }
-                // A message that came in parts is never a part itself.
+                // A reassembled message must not itself be a fragment.
                 let is_plain = |whole: &Vec<u8>| !Message::is_part(whole);
                 if let Some(whole) = arrived.whole.filter(is_plain) {
                     self.received(now, link, &whole, outputs);
@@ -292,7 +299,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Notes the feed until the next comparison, so that [`has_dropped_events`](Self::has_dropped_events) holds at once.
+    /// Remembers the feed of a dropped event batch until the next comparison, so that
+    /// [`has_dropped_events`](Self::has_dropped_events) returns `true` immediately.
     fn drop_run(&mut self, link: FeedLinkId, feed: FeedRef) {
         if let Some(peer) = self
             .peers
@@ -306,8 +314,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Ends an own feed. If the set holds no event above the end, no proof is made: it would only void events that peers
-    /// have and this replica has lost.
+    /// Ends a local feed. If no event is stored after the closing position, no closing proof is created. Such a proof
+    /// could only invalidate events that this replica has lost but peers still have.
     fn close_own(&mut self, close: AuthorClose, outputs: &mut Vec<FeedOutput>) {
         let proof = CloseProof::Author(close);
         let (feed, at) = (*proof.feed(), proof.close_at());
@@ -322,9 +330,10 @@ impl AntiEntropy {
         }
     }
 
-    /// Continues an own feed that an earlier process began. If its state came from a backup, peers know more of the feed,
-    /// and new runs would fork it. So the runs above event `above` leave the set; they and all later ones join it once there
-    /// is a peer that does not know more. `runs` are the runs that leave, in their order.
+    /// Continues a local feed that an earlier process began. If the local state came from a backup, peers may be ahead
+    /// in the feed, and new event batches would fork it. The batches after event `above` are therefore taken out of the
+    /// set and queued. Queued and future batches are added once some peer is known not to be ahead. `runs` must be the
+    /// removed batches, in order.
     pub fn continue_feed(&mut self, feed: FeedId, above: u64, runs: impl IntoIterator<Item = Run>) {
         self.continued = Some(feed);
         self.set.forget(&feed, above);
@@ -335,8 +344,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Adds the waiting own runs to the set if a peer holds the feed up to the end of one of them: then it does not know
-    /// more.
+    /// Releases the queued local event batches for replication if a peer's last event in the feed is also the last
+    /// event of a queued batch. Such a peer cannot be ahead of this replica.
     pub(crate) fn tell_own_if_known(
         &mut self,
         feed: &FeedId,
@@ -371,15 +380,16 @@ impl AntiEntropy {
         self.peers.values().any(hears)
     }
 
-    /// The first own run that waits to join the set: its feed, and the number of its first event; `None` if none waits. Keep
-    /// it across restarts, and then give that run and all later ones again as [`FeedInput::Own`].
+    /// Returns the feed and first sequence number of the oldest queued local event batch, if any. Persist this value.
+    /// After a restart, submit that batch and all later batches again as [`FeedInput::Own`].
     #[must_use]
     pub fn unheard(&self) -> Option<(FeedId, u64)> {
         let (feed, claim, _) = self.unheard.front()?;
         Some((*feed, claim.header.first))
     }
 
-    /// Adds the waiting own runs to the set without a peer: for a root that is alone and is about to list them in a record.
+    /// Adds the queued local event batches to the set without waiting for a peer. Used by a root-key node that has no
+    /// peers and is about to list these batches in a control record.
     pub fn list_own(&mut self, outputs: &mut Vec<FeedOutput>) {
         self.tell_own(outputs);
     }
@@ -397,7 +407,8 @@ impl AntiEntropy {
         }
     }
 
-    /// With a root, voids the waiting own runs if the root has closed their feed, or has listed other runs in their place.
+    /// Invalidates the queued local event batches if the root-key node has closed their feed or chosen another branch
+    /// of the feed. Applies only to stores with a root key.
     fn drop_unheard(&mut self, outputs: &mut Vec<FeedOutput>) {
         if let Some((feed, claim, _)) = self.unheard.front().copied()
             && !(self.set.may_write(&feed) && self.set.is_next(&feed, &claim))
@@ -414,15 +425,15 @@ impl AntiEntropy {
         }
     }
 
-    /// The number of bytes that the author of a feed may still sign, after the waiting own runs; `None`: no limit. The
-    /// writer checks this before it signs, because replicas refuse a run above it.
+    /// Returns the feed's remaining quota in bytes, after subtracting the queued local event batches. `None`: no limit.
+    /// The writer must check the quota before signing, because replicas refuse a batch that exceeds it.
     #[must_use]
     pub fn bytes_left(&self, feed: &FeedId) -> Option<u64> {
         let bytes = self.unheard.bytes_of(feed);
         Some(self.set.bytes_left(feed)?.saturating_sub(bytes))
     }
 
-    /// Drops the waiting own runs of a feed, which no peer has received.
+    /// Drops the queued local event batches of a feed. No peer has received these batches.
     pub(crate) fn forget_unheard(&mut self, feed: &FeedId) {
         self.unheard.retain(|(other, ..)| other != feed);
         self.forget_recent(feed);
@@ -450,7 +461,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Acts on the result of a run or a proof from a peer.
+    /// Handles the result of accepting an event batch or a proof from a peer.
     fn took(
         &mut self,
         now: Time,
@@ -500,11 +511,11 @@ impl AntiEntropy {
         let mut first = None;
         for new in accepted.runs {
             let (feed, end) = (*new.run.feed(), new.run.claim().end());
-            // The runs after the first had waited here, and may have come from another peer.
+            // The event batches after the first were buffered, and may have come from another peer.
             first.get_or_insert((feed, new.run.claim().header.first - 1, end.seq));
             let waiting = self.unheard.front();
             if waiting.is_some_and(|(of, claim, _)| *of == feed && claim.end() == end) {
-                // The own run is stored already.
+                // The local event batch is stored already.
                 self.unheard.pop_front();
                 continue;
             }

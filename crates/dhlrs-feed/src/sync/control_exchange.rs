@@ -1,5 +1,5 @@
-//! The exchange of the control log. It comes before the feeds: runs depend on its records, and feeds are compared only
-//! between peers with equal control logs.
+//! The exchange of the control log. The log is synchronised before the feeds, because event batches depend on its
+//! records, and feeds are compared only between peers with equal control logs.
 
 use dhlrs_clock::Time;
 use dhlrs_identity::Signer;
@@ -13,11 +13,11 @@ use crate::{
 };
 
 impl AntiEntropy {
-    /// Writes the next control record, as the root, and returns its number.
+    /// Writes the next control record, as the root-key node, and returns its number.
     ///
     /// # Errors
     ///
-    /// Those of [`FeedSet::append_record`](crate::FeedSet::append_record); then nothing has changed.
+    /// The errors of [`FeedSet::append_record`](crate::FeedSet::append_record). On error, the state is unchanged.
     pub fn write_record(
         &mut self,
         now: Time,
@@ -32,12 +32,12 @@ impl AntiEntropy {
         Ok(number)
     }
 
-    /// Asks the root to open a new feed for the signer, with [`ControlLog::ask`](crate::ControlLog::ask).
+    /// Asks the root-key node to open a new feed for the signer, with [`ControlLog::ask`](crate::ControlLog::ask).
     ///
     /// # Errors
     ///
-    /// Those of [`ControlLog::ask`](crate::ControlLog::ask), and [`NotRoot`](ControlErrorKind::NotRoot) in a store
-    /// without a root.
+    /// The errors of [`ControlLog::ask`](crate::ControlLog::ask), and [`NotRoot`](ControlErrorKind::NotRoot) in a store
+    /// without a root key.
     pub fn ask_root(
         &mut self,
         now: Time,
@@ -52,22 +52,23 @@ impl AntiEntropy {
         Ok(())
     }
 
-    /// Lets the root write the record after this one, with [`ControlLog::adopt`](crate::ControlLog::adopt). The caller makes
-    /// the adoption durable before the root writes a record, and repeats it after a restart with
-    /// [`FeedSet::adopt`](crate::FeedSet::adopt).
+    /// Lets the root-key node append records after record `number`; see
+    /// [`ControlLog::adopt`](crate::ControlLog::adopt). The caller must persist the adoption before the root-key node
+    /// writes a record, and repeat the adoption after a restart with [`FeedSet::adopt`](crate::FeedSet::adopt).
     ///
     /// # Errors
     ///
-    /// Those of [`FeedSet::adopt`](crate::FeedSet::adopt).
+    /// The errors of [`FeedSet::adopt`](crate::FeedSet::adopt).
     pub fn adopt(&mut self, number: u64, id: &EventId) -> Result<(), ControlError> {
         self.set.adopt(number, id)
     }
 
-    /// Continues from a Mark whose checkpoint was checked and stored, with [`FeedSet::begin_at`](crate::FeedSet::begin_at).
+    /// Continues from a compaction point whose checkpoint was checked and stored, with
+    /// [`FeedSet::begin_at`](crate::FeedSet::begin_at).
     ///
     /// # Errors
     ///
-    /// Those of [`FeedSet::begin_at`](crate::FeedSet::begin_at); then nothing has changed.
+    /// The errors of [`FeedSet::begin_at`](crate::FeedSet::begin_at). On error, the state is unchanged.
     pub fn begin_at(
         &mut self,
         now: Time,
@@ -99,8 +100,8 @@ impl AntiEntropy {
         Ok(())
     }
 
-    /// Asks the peers again for a Mark to begin at, because the checkpoint of [`FeedOutput::Compacted`] could not be
-    /// fetched.
+    /// Asks the peers to announce a compaction point again. Call this if the checkpoint of [`FeedOutput::Compacted`]
+    /// could not be fetched.
     pub fn look_for_base(&mut self, now: Time, outputs: &mut Vec<FeedOutput>) {
         self.awaits = 0;
         self.note_control();
@@ -115,24 +116,24 @@ impl AntiEntropy {
         self.run(now, outputs);
     }
 
-    /// Drops the history below a Mark, with [`FeedSet::prune`](crate::FeedSet::prune).
+    /// Drops the history below a compaction point, with [`FeedSet::prune`](crate::FeedSet::prune).
     ///
     /// # Errors
     ///
-    /// Those of [`FeedSet::prune`](crate::FeedSet::prune).
+    /// The errors of [`FeedSet::prune`](crate::FeedSet::prune).
     pub fn prune(&mut self, mark: u64) -> Result<(), ControlError> {
         self.peers.activate_all();
         self.set.prune(mark)
     }
 
-    /// Updates the state that peers are told, after a change of the control log.
+    /// Updates the state that is announced to peers, after a change of the control log.
     pub(crate) fn note_control(&mut self) {
         let log = self.set.control();
         self.control = log.map(|log| ControlState::of(log, self.awaits));
         self.peers.activate_all();
     }
 
-    /// Notes that a peer lacks compacted events of a feed, so that it has to begin at a Mark.
+    /// Records that a peer lacks compacted events of a feed, and must therefore start from a checkpoint.
     pub(crate) fn is_below(&mut self, link: FeedLinkId, feed: &FeedId) {
         if let Some(peer) = self.peers.get_mut(&link) {
             peer.forget(feed);
@@ -147,8 +148,8 @@ impl AntiEntropy {
             .for_each(|(_, peer)| peer.is_known = false);
     }
 
-    /// Processes the state of a peer's control log. Returns whether it equals the own one, so that the feeds can be
-    /// compared.
+    /// Processes the state of a peer's control log. Returns whether the peer's log equals the local log, so that the
+    /// feeds can be compared.
     pub(crate) fn compares(
         &mut self,
         link: FeedLinkId,
@@ -214,7 +215,11 @@ impl AntiEntropy {
             let Some(item) = peer.control.next(log) else {
                 break;
             };
-            self.send(now, link, &Message::Control(ours, item), outputs);
+            let state = match item {
+                ControlItem::Nothing => peer.control.comparable(log, ours),
+                _ => ours,
+            };
+            self.send(now, link, &Message::Control(state, item), outputs);
         }
         let (Some(log), Some(peer)) = (self.set.control(), self.peers.get_mut(&link)) else {
             return;
@@ -271,7 +276,7 @@ impl AntiEntropy {
         let taken = self.set.accept_record(&record, &*self.verifier);
         let is_other = match &taken {
             Ok((outcome, _)) => *outcome == RecordOutcome::Forked,
-            // The peer has another branch, but there is no proof: the own record in that place was pruned.
+            // The peer has another branch, but there is no proof: the local record at that position was pruned.
             Err(error) => error.kind() == ControlErrorKind::Pruned,
         };
         if let Some(peer) = self.peers.get_mut(&link).filter(|_| is_other) {
@@ -289,7 +294,7 @@ impl AntiEntropy {
         Ok(())
     }
 
-    /// Processes the Mark below which a peer has compacted its history.
+    /// Processes the compaction point up to which a peer has compacted its history.
     fn take_mark(
         &mut self,
         now: Time,
@@ -375,7 +380,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Reports [`FeedOutput::OwnAhead`] if the root has listed events of this replica's author that are not here.
+    /// Reports [`FeedOutput::OwnAhead`] if the control log refers to events by the local author that are missing from
+    /// this replica.
     fn own_listed(&self, outputs: &mut Vec<FeedOutput>) {
         let grants = (self.set.control().zip(self.local_key.as_ref()))
             .and_then(|(log, local_key)| log.grants_of(local_key).next_back());

@@ -14,21 +14,22 @@ const FLAG_FORKED: u8 = 1;
 const FLAG_ASKS: u8 = 2;
 const FLAG_AWAITS: u8 = 4;
 
-/// The most bytes of a [`ControlState`].
+/// The maximum size in bytes of a [`ControlState`].
 pub(crate) const CONTROL_STATE_BYTES_MAX: usize = 24;
 
-/// The state of a control log, as peers are told.
+/// The state of a control log, as announced to peers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct ControlState {
     /// The number of the newest record; 0 if there is none.
     pub(crate) number: u64,
     /// The first bytes of the newest record's id.
     pub(crate) head: [u8; 8],
-    /// The first bytes of a hash of all asks that wait for the root; zeros if there are none.
+    /// The first bytes of a hash of all unanswered feed requests; zeros if there are none.
     pub(crate) asks: [u8; 8],
     /// Whether the root key is known to have signed two branches of the log.
     pub(crate) is_forked: bool,
-    /// The number of the Mark whose checkpoint the replica waits for; 0 if it waits for none.
+    /// The sequence number of the compaction point whose checkpoint the replica waits for; 0 if the replica is not
+    /// waiting.
     pub(crate) awaits: u64,
 }
 
@@ -94,9 +95,10 @@ impl ControlState {
 pub(crate) enum ControlItem {
     /// No item: the message is an acknowledgement.
     Nothing,
-    /// An encoded record: the next one, or one that differs from the peer's.
+    /// An encoded record: either the next record that the peer lacks, or a record that conflicts with the peer's log.
     Record(Vec<u8>),
-    /// The encoded Mark below which the sender has compacted its history. The peer has to take the Mark's checkpoint.
+    /// The encoded compaction point up to which the sender has compacted its history. The peer must fetch the
+    /// compaction point's checkpoint.
     Mark(Vec<u8>),
     Fork(Box<ControlForkProof>),
     Ask(Box<Ask>),

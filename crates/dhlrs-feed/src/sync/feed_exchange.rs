@@ -24,12 +24,13 @@ enum Relation {
     Same,
     Behind,
     Ahead,
-    /// The peer has other runs.
+    /// The peer is on a different branch of the feed.
     Diverged,
 }
 
 impl AntiEntropy {
-    /// A beacon of at most 256 bytes to broadcast. The answers are received like other messages of a peer.
+    /// Builds a beacon (a summary of all feeds) of at most 256 bytes to broadcast. The answers are received like other
+    /// messages of a peer.
     pub fn beacon_to_all(&mut self) -> Vec<u8> {
         let beacon = self.beacon_of(self.symbols(), (0, 0), Want::Nothing);
         Message::Beacon(beacon).encode()
@@ -70,7 +71,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Asks a peer for the state of its feeds. No run is sent until the answer has arrived, so that the answer is exact.
+    /// Asks a peer for the state of its feeds. No event batch is sent until the answer has arrived, so that the answer
+    /// is still accurate when it arrives.
     pub(crate) fn ask(&mut self, now: Time, link: FeedLinkId, outputs: &mut Vec<FeedOutput>) {
         let want = Want::Symbols(self.symbols() as u16);
         self.ask_for(now, link, want, 0, outputs);
@@ -125,7 +127,8 @@ impl AntiEntropy {
         let count = beacon.symbols.len();
         let found = match beacon.digest == first::<16>(&self.set.digest()) {
             true => Some(crate::sync::sketch::Difference::default()),
-            // The digests differ. If no entry does, two heads collide under this salt, and the difference is not known.
+            // The digests differ, so some feed differs. If all entries still match, two hashes collide under this salt,
+            // and the differing feed cannot be identified.
             false => difference(&sketch(self.entries(beacon.salt), count), &beacon.symbols)
                 .filter(|found| !found.ours.is_empty() || !found.theirs.is_empty()),
         };
@@ -162,12 +165,12 @@ impl AntiEntropy {
             let answer = self.beacon_of(count, (0, beacon.nonce), Want::Nothing);
             self.send(now, link, &Message::Beacon(answer), outputs);
         }
-        // One question at a time: otherwise two peers that cannot find their difference would ask each other more and more
-        // often.
+        // Allow only one state request in flight. Otherwise two peers that cannot find their difference would ask each
+        // other more and more often.
         let peer = self.peers.get(&link);
         let may_ask = peer.is_some_and(|peer| !peer.is_asking || peer.nonce == beacon.echo);
         if !is_known && may_ask {
-            // More symbols, as long as they are fewer bytes than the whole frontier.
+            // Use more symbols, as long as they are smaller than the whole frontier.
             let more = count.saturating_mul(4).max(32);
             let feeds = usize::try_from(beacon.feeds.max(own_feeds)).unwrap_or(usize::MAX);
             let is_short = more * SYMBOL_BYTES < feeds.saturating_mul(ENTRY_BYTES);
@@ -201,7 +204,8 @@ impl AntiEntropy {
         self.learn(now, link, about, &ours, (salt, theirs), outputs);
     }
 
-    /// Processes the whole difference to a peer: the entries that only this replica has, and those that only the peer has.
+    /// Processes the complete difference from a peer: the entries that only this replica has, and the entries that only
+    /// the peer has.
     fn learn(
         &mut self,
         now: Time,
@@ -214,9 +218,9 @@ impl AntiEntropy {
         let Some(peer) = self.peers.get_mut(&link) else {
             return;
         };
-        // The answer is exact if nothing that was sent before the question is still in flight.
+        // The answer is up to date if nothing that was sent before the state request is still in flight.
         let is_answer = peer.is_answer(echo);
-        // A question overtakes a message that travels in parts.
+        // A state request can overtake a fragmented message.
         let is_exact = (is_answer || peer.flight_bytes == 0) && peer.outgoing.is_idle();
         if is_answer || !peer.is_known {
             peer.is_asking = false;
@@ -246,7 +250,7 @@ impl AntiEntropy {
             let Some(feed) = self.feeds.get(tag).copied() else {
                 continue;
             };
-            // A full peer is sent only the feeds that it names.
+            // A peer that has reached its feed limit is sent only the feeds that it lists.
             if is_full {
                 refused.insert(feed);
                 continue;
@@ -268,7 +272,7 @@ impl AntiEntropy {
         self.tell_own_if_heard(outputs);
     }
 
-    /// Processes entries by which a peer acknowledges runs and proofs.
+    /// Processes a peer's acknowledgements of event batches and proofs.
     pub(crate) fn have(
         &mut self,
         now: Time,
@@ -340,8 +344,8 @@ impl AntiEntropy {
                 differs.ahead = Some(entry.seq.max(head + 1));
                 match relation {
                     Relation::Ahead => differs.rewind(head),
-                    // The peer has another branch of a closed feed: the runs are sent again from the first, and the peer
-                    // proves the fork.
+                    // The peer has another branch of a closed feed: the event batches are sent again from the start of
+                    // the feed, and the peer proves the fork.
                     Relation::Diverged if is_given_up && is_exact => differs.rewind(0),
                     _ => 0,
                 }
@@ -358,7 +362,8 @@ impl AntiEntropy {
         };
         let is_lost = relation == Relation::Diverged && shows_other;
         if relation == Relation::Diverged && !shows_other && self.control.is_some() {
-            // Until this replica holds what the root has listed, it sends the peer no run of the feed.
+            // Send the peer no events of this feed until this replica has reached the position recorded in the control
+            // log.
             differs.clash = Clash::Sent;
         }
         if is_lost
@@ -395,7 +400,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Sends some ends of runs between the last common one and the first different one, to find where the feed forks.
+    /// Searches for the fork point by sending the peer a sample of feed positions. The sample lies between the last
+    /// position known to match and the first known to differ.
     fn probe(&mut self, now: Time, link: FeedLinkId, feed: FeedId, outputs: &mut Vec<FeedOutput>) {
         let Some(peer) = self.peers.get_mut(&link) else {
             return;
@@ -413,7 +419,7 @@ impl AntiEntropy {
             .filter(|end| end.seq > low && end.seq < high)
             .collect();
         if between.is_empty() {
-            // The run after the last common end is the first that differs. With it, the peer can prove the fork.
+            // The first differing batch follows the last common position. With that batch, the peer can prove the fork.
             differs.probe = None;
             differs.clash = Clash::Due;
             let landed = differs.rewind(low);
@@ -432,7 +438,7 @@ impl AntiEntropy {
         self.send(now, link, &Message::Probe { tag, salt, ends }, outputs);
     }
 
-    /// Answers a probe with the greatest of its ends that this replica has too.
+    /// Answers a peer's search for a fork point with the highest of the sampled feed positions that matches locally.
     pub(crate) fn probed(
         &mut self,
         now: Time,
@@ -446,7 +452,8 @@ impl AntiEntropy {
         };
         let is_here = |(seq, head): &&(u64, [u8; 4])| {
             let end = self.set.end(feed, *seq);
-            // The peer that asks holds all that the root has listed, so both agree up to the base.
+            // The probing peer has all events that the control log confirms, so both replicas agree up to the compacted
+            // position.
             *seq < self.set.base(feed).seq
                 || end.is_some_and(|end| head_prefix(&end.id, salt) == *head)
         };
@@ -481,7 +488,8 @@ impl AntiEntropy {
         let Some((low, high)) = probe else {
             return;
         };
-        // The ends that the last probe had. The answer is one of them, or below all of them.
+        // Recompute the feed positions sent in the last probe. The answer is either one of these positions or lower
+        // than all of them.
         let ends = self.set.ends(&feed);
         let between: Vec<_> = ends
             .iter()
@@ -498,7 +506,7 @@ impl AntiEntropy {
         self.probe(now, link, feed, outputs);
     }
 
-    /// Notes that the state of a feed is to be sent to a peer, as an acknowledgement.
+    /// Schedules an acknowledgement that sends the state of a feed to a peer.
     pub(crate) fn owe(&mut self, now: Time, link: FeedLinkId, feed: FeedId) {
         if let Some(peer) = self.peers.get_mut(&link) {
             peer.owed.insert(feed);
@@ -540,8 +548,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Notes for all peers that a feed has advanced from event `before`. `from` is the link that delivered the events, and
-    /// the last event that its peer is known to have; `None` if no link did.
+    /// Records for all peers that a feed has advanced from event `before`. `from` identifies the sender: its link, and
+    /// the last event that the sender is known to have. `from` is `None` if the events did not come from a peer.
     pub(crate) fn advanced(&mut self, feed: &FeedId, before: u64, from: Option<(FeedLinkId, u64)>) {
         let head = self.set.head(feed).seq;
         let tag = self.tags.get(feed).copied();
@@ -550,9 +558,12 @@ impl AntiEntropy {
             let Some(peer) = self.peers.get_mut(&link) else {
                 continue;
             };
+            let mut reported_end = None;
             if let Some(tag) = &tag {
-                peer.expected.remove(tag);
                 peer.reach(tag, head);
+                if peer.expected.remove(tag) {
+                    reported_end = peer.backlog.get(tag).copied();
+                }
             }
             peer.has_delivered |= from.is_some_and(|(from, _)| from == link);
             if !peer.is_known || peer.refused.contains(feed) {
@@ -567,6 +578,9 @@ impl AntiEntropy {
                 continue;
             }
             let differs = (peer.differences.entry(*feed)).or_insert_with(|| Difference::at(before));
+            // A new feed had no `Difference` when the peer reported its end. Without that end, the feed would seem
+            // complete after its first batch.
+            differs.ahead = differs.ahead.max(reported_end);
             if let Some((_, end)) = from.filter(|(from, _)| *from == link) {
                 let landed = differs.acknowledge(end);
                 peer.flight_bytes = peer.flight_bytes.saturating_sub(landed);
@@ -579,7 +593,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Notes that a peer needs no proof, because it has sent it.
+    /// Records that a peer does not need a proof, because the proof came from that peer.
     pub(crate) fn has_proof(&mut self, link: FeedLinkId, proof: &CloseProof) {
         let (feed, head) = (*proof.feed(), self.set.head(proof.feed()).seq);
         let is_same = self.set.proof(&feed) == Some(proof);
@@ -619,7 +633,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Queues a feed for a peer, if a proof or a run of it is to be sent.
+    /// Queues a feed for a peer, if the peer needs a proof or an event batch of that feed.
     pub(crate) fn enqueue(&mut self, link: FeedLinkId, feed: FeedId) {
         let head = self.set.sure(&feed);
         let wall_ms = self.set.state(&feed).map_or(0, |state| state.wall_ms);

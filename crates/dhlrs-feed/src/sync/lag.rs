@@ -1,4 +1,4 @@
-//! How far a replica and its peers are apart.
+//! The replication lag between a replica and its peers.
 
 use crate::sync::peer::Difference;
 use crate::{AntiEntropy, FeedId, FeedLinkId};
@@ -15,7 +15,8 @@ pub struct PeerLag {
 }
 
 impl AntiEntropy {
-    /// The difference to the peer over this link; `None` if the link is not open. O(feeds in which the peer differs).
+    /// Returns the lag relative to the peer on `link`, or `None` if the link is not open. O(feeds in which the peer
+    /// differs).
     #[must_use]
     pub fn lag_of(&self, link: FeedLinkId) -> Option<PeerLag> {
         let peer = self.peers.get(&link)?;
@@ -32,13 +33,31 @@ impl AntiEntropy {
             lag.ahead = lag.ahead.saturating_add(ahead);
             lag.behind += held.saturating_sub(differs.acked);
         }
-        // A full peer does not take these feeds.
+        // The peer has reached its feed limit, and does not accept these feeds.
         let refused = peer.refused.iter().map(|feed| self.set.head(feed).seq);
         lag.behind += refused.sum::<u64>();
         Some(lag)
     }
 
-    /// Whether a peer that only reads has events that this replica lacks.
+    /// Whether the peer has another branch of the control log, so that no events are exchanged with it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_on_other_branch(&self, link: FeedLinkId) -> bool {
+        self.peers
+            .get(&link)
+            .is_some_and(|peer| peer.control.is_apart)
+    }
+
+    /// Whether the peer has reported feeds of which this replica has nothing yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn expects_feeds(&self, link: FeedLinkId) -> bool {
+        self.peers
+            .get(&link)
+            .is_some_and(|peer| !peer.expected.is_empty())
+    }
+
+    /// Whether a read-only peer has events that this replica lacks.
     #[doc(hidden)]
     #[must_use]
     pub fn has_dropped_events(&self, link: FeedLinkId) -> bool {
@@ -47,7 +66,8 @@ impl AntiEntropy {
         })
     }
 
-    /// Whether a peer is delivering events that it had at the first comparison over its link, and has more of them. O(peers).
+    /// Whether the initial sync from some peer is under way. The sync starts with the peer's first delivered event, and
+    /// ends once this replica has everything that the peer had at their first comparison. O(peers).
     #[must_use]
     pub fn is_catching_up(&self) -> bool {
         let peers = self.peers.values();
@@ -63,7 +83,8 @@ impl AntiEntropy {
         history.is_some_and(|ends| ends.is_empty())
     }
 
-    /// Whether a peer that has delivered events had more at the last comparison, or is being compared. O(peers).
+    /// Whether more events are expected from a peer that has already sent events. More are expected if the peer was
+    /// ahead at the last comparison, or if a comparison is in progress. O(peers).
     #[doc(hidden)]
     #[must_use]
     pub fn awaits_events(&self) -> bool {
@@ -71,7 +92,8 @@ impl AntiEntropy {
         delivering.any(|peer| !peer.is_known || !peer.backlog.is_empty())
     }
 
-    /// Whether this replica holds all events that at least one peer has reported. O(feeds in which the peers differ).
+    /// Whether this replica has caught up with the reported state of at least one peer. O(feeds in which the peers
+    /// differ).
     #[must_use]
     pub fn has_all_of_a_peer(&self) -> bool {
         let mut known = self.peers.values().filter(|peer| peer.is_known);
@@ -85,7 +107,7 @@ impl AntiEntropy {
         })
     }
 
-    /// The greatest event number up to which a peer has acknowledged a feed; 0 if none has. O(links · log feeds).
+    /// Returns the highest sequence number of the feed that any peer has acknowledged, or 0. O(links · log feeds).
     #[must_use]
     pub fn heard_upto(&self, feed: &FeedId) -> u64 {
         let held = self.set.head(feed).seq;
@@ -98,8 +120,7 @@ impl AntiEntropy {
         acked.max().unwrap_or(0)
     }
 
-    /// The number of events of a feed that a peer has reported and this replica lacks; the greatest of all peers. O(links ·
-    /// log feeds).
+    /// Returns how many events of a feed this replica is behind the peer that is furthest ahead. O(links · log feeds).
     #[must_use]
     pub fn lag_behind_peers(&self, feed: &FeedId) -> u64 {
         let held = self.set.head(feed).seq;

@@ -9,9 +9,9 @@ use crate::sync::control_message::{ControlItem, ControlState};
 use crate::sync::sketch::Symbol;
 use crate::{CLOSE_PROOF_BYTES_MAX, CloseProof, EventId, FeedId, RUN_BYTES_MAX, RunError};
 
-/// The most bytes of one message, however many parts it is sent in.
+/// The maximum size in bytes of one message, however many parts it is sent in.
 pub const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
-/// The bytes of a message that every link must be able to send.
+/// The message size in bytes that every link must support.
 pub const MESSAGE_BYTES_MIN: usize = 256;
 
 const VERSION: u8 = 1;
@@ -32,7 +32,7 @@ const FLAG_CONTROL: u8 = 2;
 const FLAG_NAMED: u8 = 1;
 const FLAG_PREV: u8 = 2;
 
-/// The most symbols of a sketch in one beacon.
+/// The maximum number of symbols of a sketch in one beacon.
 pub(crate) const SYMBOLS_MAX: u16 = 8_192;
 
 const ENTRY_BYTES_MIN: usize = 22;
@@ -51,11 +51,11 @@ pub(crate) enum Want {
 pub(crate) struct Beacon {
     pub(crate) store: [u8; 8],
     pub(crate) nonce: u64,
-    /// The nonce of the beacon that this one answers; 0 if it answers none.
+    /// The nonce of the beacon being answered, or 0 if this beacon is not an answer.
     pub(crate) echo: u64,
     pub(crate) want: Want,
     pub(crate) is_full: bool,
-    /// The state of the control log; `None` in a store without a root.
+    /// The state of the control log; `None` in a store without a root key.
     pub(crate) control: Option<ControlState>,
     pub(crate) feeds: u64,
     pub(crate) events: u64,
@@ -75,7 +75,7 @@ pub(crate) enum Message {
         salt: u64,
         entries: Vec<Entry>,
     },
-    /// The entries of some feeds, to acknowledge runs and proofs.
+    /// The entries of some feeds, to acknowledge event batches and proofs.
     Have {
         salt: u64,
         entries: Vec<Entry>,
@@ -86,25 +86,26 @@ pub(crate) enum Message {
         bytes: Vec<u8>,
     },
     Proof(Box<CloseProof>),
-    /// Some ends of runs of a feed in which two replicas differ, to find where it forks.
+    /// A sample of positions in a forked feed, each at the end of an event batch. Used to find the fork point.
     Probe {
         tag: FeedTag,
         salt: u64,
         ends: Vec<(u64, HeadPrefix)>,
     },
-    /// The greatest end of a probe that the other replica has too; 0 if it has none.
+    /// The answer to a probe: the highest sampled position that matches the responder's feed, or 0 if no position
+    /// matches.
     Match {
         tag: FeedTag,
         seq: u64,
     },
     /// A part of a message that is too long for the link.
     Part(Part),
-    /// The number of bytes that have arrived of a message in parts.
+    /// Acknowledges how many bytes of a fragmented message have arrived.
     PartHave {
         key: [u8; 8],
         upto: u64,
     },
-    /// The state of the control log, and one item of it.
+    /// The state of the control log, and one item of the log.
     Control(ControlState, ControlItem),
 }
 
@@ -123,7 +124,7 @@ pub(crate) struct Part {
     pub(crate) bytes: Vec<u8>,
 }
 
-/// The bytes are no message.
+/// The bytes are not a valid message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageError {
     at: usize,
@@ -145,7 +146,7 @@ impl fmt::Display for MessageError {
 
 impl core::error::Error for MessageError {}
 
-/// The most bytes that the encoding adds to a part.
+/// The maximum number of bytes that the encoding adds to a part.
 pub(crate) const PART_OVERHEAD_BYTES: usize = 24;
 
 /// The number of entries that fit into a message.
@@ -154,7 +155,7 @@ pub(crate) fn entries_max(message_bytes_max: usize) -> usize {
     message_bytes_max.saturating_sub(16) / 31
 }
 
-/// The number of ends of runs that fit into a probe.
+/// Returns how many feed positions fit in a `Probe` message.
 pub(crate) fn probe_ends_max(message_bytes_max: usize) -> usize {
     message_bytes_max.saturating_sub(32) / 14
 }
@@ -400,7 +401,7 @@ impl Beacon {
     }
 }
 
-/// Writes whether the replica is full, and the state of its control log.
+/// Writes whether the replica has reached its feed limit, and the state of its control log.
 fn put_standing(is_full: bool, control: Option<&ControlState>, bytes: &mut Vec<u8>) {
     let full = if is_full { FLAG_FULL } else { 0 };
     let rooted = if control.is_some() { FLAG_CONTROL } else { 0 };

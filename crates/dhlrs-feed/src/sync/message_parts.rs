@@ -1,16 +1,18 @@
-//! Messages that are too long for a link, in parts.
+//! Fragmentation and reassembly of messages that are too long for a link. Fragments are called parts.
 
 use std::collections::VecDeque;
 
 use crate::sync::message::{MESSAGE_BYTES_MAX, Message, PART_OVERHEAD_BYTES, Part};
 
-/// The most bytes of parts in flight, or one message of the link if that is more.
+/// The maximum total size in bytes of the parts in flight. If the link's maximum message size is larger, that size
+/// applies instead.
 const PARTS_BYTES_MAX: usize = 8 * 1024;
-/// The number of bytes that arrive before the next acknowledgement.
+/// The receiver sends an acknowledgement each time this many bytes have arrived.
 const ACKNOWLEDGE_BYTES: u64 = 2 * 1024;
-/// The most completed messages whose late parts are still acknowledged.
+/// The maximum number of completed messages to remember, so that parts that arrive late are still acknowledged.
 const FINISHED_MAX: usize = 8;
-/// The most messages that wait to be sent in parts. Further ones are dropped, and the peer has to ask for them again.
+/// The maximum number of messages that wait to be sent in parts. Further ones are dropped, and the peer has to ask
+/// for them again.
 const QUEUE_MESSAGES_MAX: usize = 4;
 
 /// Messages to send in parts, one after another. Lost parts are sent again from the last acknowledged byte.
@@ -19,7 +21,7 @@ pub(crate) struct Outgoing {
     queue: VecDeque<Vec<u8>>,
     acked: usize,
     sent: usize,
-    /// Whether the peer was asked a question behind the unacknowledged parts, and has acknowledged nothing since.
+    /// Whether a state request was sent after the unacknowledged parts, and the peer has acknowledged nothing since.
     is_in_doubt: bool,
 }
 
@@ -34,7 +36,7 @@ impl Outgoing {
         self.queue.is_empty()
     }
 
-    /// The next part; `None` if there is none, or too many bytes are in flight.
+    /// Returns the next part to send, or `None` if nothing is queued or too many bytes are in flight.
     pub(crate) fn next(&mut self, message_bytes_max: usize) -> Option<Message> {
         let whole = self.queue.front()?;
         if self.sent >= self.acked + PARTS_BYTES_MAX.max(message_bytes_max) {
@@ -55,7 +57,8 @@ impl Outgoing {
         Some(Message::Part(part))
     }
 
-    /// Processes an acknowledgement of the first `upto` bytes of a message. Returns whether it is progress.
+    /// Processes an acknowledgement of the first `upto` bytes of a message. Returns whether the acknowledgement
+    /// advanced the transfer.
     pub(crate) fn arrived(&mut self, about: [u8; 8], upto: u64) -> bool {
         let Some(whole) = self.queue.front().filter(|whole| key(whole) == about) else {
             return false;
@@ -68,23 +71,25 @@ impl Outgoing {
             return true;
         }
         let is_news = upto > self.acked;
-        // The peer may have had bytes from an earlier link, or may have lost all.
+        // The acknowledged offset can jump either way: the peer may have kept bytes from a previous link, or may have
+        // lost bytes.
         self.acked = upto;
         self.sent = self.sent.max(upto);
         is_news
     }
 
-    /// Sends the parts that were not acknowledged again.
+    /// Retransmits the unacknowledged parts.
     pub(crate) fn rewind(&mut self) {
         self.sent = self.acked;
     }
 
-    /// Notes that a question follows the unacknowledged parts, on a link that keeps the order.
+    /// Records that a state request was sent after the unacknowledged parts, on an ordered link.
     pub(crate) fn doubt(&mut self) {
         self.is_in_doubt = self.sent > self.acked;
     }
 
-    /// Notes the answer to the last question. If it has overtaken the acknowledgement, the parts are lost.
+    /// Handles the answer to the last state request. If no acknowledgement arrived before the answer, the parts were
+    /// lost.
     pub(crate) fn answered(&mut self) {
         if core::mem::take(&mut self.is_in_doubt) {
             self.rewind();
@@ -108,7 +113,7 @@ pub(crate) struct Incoming {
     finished: VecDeque<[u8; 8]>,
 }
 
-/// The result of a part: an acknowledgement to send, and the whole message once it is complete.
+/// The result of receiving a part: an acknowledgement to send, and the whole message once it is complete.
 #[derive(Debug, Default)]
 pub(crate) struct Arrived {
     pub(crate) acknowledge: Option<Message>,
@@ -129,7 +134,7 @@ impl Incoming {
             })
         };
         if part.offset == 0 {
-            // The peer sends the message from its beginning again, so it had no use for the earlier copy.
+            // The peer is resending the message from the start, so the earlier delivery did not serve its purpose.
             self.finished.retain(|key| *key != part.key);
         }
         if self.finished.contains(&part.key) {
@@ -144,7 +149,8 @@ impl Incoming {
         let current = self.partial.take_if(|partial| partial.key == part.key);
         let is_new = current.is_none();
         let known = current.or_else(|| orphan(part.key));
-        // A message of another length under this key is a lie: only a complete one shows whether it matches its hash.
+        // If two messages with the same key differ in length, one is bogus. The hash can only be verified once a
+        // message is complete.
         let known = known.filter(|known| known.total == part.total);
         let mut partial = known.unwrap_or_default();
         (partial.key, partial.total) = (part.key, part.total);

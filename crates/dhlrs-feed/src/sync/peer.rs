@@ -1,4 +1,4 @@
-//! The state of one peer: the feeds in which it differs, the runs in flight, and the time of the next retry.
+//! The state of one peer: the feeds in which it differs, the event batches in flight, and the time of the next retry.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,11 +14,11 @@ use crate::sync::send_queue::SendQueue;
 /// The limits of a link to a peer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LinkOptions {
-    /// The most bytes of one message; at least [`MESSAGE_BYTES_MIN`](crate::MESSAGE_BYTES_MIN).
+    /// The maximum size in bytes of one message; at least [`MESSAGE_BYTES_MIN`](crate::MESSAGE_BYTES_MIN).
     pub message_bytes_max: usize,
-    /// The most bytes to send in a second; `None`: no limit.
+    /// The maximum number of bytes to send in a second; `None`: no limit.
     pub bytes_per_s: Option<u64>,
-    /// The most bytes of runs in flight at once.
+    /// The maximum number of bytes of event batches in flight at once.
     pub window_bytes_max: usize,
     /// Whether messages arrive in the order in which they were sent, if they arrive.
     pub is_ordered: bool,
@@ -36,11 +36,12 @@ impl Default for LinkOptions {
     }
 }
 
-/// Time in ms after which a silent peer is asked for its state again. It doubles with each retry.
+/// Time in ms after which a silent peer is asked for its state again. The delay doubles with each retry.
 pub const RETRY_MS: u64 = 1_000;
-/// The longest time between two retries, in ms. On a link with a limited rate, the time for the bytes in flight is added.
+/// The longest time between two retries, in ms. On a link with a limited rate, the time needed to transmit the bytes in
+/// flight is added.
 pub const RETRY_MS_MAX: u64 = 60_000;
-/// Time in ms before the first retry on a slow link. It doubles six times, to about five hours.
+/// Time in ms before the first retry on a slow link. The delay doubles six times, to about five hours.
 const SLOW_RETRY_MS: u64 = 300_000;
 /// Time in ms for which an acknowledgement waits, so that several are sent together.
 pub const ACKNOWLEDGE_MS: u64 = 20;
@@ -48,20 +49,21 @@ pub const ACKNOWLEDGE_MS: u64 = 20;
 /// One feed in which a peer differs from this replica, as far as is known.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Difference {
-    /// The peer has all events up to this number, the end of a run.
+    /// The sequence number up to which the peer has all events. Always the end of a batch.
     pub(crate) acked: u64,
     /// All events up to this number were sent.
     pub(crate) sent: u64,
-    /// The number up to which the peer has reported events that this replica lacks; `None` if it has reported none.
+    /// The peer's reported sequence number, if the peer is ahead of this replica.
     pub(crate) ahead: Option<u64>,
-    /// Whether a proof that the feed has ended is to be sent, or was sent.
+    /// The send state of the feed's closing proof.
     pub(crate) proof: ProofState,
-    /// The bounds of the search for a fork: both replicas have the end at the first number, and no common end from the
-    /// second on. `None`: no search.
+    /// The sequence numbers between which a fork point is being sought. The two replicas agree at the lower bound, and
+    /// differ from the upper bound on. `None`: no search is in progress.
     pub(crate) probe: Option<(u64, u64)>,
-    /// Whether the first run that differs from the peer's is to be sent, so that the peer can prove the fork, or was sent.
+    /// The send state of the first event batch that differs from the peer's branch. The peer needs that batch to prove
+    /// the fork.
     pub(crate) clash: Clash,
-    /// The last event number and the bytes of each run in flight.
+    /// The last sequence number and the size in bytes of each event batch in flight.
     pub(crate) flight: VecDeque<(u64, usize)>,
 }
 
@@ -90,7 +92,7 @@ impl Difference {
         }
     }
 
-    /// Notes that the peer has all events up to `seq`. Returns the bytes that are no longer in flight.
+    /// Records that the peer has all events up to `seq`. Returns the number of bytes that are no longer in flight.
     pub(crate) fn acknowledge(&mut self, seq: u64) -> usize {
         self.acked = self.acked.max(seq);
         self.sent = self.sent.max(seq);
@@ -101,8 +103,8 @@ impl Difference {
         bytes
     }
 
-    /// Notes that the runs in flight are lost, and that the peer has all events up to `seq`. Returns the bytes that are no
-    /// longer in flight.
+    /// Records that the batches in flight are lost, and that the peer has all events up to `seq`. Returns the number of
+    /// bytes that are no longer in flight.
     pub(crate) fn rewind(&mut self, seq: u64) -> usize {
         (self.acked, self.sent) = (seq, seq);
         self.flight.drain(..).map(|(_, bytes)| bytes).sum()
@@ -125,20 +127,22 @@ impl Difference {
 #[derive(Clone, Debug)]
 pub(crate) struct Peer {
     pub(crate) options: LinkOptions,
-    /// Whether the peer has reported its frontier. It equals the own one, except for `differences`.
+    /// Whether the peer has reported its frontier. If so, the peer's frontier equals the local frontier, except for
+    /// `differences`.
     pub(crate) is_known: bool,
     pub(crate) is_full: bool,
     pub(crate) control: PeerControl,
     pub(crate) differences: BTreeMap<FeedId, Difference>,
     /// Feeds that the peer has and this replica does not know.
     pub(crate) expected: BTreeSet<FeedTag>,
-    /// The ends of feeds that the peer has reported at the last comparison, and that this replica has not reached.
+    /// The feed positions that this replica has yet to reach, as reported by the peer at the last comparison.
     pub(crate) backlog: BTreeMap<FeedTag, u64>,
-    /// The `backlog` of the link's first comparison, without the ends that were reached since. `None`: there was no comparison.
+    /// The `backlog` of the link's first comparison, without the ends that were reached since. `None`: no comparison
+    /// has happened yet.
     pub(crate) history: Option<BTreeMap<FeedTag, u64>>,
     /// Whether the peer has delivered events over this link.
     pub(crate) has_delivered: bool,
-    /// Feeds that the peer does not take, because it is full.
+    /// Feeds that the peer refuses because it has reached its feed limit.
     pub(crate) refused: BTreeSet<FeedId>,
     queue: SendQueue,
     /// Feeds whose state is to be sent to the peer, as an acknowledgement.
@@ -147,16 +151,17 @@ pub(crate) struct Peer {
     pub(crate) owed_at: Option<Time>,
     pub(crate) flight_bytes: usize,
     pub(crate) is_reading: bool,
-    /// Whether a beacon waits for its answer. No run and no control record is sent before that.
+    /// Whether a beacon waits for its answer. No event batch and no control record is sent until the answer arrives.
     pub(crate) is_asking: bool,
     pub(crate) nonce: u64,
-    /// The nonce with which the open question was first asked. On a thin line, its answer comes after a repetition.
+    /// The nonce of the first attempt of the pending state request. On a slow link, the answer to that attempt may
+    /// arrive after a retry.
     pub(crate) first_nonce: u64,
     pub(crate) retry_at: Option<Time>,
     pub(crate) retries: u32,
     /// Whether the link is a radio, on which an answer can take minutes.
     pub(crate) is_slow: bool,
-    /// Whether its runs and proofs are dropped.
+    /// Whether the peer is read-only, so that event batches and proofs from it are dropped.
     pub(crate) only_reads: bool,
     pub(crate) outgoing: Outgoing,
     pub(crate) incoming: Incoming,
@@ -166,7 +171,7 @@ pub(crate) struct Peer {
 
 impl Peer {
     pub(crate) fn new(options: LinkOptions, now: Time) -> Self {
-        // No message takes a slow link longer than a second.
+        // On a slow link, limit each message to one second of transmission.
         let second = options.bytes_per_s.map_or(usize::MAX, |bytes| {
             usize::try_from(bytes).unwrap_or(usize::MAX)
         });
@@ -207,12 +212,12 @@ impl Peer {
         peer
     }
 
-    /// Whether a message with this echo answers the open question.
+    /// Whether a message with this echo answers the pending state request.
     pub(crate) fn is_answer(&self, echo: u64) -> bool {
         self.is_asking && echo != 0 && (self.first_nonce..=self.nonce).contains(&echo)
     }
 
-    /// Whether nothing is to be sent to the peer, and nothing is expected from it.
+    /// Whether the peer is in sync: nothing remains to be sent or received.
     pub(crate) fn is_whole(&self) -> bool {
         let has_all = self.is_known && self.differences.is_empty() && self.expected.is_empty();
         (has_all || self.control.is_apart)
@@ -221,7 +226,7 @@ impl Peer {
             && self.outgoing.is_idle()
     }
 
-    /// Forgets the state of the peer's feeds, so that it is asked again.
+    /// Forgets the state of the peer's feeds, so that the state is requested again.
     pub(crate) fn forget_feeds(&mut self) {
         self.is_known = false;
         self.differences.clear();
@@ -231,7 +236,7 @@ impl Peer {
         self.flight_bytes = 0;
     }
 
-    /// Notes that this replica lacks no event of a feed up to `seq`.
+    /// Records that this replica has all events of a feed up to `seq`.
     pub(crate) fn reach(&mut self, tag: &FeedTag, seq: u64) {
         for ends in self.history.iter_mut().chain([&mut self.backlog]) {
             if ends.get(tag).is_some_and(|end| *end <= seq) {
@@ -252,14 +257,16 @@ impl Peer {
         self.queue.pop()
     }
 
-    /// Forgets a difference. Its runs still in flight are of a void branch.
+    /// Discards the recorded difference for a feed. Any event batches of the feed still in flight belong to a discarded
+    /// branch.
     pub(crate) fn forget(&mut self, feed: &FeedId) {
         if let Some(mut over) = self.remove(feed) {
             self.flight_bytes = self.flight_bytes.saturating_sub(over.rewind(0));
         }
     }
 
-    /// Takes a difference out of the peer and its queue, so that the caller can change it and put it back.
+    /// Removes and returns the record of how the peer differs in `feed`, and dequeues the feed. The caller can modify
+    /// the record and reinsert it.
     pub(crate) fn remove(&mut self, feed: &FeedId) -> Option<Difference> {
         self.queue.remove(feed);
         self.differences.remove(feed)
@@ -279,7 +286,7 @@ impl Peer {
         self.options.bytes_per_s.is_none() || self.tokens > 0
     }
 
-    /// When bytes may be sent again; `None` if they may be sent now.
+    /// Returns the time at which the rate limit allows sending again, or `None` if sending is allowed now.
     pub(crate) fn sends_at(&self) -> Option<Time> {
         let debt = u64::try_from(1 - self.tokens)
             .ok()
@@ -300,7 +307,7 @@ impl Peer {
         .min_by_key(|at| at.monotonic_ms)
     }
 
-    /// Starts the wait for the peer anew, because it has made progress.
+    /// Resets the retry timer, because the peer has made progress.
     pub(crate) fn progress(&mut self) {
         self.retries = 0;
         self.retry_at = None;
@@ -323,7 +330,7 @@ impl Peer {
     }
 
     fn tokens_max(&self) -> i64 {
-        // The bytes of a quarter of a second, and at least one message.
+        // Allow a burst of a quarter of a second's worth of bytes, and at least one message.
         let quarter = self.options.bytes_per_s.unwrap_or(0) / 4;
         let message = self.options.message_bytes_max as u64;
         i64::try_from(quarter.max(message)).unwrap_or(i64::MAX)
@@ -334,7 +341,7 @@ impl Peer {
             return;
         };
         let bytes = now.since_ms(self.tokens_at).saturating_mul(rate) / 1_000;
-        // A time that is worth less than a byte counts in the next refill.
+        // Elapsed time worth less than one byte carries over to the next refill.
         if bytes > 0 {
             self.tokens_at = now;
             let tokens = self

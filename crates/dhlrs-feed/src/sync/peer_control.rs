@@ -9,10 +9,10 @@ use crate::set::frontier::first;
 use crate::sync::control_message::{ControlItem, ControlState};
 use crate::sync::peer::Difference;
 
-/// The state of a peer's control log, and the items of the own log that are still to be sent to the peer.
+/// The state of a peer's control log, and the items of the local log that are still to be sent to the peer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PeerControl {
-    /// The numbers of the records that the peer has, that are in flight, and that it has more than this replica.
+    /// Progress by record number: acknowledged, in flight, and how far the peer is ahead of this replica.
     records: Difference,
     /// Bytes of records in flight.
     pub(crate) flight_bytes: usize,
@@ -24,11 +24,11 @@ pub(crate) struct PeerControl {
     has_shown: bool,
     /// Whether the proof of a fork was sent.
     has_proven: bool,
-    /// Whether the peer lacks events of some feed that were compacted here.
+    /// Whether the peer lacks events of some feed that this replica has compacted.
     pub(crate) lacks_base: bool,
-    /// The number of the Mark that the peer was told to begin at; 0 if none.
+    /// The sequence number of the compaction point that the peer was told to begin at; 0 if none.
     base: u64,
-    /// Authors whose asks are still to be sent to the peer.
+    /// Authors whose feed requests are still to be sent to the peer.
     pub(crate) asks: BTreeSet<PublicKey>,
     /// Whether an acknowledgement is to be sent to the peer.
     pub(crate) is_owed: bool,
@@ -37,8 +37,8 @@ pub(crate) struct PeerControl {
 }
 
 impl PeerControl {
-    /// Processes the state that the peer reports. Returns whether it has changed. An exact answer also shows which items
-    /// were lost.
+    /// Processes the state that the peer reports. Returns whether the state has changed. An exact answer also shows
+    /// which items were lost.
     pub(crate) fn hear(
         &mut self,
         (log, ours): (&ControlLog, &ControlState),
@@ -77,24 +77,24 @@ impl PeerControl {
         is_news
     }
 
-    /// Whether both have the same records.
+    /// Whether the peer and this replica have the same control records.
     pub(crate) fn is_even(&self, ours: &ControlState) -> bool {
         !self.is_apart
             && self.records.acked >= ours.number
             && self.records.ahead.is_none_or(|ahead| ahead <= ours.number)
     }
 
-    /// Whether records are still to be sent, which come before any run.
+    /// Whether the peer still needs control records. These are sent before any event batch.
     pub(crate) fn lacks_records(&self, ours: &ControlState) -> bool {
         self.is_apart || self.records.sent < ours.number
     }
 
-    /// Whether the peer has to begin at the first Mark that is kept.
+    /// Whether the peer is so far behind that it must start from the oldest retained compaction point.
     fn is_below(&self, log: &ControlLog) -> bool {
         self.lacks_base || !self.is_apart && self.records.sent + 1 < log.first()
     }
 
-    /// Whether nothing is to be sent to the peer, and nothing is expected from it.
+    /// Whether the peer's control log is in sync: nothing remains to be sent or received.
     pub(crate) fn is_whole(&self, log: &ControlLog, ours: &ControlState) -> bool {
         if self.is_apart {
             return self.has_shown && (self.said.is_forked || !ours.is_forked);
@@ -104,6 +104,19 @@ impl PeerControl {
         }
         let is_same = (self.said.asks, self.said.is_forked) == (ours.asks, ours.is_forked);
         self.is_even(ours) && is_same
+    }
+
+    /// Returns the state to report to the peer. For a peer on another branch, reports the local record at the peer's
+    /// newest record number. The peer then notices the fork even if that record was pruned.
+    pub(crate) fn comparable(&self, log: &ControlLog, ours: ControlState) -> ControlState {
+        match log.id_at(self.said.number).filter(|_| self.is_apart) {
+            Some(id) => ControlState {
+                number: self.said.number,
+                head: first(id.as_bytes()),
+                ..ours
+            },
+            None => ours,
+        }
     }
 
     /// The next item to send to the peer; `None` if there is none.
@@ -116,11 +129,13 @@ impl PeerControl {
             return Some(ControlItem::Fork(Box::new(proof.clone())));
         }
         if self.is_apart {
-            // The peer has another record of this number, so it detects the fork by itself.
+            // The peer has a different record with this number, so it detects the fork by itself.
             let number = self.said.number.min(log.number());
             let is_shown = core::mem::replace(&mut self.has_shown, true);
-            let record = log.record(number).filter(|_| !is_shown)?;
-            return Some(ControlItem::Record(record.bytes().to_vec()));
+            return (!is_shown).then(|| match log.record(number) {
+                Some(record) => ControlItem::Record(record.bytes().to_vec()),
+                None => ControlItem::Nothing,
+            });
         }
         if self.is_below(log) && self.said.awaits.max(self.base) < log.first() {
             self.base = log.first();
@@ -135,7 +150,7 @@ impl PeerControl {
             self.flight_bytes += bytes.len();
             return Some(ControlItem::Record(bytes));
         }
-        // A peer accepts an ask only if it has the newest record about the author.
+        // A peer accepts a feed request only if the peer has the newest record about the author.
         if self.records.acked < log.number() {
             return None;
         }

@@ -1,4 +1,4 @@
-//! The peers of a replica. A message of one peer does not cost a look at all others.
+//! The peers of a replica, indexed so that a message from one peer does not require a scan of all the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
@@ -11,9 +11,9 @@ use crate::sync::peer::Peer;
 #[derive(Debug, Default)]
 pub(crate) struct Peers {
     all: BTreeMap<FeedLinkId, Peer>,
-    /// The peers that may have something to send. Each mutable access adds its peer.
+    /// The peers that may have something to send. A peer is added whenever it is accessed mutably.
     active: BTreeSet<FeedLinkId>,
-    /// The wake-ups that peers had when they last came to rest, by monotonic time.
+    /// The wake-up time of each peer when it last became idle, ordered by monotonic time.
     timers: BTreeMap<(u64, FeedLinkId), Time>,
 }
 
@@ -58,7 +58,7 @@ impl Peers {
         self.active.extend(self.all.keys());
     }
 
-    /// The active peers, and those whose time has come.
+    /// The active peers, and the peers whose timers have expired.
     pub(crate) fn due(&mut self, now: Time) -> Vec<FeedLinkId> {
         while let Some(first) = self
             .timers
@@ -70,7 +70,8 @@ impl Peers {
         self.active.iter().copied().collect()
     }
 
-    /// Notes that a peer has been served. One with a message in parts stays active, because any input sends the next part.
+    /// Marks a peer as idle after serving it. A peer with a fragmented message in progress stays active, because any
+    /// input may send the next part.
     pub(crate) fn rest(&mut self, link: FeedLinkId) {
         if let Some(peer) = self.all.get(&link).filter(|peer| peer.outgoing.is_idle()) {
             self.active.remove(&link);

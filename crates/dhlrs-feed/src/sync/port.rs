@@ -7,7 +7,7 @@ use crate::{
     FeedError, FeedId, NewRun, Run, SignedRecord,
 };
 
-/// One link to one peer, by a number that the caller chooses.
+/// Identifies a link to a peer. The caller chooses the number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct FeedLinkId(pub u64);
 
@@ -37,30 +37,31 @@ pub enum FeedInput {
         /// The message.
         bytes: Vec<u8>,
     },
-    /// This replica has signed a run of its own, and its [`SealRecord`](crate::SealRecord) is durable.
+    /// This replica has signed an event batch of its own, and its [`SealRecord`](crate::SealRecord) is durable.
     Own(Run),
-    /// This replica's author ends one of its feeds. Events above the end are sent to no peer any more. Peers get the proof
-    /// of the end only if they may have received some of those events.
+    /// This replica's author ends one of its feeds. Events after the end are no longer sent to peers. Peers get the
+    /// proof of the end only if they may have received some of those events.
     Close(AuthorClose),
     /// The answer to [`FeedOutput::Read`].
     Read {
-        /// The ticket of the request.
+        /// The id of the read request.
         ticket: ReadTicket,
-        /// The run's bytes; `None` if the storage has lost it.
+        /// The event batch's bytes; `None` if the storage has lost it.
         run: Option<Vec<u8>>,
     },
     /// The storage has lost the events of a feed above `seq`. Peers are asked for them again.
     Lost {
         /// The feed.
         feed: FeedId,
-        /// The number of the last event that is left; 0 if none is.
+        /// The sequence number of the last remaining event, or 0 if no event remains.
         seq: u64,
     },
-    /// The time of [`AntiEntropy::wake_at`](crate::AntiEntropy::wake_at) has come.
+    /// The time returned by [`AntiEntropy::wake_at`](crate::AntiEntropy::wake_at) has been reached.
     Tick,
 }
 
-/// An action for the caller. Actions are executed in order; those after a `Store…` wait until it is durable.
+/// An action for the caller. Execute the actions in order. After a `Store…` action, wait until the data is durable
+/// before continuing.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FeedOutput {
     /// Send a message; at most [`LinkOptions::message_bytes_max`] bytes.
@@ -70,54 +71,56 @@ pub enum FeedOutput {
         /// The message.
         bytes: Vec<u8>,
     },
-    /// Store the run whole, then reduce its events.
+    /// Store the batch whole, then apply its events.
     Store(NewRun),
-    /// Store the proof: a restart gives it to [`FeedSet::restore_proof`](crate::FeedSet::restore_proof).
+    /// Store the proof. After a restart, pass it to [`FeedSet::restore_proof`](crate::FeedSet::restore_proof).
     StoreProof(CloseProof),
     /// A feed has ended: close it in the reducer. The storage no longer needs the events above the end.
     Closed(FeedClosed),
-    /// In a store with a root: store the control record, then reduce it. A restart gives it to
+    /// In a store with a root key: store the control record, then apply it. After a restart, pass it to
     /// [`FeedSet::restore_record`](crate::FeedSet::restore_record).
     StoreRecord(SignedRecord),
-    /// Store the ask that this replica's author has signed: a restart gives it to
+    /// Store the feed request that this replica's author has signed. After a restart, pass it to
     /// [`FeedSet::restore_ask`](crate::FeedSet::restore_ask).
     StoreAsk(Ask),
-    /// The root key has signed two branches of the control log: the root writes no more records, and a person decides how
-    /// to go on. Store the proof: a restart gives it to
+    /// The root key has signed two branches of the control log: the root-key node writes no more records, and an
+    /// operator decides how to continue. Store the proof. After a restart, pass it to
     /// [`FeedSet::restore_control_fork`](crate::FeedSet::restore_control_fork).
     StoreControlFork(ControlForkProof),
-    /// The events of a feed above a number are void: the reducer withdraws them, and the storage drops them. In a feed of
-    /// this replica's author they become drafts, and the author writes no more to that feed:
-    /// [`AntiEntropy::ask_root`](crate::AntiEntropy::ask_root). Store the cut of an own feed: a restart gives it to
-    /// [`FeedSet::forget`](crate::FeedSet::forget). The cuts of other feeds need not be stored.
+    /// A feed was truncated, and its events after the cut are invalid. Undo them in the reducer, and drop them from
+    /// storage. If the feed is local, the events become drafts, and the author must request a new feed with
+    /// [`AntiEntropy::ask_root`](crate::AntiEntropy::ask_root). Store the cut of a local feed, and after a restart pass
+    /// it to [`FeedSet::forget`](crate::FeedSet::forget). The cuts of other feeds need not be stored.
     Cut(FeedCut),
-    /// This replica lacks events that a peer has compacted. Get the checkpoint that the hash in this Mark names, store it,
-    /// and give it to [`AntiEntropy::begin_at`](crate::AntiEntropy::begin_at). If that fails, call
-    /// [`AntiEntropy::look_for_base`](crate::AntiEntropy::look_for_base): the peers then name a Mark again.
+    /// This replica lacks events that a peer has compacted. Fetch the checkpoint identified by this compaction point's
+    /// hash, store it, and pass it to [`AntiEntropy::begin_at`](crate::AntiEntropy::begin_at). If that fails, call
+    /// [`AntiEntropy::look_for_base`](crate::AntiEntropy::look_for_base): the peers then announce a compaction point
+    /// again.
     Compacted {
         /// The link to the peer.
         link: FeedLinkId,
-        /// The Mark.
+        /// The compaction point.
         mark: SignedRecord,
     },
-    /// Read the run of `feed` that follows `after` from the storage, and answer with [`FeedInput::Read`].
+    /// Read the event batch of `feed` that follows `after` from the storage, and answer with [`FeedInput::Read`].
     Read {
-        /// The ticket for the answer.
+        /// The id to pass back with the answer.
         ticket: ReadTicket,
         /// The feed.
         feed: FeedId,
-        /// The end of the run before it; seq 0 for the first run.
+        /// The end of the preceding event batch. `seq` is 0 when reading the feed's first batch.
         after: FeedEnd,
     },
-    /// There are runs of this replica's author that this replica did not write: a backup was restored, or the key is used
-    /// twice. Go on in a new epoch; with a root, ask it for one.
+    /// Events exist that were signed with this replica's key but not written by this replica. Either a backup was
+    /// restored, or the key is also in use elsewhere. Continue in a new feed. In a store with a root key, request that
+    /// feed from the root-key node.
     OwnAhead {
         /// The feed.
         feed: FeedId,
-        /// The end up to which the feed is held now.
+        /// The position up to which this replica now has the feed.
         end: FeedEnd,
     },
-    /// A run of this replica's author was refused: the set of feeds is full, or the feed was closed.
+    /// An event batch of this replica's author was refused: the set of feeds is full, or the feed was closed.
     OwnRefused(FeedError),
     /// A peer has sent an invalid message.
     Refused {
@@ -131,13 +134,13 @@ pub enum FeedOutput {
 /// Why a message from a peer was refused.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Refusal {
-    /// The bytes are no message.
+    /// The bytes are not a valid message.
     Message(MessageError),
     /// The message is about another store.
     OtherStore,
-    /// A run or a proof in it is invalid.
+    /// An event batch or a proof in the message is invalid.
     Feed(FeedError),
-    /// A control record or an ask in it is invalid.
+    /// A control record or a feed request in the message is invalid.
     Control(ControlError),
 }
 

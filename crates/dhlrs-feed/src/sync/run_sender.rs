@@ -1,4 +1,4 @@
-//! Sends the runs that a peer lacks, as fast as the link takes them.
+//! Sends the event batches that a peer lacks, as fast as the link allows.
 
 use dhlrs_clock::Time;
 
@@ -28,8 +28,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Asks a peer that was silent for too long for its state. On a link that keeps the order, only the answer proves a
-    /// loss: the data may still be on a thin line.
+    /// Requests the state of a peer that has been silent for too long. On an ordered link, data counts as lost only
+    /// once the answer confirms the loss, because the link may just be slow.
     fn retry(&mut self, now: Time, link: FeedLinkId, outputs: &mut Vec<FeedOutput>) {
         let Some(peer) = self.peers.get_mut(&link) else {
             return;
@@ -45,7 +45,8 @@ impl AntiEntropy {
         if !peer.options.is_ordered && !peer.outgoing.is_idle() {
             return peer.outgoing.rewind();
         }
-        // No run has begun since the first question, so its answer is as good.
+        // Sending of event batches has been paused since the first state request, so an answer to that request is still
+        // valid.
         let is_repetition = peer.is_asking && peer.options.is_ordered && peer.outgoing.is_idle();
         let first_nonce = peer.first_nonce;
         peer.outgoing.doubt();
@@ -67,7 +68,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Sends proofs and runs, in the order of the peer's queue.
+    /// Sends proofs and event batches, in the order of the peer's queue.
     fn serve(&mut self, now: Time, link: FeedLinkId, outputs: &mut Vec<FeedOutput>) {
         loop {
             let Some(peer) = self.peers.get_mut(&link) else {
@@ -75,7 +76,7 @@ impl AntiEntropy {
             };
             let has_room = peer.flight_bytes < peer.options.window_bytes_max;
             let is_free = !peer.is_asking && !peer.is_reading && peer.outgoing.is_idle();
-            // Runs name control records, so the peer needs those first.
+            // Event batches refer to control records, so the peer needs the records first.
             let is_even = (self.control).is_none_or(|ours| !peer.control.lacks_records(&ours));
             if !is_free || !is_even || !has_room || !peer.may_send(now) {
                 return;
@@ -103,7 +104,7 @@ impl AntiEntropy {
                 continue;
             }
             let Some(after) = self.set.end(&feed, differs.sent) else {
-                // The feed was cut below the runs that the peer was thought to have.
+                // The feed was truncated to before the peer's assumed position.
                 let landed = differs.rewind(0);
                 peer.flight_bytes = peer.flight_bytes.saturating_sub(landed);
                 self.enqueue(link, feed);
@@ -172,12 +173,13 @@ impl AntiEntropy {
         if differs.clash == Clash::Due {
             differs.clash = Clash::Sent;
         }
-        // The peer knows the feed's tag if it has some of the feed, or if an earlier run in flight has named the feed.
+        // The peer knows the feed's tag if it has some of the feed, or if an earlier event batch in flight carries the
+        // full feed id.
         let is_named = differs.acked > 0 || peer.options.is_ordered && !differs.flight.is_empty();
         differs.sent = end.seq;
         differs.flight.push_back((end.seq, bytes.len()));
         peer.flight_bytes += bytes.len();
-        // A run that overtakes another can only be checked if the message has the id of the event before it.
+        // A batch that arrives out of order can be verified only if the message includes the id of the preceding event.
         let tells_prev = after.seq > 0 && !peer.options.is_ordered;
         let feed_ref = match self.tags.get(&feed) {
             Some(tag) if is_named => FeedRef::Tag(*tag),

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{Epoch, FeedId};
 
-/// The feeds with something to send, each once. The author that wrote last comes first, with its earliest feed: its later
-/// feeds depend on the earlier ones, so the peer could show nothing of them yet.
+/// The set of feeds with data to send. The most recently active author goes first. An author's oldest feed is sent
+/// first, because the author's later feeds depend on it.
 ///
 /// Each operation costs O(log n).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SendQueue {
-    // Invariant: both hold the same pairs of a feed and the time of its last run, in ms.
+    // Invariant: both collections contain the same pairs: a feed, and the time of its last event batch in ms.
     by_feed: BTreeMap<FeedId, u64>,
     by_time: BTreeSet<(u64, FeedId)>,
 }

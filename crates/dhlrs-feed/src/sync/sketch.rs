@@ -1,13 +1,14 @@
-//! Rateless sketches of a frontier: two of them, subtracted, give the entries in which the frontiers differ.
+//! Rateless sketches of a frontier. Subtracting two sketches yields the entries in which the frontiers differ.
 //!
-//! After Yang, Gilad and Alizadeh, "Practical Rateless Set Reconciliation" (2024). Coded symbol 0 holds each entry, symbol
-//! i each with a probability of 1 / (1 + i/2); about 1.4 symbols are enough for each entry in which two sets differ.
+//! Based on Yang, Gilad and Alizadeh, "Practical Rateless Set Reconciliation" (2024). Coded symbol 0 contains every
+//! entry, and symbol i contains each entry with a probability of 1 / (1 + i/2). About 1.4 symbols are enough for each
+//! entry in which two sets differ.
 
 use crate::set::frontier::{Entry, FeedTag, first};
 
 const ITEM: &str = "dhlrs 1 sketch item";
 const ITEM_BYTES: usize = 28;
-/// The lowest bit of the byte in an item's number that tells where the feed ends; the event number takes the bits below.
+/// The bit offset of the `EndByte` within an item's number. The lower bits contain the sequence number.
 const END_SHIFT: u32 = 56;
 const SEQ: u64 = (1 << END_SHIFT) - 1;
 
@@ -30,7 +31,7 @@ pub(crate) struct Difference {
     pub(crate) theirs: Vec<Entry>,
 }
 
-/// The first `count` symbols of these entries. O(entries × log count).
+/// Computes the first `count` symbols of these entries. O(entries × log count).
 pub(crate) fn sketch(entries: impl Iterator<Item = Entry>, count: usize) -> Vec<Symbol> {
     let mut symbols = vec![Symbol::default(); count];
     for entry in entries {
@@ -39,9 +40,9 @@ pub(crate) fn sketch(entries: impl Iterator<Item = Entry>, count: usize) -> Vec<
     symbols
 }
 
-/// The entries in which two frontiers differ, from their symbols; `None` if there are too few symbols to tell.
+/// Decodes the entries in which two frontiers differ from their symbols. Returns `None` if there are too few symbols.
 ///
-/// Whatever symbols the peer sends, at most as many entries come out as there are symbols, in O(symbols · log symbols).
+/// For any input from the peer, this returns at most one entry per symbol, in O(symbols · log symbols).
 pub(crate) fn difference(ours: &[Symbol], theirs: &[Symbol]) -> Option<Difference> {
     let mut left: Vec<Symbol> = ours
         .iter()
@@ -59,7 +60,8 @@ pub(crate) fn difference(ours: &[Symbol], theirs: &[Symbol]) -> Option<Differenc
         })
         .collect();
     let mut difference = Difference::default();
-    // Symbols that may hold a single entry: at first all, then those from which an entry was removed.
+    // Symbols that may hold a single entry. Initially every symbol is a candidate. A symbol becomes a candidate again
+    // when an entry is removed from it.
     let mut open: Vec<usize> = (0..left.len()).collect();
     while let Some(at) = open.pop() {
         let symbol = left.get(at).copied().unwrap_or_default();
@@ -70,7 +72,7 @@ pub(crate) fn difference(ours: &[Symbol], theirs: &[Symbol]) -> Option<Differenc
         if check(&hash) != symbol.check {
             continue;
         }
-        // An honest sketch never gives more entries than it has symbols.
+        // An honest sketch never yields more entries than it has symbols.
         if difference.ours.len() + difference.theirs.len() == left.len() {
             return None;
         }
@@ -96,7 +98,7 @@ fn add(symbols: &mut [Symbol], item: &Item, count: i64) {
     }
 }
 
-/// The indexes of the symbols that hold an entry, with growing distances.
+/// An iterator over the indexes of the symbols that contain an entry. The gaps between indexes grow.
 struct Places {
     random: u64,
     at: u64,
@@ -126,7 +128,7 @@ impl Iterator for Places {
         r = (r ^ (r >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         r = (r ^ (r >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         r ^= r >> 31;
-        // Exact operations of IEEE 754 only, so that every machine walks the same way.
+        // Use only exactly specified IEEE 754 operations, so that every machine computes the same indexes.
         let two_32 = 4_294_967_296.0_f64;
         let step = (self.at as f64 + 1.5) * (two_32 / (r as f64 + 1.0).sqrt() - 1.0);
         self.at = self.at.saturating_add((step.ceil() as u64).max(1));
@@ -182,7 +184,7 @@ mod tests {
         }
     }
 
-    /// Symbols until the difference of two sets that share `shared` entries is known.
+    /// The number of symbols needed to decode the difference of two sets with `shared` common entries.
     fn needed(shared: u32, only_ours: u32, only_theirs: u32) -> usize {
         let common = || (0..shared).map(|n| entry_of(n, 7));
         let ours: Vec<_> = (0..only_ours).map(|n| entry_of(n + shared, 1)).collect();

@@ -1,4 +1,4 @@
-//! A replica without a tree, whose log is a topic of a message broker.
+//! A replica that stores its log in a message broker's topic, and builds no tree.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,30 +12,31 @@ use crate::{
     LinkOptions, ReadTicket, Refusal, Run, RunHeader, SignedRecord,
 };
 
-/// The link to the copy: the replica of the store in this process.
+/// The link to the local replica of the store.
 const COPY: FeedLinkId = FeedLinkId(0);
-/// The link to the topic: a peer that sends its records and receives nothing.
+/// The link to the topic, which is modelled as a peer that only sends records.
 const TOPIC: FeedLinkId = FeedLinkId(1);
 
-/// Synchronizes a topic with the copy: the replica of the store in this process.
+/// Synchronizes a topic with the local replica of the store.
 ///
-/// To the copy it is one more peer, so forks and control records are handled as between processes. It holds the records that
-/// were [read](Self::read) from the topic, and those that it has asked the caller to [append](TopicOutput::Append). If an
-/// append fails, a new `TopicReplica` has to read the topic again.
+/// The local replica treats a `TopicReplica` as an ordinary peer, so forks and control records are handled as between
+/// processes. The `TopicReplica` tracks the records that were [read](Self::read) from the topic, and the records that
+/// it has asked the caller to [append](TopicOutput::Append). If an append fails, a new `TopicReplica` has to read the
+/// topic again.
 #[derive(Debug)]
 pub struct TopicReplica {
     machine: AntiEntropy,
-    /// The signatures of the asks that the topic has.
+    /// The signatures of the feed requests in the topic.
     asks: BTreeSet<[u8; 64]>,
-    /// The checkpoints in the topic, by the numbers of their Marks.
+    /// The checkpoints in the topic, keyed by compaction point number.
     checkpoints: BTreeMap<u64, Begun>,
 }
 
 /// A checkpoint whose beginning was read from the topic.
 #[derive(Debug)]
 struct Begun {
-    /// The numbers of the last events that were read before the checkpoint, by feed. Runs that wait for earlier runs count
-    /// too.
+    /// For each feed, the last sequence number read before the checkpoint. Includes buffered out-of-order event
+    /// batches.
     heads: Vec<(FeedId, u64)>,
     /// Whether the checkpoint was read to its end.
     is_whole: bool,
@@ -44,36 +45,38 @@ struct Begun {
 /// The effect of a checkpoint that was read from the topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Passed {
-    /// No effect: the replica had all events below the checkpoint, and the topic must keep them.
+    /// No effect. The replica already had all events that the checkpoint covers, and the topic must keep those events.
     Nothing,
-    /// The replica lacked events below the checkpoint, and continues from there. It may have refused runs before the
-    /// checkpoint as too early, so the topic must be read once more.
+    /// The replica lacked events that the checkpoint covers, and now resumes from the checkpoint. While those events
+    /// were missing, the replica may have rejected newer events in the topic. The caller must read the topic again to
+    /// recover the rejected events.
     Began,
-    /// No reader needs the records before the checkpoint of an earlier Mark, which has this number.
+    /// The topic can be truncated up to the checkpoint of an older compaction point. Contains that point's sequence
+    /// number.
     Settled(u64),
 }
 
 /// An action for the caller. Actions are executed in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TopicOutput {
-    /// Send this message to the copy.
+    /// Send this message to the local replica.
     Send(Vec<u8>),
-    /// Append this record to the topic. The actions after it wait until the topic has it.
+    /// Append this record to the topic. Later actions must wait until the append has completed.
     Append(TopicRecord),
-    /// This run was read from the topic and accepted.
+    /// This event batch was read from the topic and accepted.
     Taken(TopicRecord),
-    /// Find the run of `feed` that follows `after` in the topic, and answer with [`TopicReplica::found`].
+    /// Find the event batch of `feed` that follows `after` in the topic, and answer with [`TopicReplica::found`].
     Read {
-        /// The ticket for the answer.
+        /// The id to pass back with the answer.
         ticket: ReadTicket,
         /// The feed.
         feed: FeedId,
-        /// The end of the run before it; seq 0 for the first run.
+        /// The end of the preceding event batch. `seq` is 0 when reading the feed's first batch.
         after: FeedEnd,
     },
-    /// Append the checkpoint of this Mark: the topic lacks events that the copy has compacted.
+    /// Append the checkpoint of this compaction point: the topic lacks events that the local replica has compacted.
     AppendCheckpoint(SignedRecord),
-    /// A record of the topic or a message from the copy was refused.
+    /// A record of the topic or a message from the local replica was refused.
     Refused(Refusal),
 }
 
@@ -82,12 +85,13 @@ pub enum TopicOutput {
 pub struct TopicRecord {
     /// The encoded message.
     pub bytes: Vec<u8>,
-    /// For a run, its feed and the number of events before it; `None` for any other message.
+    /// If the record contains an event batch, the batch's feed and the number of preceding events in that feed. `None`
+    /// for any other message.
     pub run: Option<(FeedId, u64)>,
 }
 
 impl TopicRecord {
-    /// The record with this message.
+    /// Creates a record from an encoded message.
     #[must_use]
     pub fn of(bytes: Vec<u8>) -> Self {
         let run = match Message::decode(&bytes) {
@@ -103,7 +107,7 @@ impl TopicRecord {
         Self { bytes, run }
     }
 
-    /// The bytes of the run in the record; `None` if it has none.
+    /// Returns the encoded event batch, or `None` if the record does not contain a batch.
     #[must_use]
     pub fn run_bytes(&self) -> Option<Vec<u8>> {
         match Message::decode(&self.bytes) {
@@ -128,12 +132,13 @@ impl TopicRecord {
 }
 
 impl TopicReplica {
-    /// The replica of a topic that was not read yet. `set` has the limits and the root of the store, and no feeds.
+    /// Creates the replica for a topic that has not been read yet. `set` must be empty, and supplies the store's limits
+    /// and root key.
     #[must_use]
     pub fn new(set: FeedSet, verifier: Box<dyn Verifier>, now: Time) -> Self {
         let mut machine = AntiEntropy::new(set, None::<PublicKey>, verifier);
         let options = LinkOptions::default();
-        // The messages to this link are dropped: a topic answers no questions.
+        // Messages sent to this link are dropped, because a topic cannot answer requests.
         let input = FeedInput::Opened {
             link: TOPIC,
             options,
@@ -155,11 +160,12 @@ impl TopicReplica {
         self.handle(now, input, true, outputs);
     }
 
-    /// Notes that the checkpoint of a Mark begins at this place of the topic.
+    /// Notes that the checkpoint of a compaction point begins at this position of the topic.
     ///
     /// # Errors
     ///
-    /// Those of [`RecordClaim::verify`](crate::RecordClaim::verify): the root has written no such Mark.
+    /// The errors of [`RecordClaim::verify`](crate::RecordClaim::verify): the root-key node has written no such
+    /// compaction point.
     pub fn begin(&mut self, mark: &SignedRecord) -> Result<(), ControlError> {
         let set = &self.machine.set;
         set.lacks_below(mark, &*self.machine.verifier)?;
@@ -172,29 +178,32 @@ impl TopicReplica {
         Ok(())
     }
 
-    /// Whether the store has a root.
+    /// Whether the store has a root key.
     #[must_use]
     pub const fn has_root(&self) -> bool {
         self.machine.control.is_some()
     }
 
-    /// The number of the newest Mark that the topic or the copy has sent; `None` if there is none.
+    /// The sequence number of the newest compaction point that the topic or the local replica has sent; `None` if there
+    /// is none.
     #[must_use]
     pub fn last_mark(&self) -> Option<u64> {
         self.machine.feeds().control()?.last_mark()
     }
 
-    /// Whether the topic's checkpoints cover the run that follows event `after` of a feed, so that the run is not needed.
+    /// Whether an event batch is no longer needed because the topic's checkpoints cover it. The batch is identified by
+    /// its feed and the preceding event `after`.
     #[must_use]
     pub fn is_settled(&self, feed: &FeedId, after: u64) -> bool {
         after < self.machine.set.base(feed).seq
     }
 
-    /// Processes a checkpoint that was read from the topic to its end. `base` is the `FeedSet::mark_base` in it.
+    /// Processes a checkpoint that has been read completely from the topic. `base` is the checkpoint's
+    /// `FeedSet::mark_base`.
     ///
     /// # Errors
     ///
-    /// Those of `AntiEntropy::begin_at`; then nothing has changed.
+    /// The errors of `AntiEntropy::begin_at`. On error, the state is unchanged.
     pub fn pass(
         &mut self,
         now: Time,
@@ -218,7 +227,8 @@ impl TopicReplica {
         }
         let earlier = self.checkpoints.range(..number).rev();
         for (earlier, begun) in earlier.filter(|(_, begun)| begun.is_whole) {
-            // Otherwise a run stands before the earlier checkpoint that no Mark lists yet.
+            // The topic can be truncated at the older checkpoint only if compaction points cover all events that
+            // precede that checkpoint.
             if self.lists(number, &begun.heads)? {
                 let earlier = *earlier;
                 self.machine.prune(earlier)?;
@@ -229,7 +239,7 @@ impl TopicReplica {
         Ok(Passed::Nothing)
     }
 
-    /// Whether the Marks up to this one list all events up to these numbers, except void ones.
+    /// Whether the compaction points up to `mark` cover all events up to `heads`, except invalid events.
     fn lists(&self, mark: u64, heads: &[(FeedId, u64)]) -> Result<bool, ControlError> {
         let set = &self.machine.set;
         let log = set.control().ok_or(ControlError::not_root(mark))?;
@@ -240,14 +250,15 @@ impl TopicReplica {
         }))
     }
 
-    /// Asks the copy again which checkpoint it has, because the one of [`TopicOutput::AppendCheckpoint`] does not exist.
+    /// Asks the local replica again which checkpoint it has, because the checkpoint requested by
+    /// [`TopicOutput::AppendCheckpoint`] does not exist.
     pub fn look_for_base(&mut self, now: Time, outputs: &mut Vec<TopicOutput>) {
         let mut wanted = Vec::new();
         self.machine.look_for_base(now, &mut wanted);
         self.carry_out(wanted, false, outputs);
     }
 
-    /// Opens the link to the copy. The topic was read to its end before.
+    /// Opens the link to the local replica. The topic must already have been read to its end.
     pub fn open(&mut self, now: Time, outputs: &mut Vec<TopicOutput>) {
         let options = LinkOptions::default();
         let input = FeedInput::Opened {
@@ -257,13 +268,13 @@ impl TopicReplica {
         self.handle(now, input, false, outputs);
     }
 
-    /// Processes a message from the copy.
+    /// Processes a message from the local replica.
     pub fn hear(&mut self, now: Time, bytes: Vec<u8>, outputs: &mut Vec<TopicOutput>) {
         let input = FeedInput::Received { link: COPY, bytes };
         self.handle(now, input, false, outputs);
     }
 
-    /// Answers [`TopicOutput::Read`] with the run; `None` if the topic has lost it.
+    /// Answers [`TopicOutput::Read`] with the event batch; `None` if the topic has lost it.
     pub fn found(
         &mut self,
         now: Time,
@@ -279,13 +290,15 @@ impl TopicReplica {
         self.handle(now, FeedInput::Tick, false, outputs);
     }
 
-    /// The time of the next [`tick`](Self::tick); `None`: not before another call.
+    /// Returns the time at which the next [`tick`](Self::tick) is due. `None`: no tick is needed until another method
+    /// is called.
     #[must_use]
     pub fn wake_at(&self) -> Option<Time> {
         self.machine.wake_at()
     }
 
-    /// The number of events that only one of the copy and the topic has. `None` until the copy has sent its state.
+    /// The number of events that are in either the local replica or the topic, but not in both. `None` until the local
+    /// replica has sent its state.
     #[must_use]
     pub fn lag(&self) -> Option<u64> {
         let lag = self.machine.lag_of(COPY).filter(|lag| lag.is_known)?;
@@ -348,7 +361,7 @@ impl TopicReplica {
                     rest.push(TopicOutput::AppendCheckpoint(mark));
                 }
                 FeedOutput::Refused { reason, .. } => rest.push(TopicOutput::Refused(reason)),
-                // The other outputs need no action: a topic replica has no author, and the topic keeps void events.
+                // The other outputs need no action: a topic replica has no author, and the topic keeps invalid events.
                 _ => {}
             }
         }

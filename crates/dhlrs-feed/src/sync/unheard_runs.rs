@@ -1,4 +1,5 @@
-//! The own runs that wait to join the set, until a peer has reported how far it holds their feed.
+//! A queue of locally written event batches. To avoid forking a feed, they are not replicated until a peer has reported
+//! its position in the feed.
 
 use std::collections::{BTreeMap, VecDeque, vec_deque};
 
@@ -7,11 +8,11 @@ use crate::{FeedId, RunClaim};
 
 type UnheardRun = (FeedId, RunClaim, Cost);
 
-/// A queue that grows with each offline write, so a write must not walk it.
+/// The queue of local event batches. It grows with each offline write, so writes must not iterate over it.
 #[derive(Default)]
 pub(crate) struct UnheardRuns {
     runs: VecDeque<UnheardRun>,
-    /// For each feed, the bytes of its grant that its runs in the queue use.
+    /// For each feed, the quota in bytes that its queued event batches use.
     bytes: BTreeMap<FeedId, u128>,
 }
 
@@ -43,7 +44,7 @@ impl UnheardRuns {
         self.runs.iter()
     }
 
-    /// The bytes of a feed's grant that its waiting runs use.
+    /// Returns the quota in bytes that a feed's queued event batches use.
     pub(crate) fn bytes_of(&self, feed: &FeedId) -> u64 {
         let bytes = self.bytes.get(feed).copied().unwrap_or(0);
         u64::try_from(bytes).unwrap_or(u64::MAX)

@@ -84,7 +84,7 @@ fn an_ask_that_is_forged_or_of_no_use_is_dropped() {
         let refused = root.log.take_ask(&forged, &verifier()).unwrap_err();
         assert_eq!(refused.kind(), Kind::BadSignature);
     }
-    // Another record about the author has come since, or it is nobody's.
+    // A newer record about the author exists, or the request belongs to no known author.
     root.append(close(one, None, CloseReason::Revoked)).unwrap();
     assert_eq!(root.log.take_ask(&ask, &verifier()), Ok(false));
     let mut revoked = root.log.clone();

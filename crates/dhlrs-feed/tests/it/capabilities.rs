@@ -1,4 +1,4 @@
-//! What an author may write is judged on the event alone.
+//! Write permissions are validated against the event alone.
 
 use dhlrs_bag::{Label, Text, Value};
 use dhlrs_feed::{

@@ -184,7 +184,7 @@ fn a_key_used_in_two_places_ends_control_and_each_side_keeps_its_branch() {
         let refused = told.append(0, open(6, 0), &there.signer).unwrap_err();
         assert_eq!(refused.kind(), Kind::Ended);
     }
-    // What was written before the root knew still reaches its own side, and the other side never.
+    // Events written before the root knew of the fork still reach their own branch, but never the other branch.
     member
         .receive(there.records[shared].clone(), &verifier())
         .unwrap();
@@ -207,7 +207,7 @@ fn two_records_that_can_stand_in_one_log_prove_nothing() {
             assert_eq!(ControlForkProof::new(&store, *one, *other), None);
         }
     }
-    // Nor does one that nobody signed.
+    // Nor does a record without a valid signature.
     let mut there = Root::new();
     there.log = ControlLog::new(store, root_key());
     let other = there.append(open(9, 0)).unwrap();
@@ -233,7 +233,7 @@ fn a_root_that_was_put_back_writes_nothing_until_a_person_has_looked() {
     restored.await_adoption();
     let refused = restored.append(0, open(4, 0), &root.signer).unwrap_err();
     assert_eq!(refused.kind(), Kind::NotAdopted);
-    // What came from others is no reason to write either.
+    // Records received from peers do not justify a write either.
     for record in &root.records[3..] {
         restored.receive(record.clone(), &verifier()).unwrap();
         assert!(!restored.may_append());

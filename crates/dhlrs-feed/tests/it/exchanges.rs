@@ -1,4 +1,4 @@
-//! What two or three replicas say to one another: little, and nothing when all is whole.
+//! Gossip between two or three replicas: few messages, and none once they have converged.
 
 use dhlrs_bag::Text;
 use dhlrs_feed::{
@@ -326,8 +326,8 @@ fn a_restored_replica_learns_that_it_is_behind_itself() {
     network.check_equal();
 }
 
-/// A backup was put back, and the process that continues its feed writes before it meets anybody. Were others told of that,
-/// the feed would be forked, and what the backup lacks be lost to all.
+/// A backup was restored, and the process continues its feed before it meets any peer. Publishing those writes would
+/// fork the feed, and every replica would lose the events that the backup lacks.
 #[test]
 fn what_a_restored_replica_wrote_alone_forks_nothing() {
     for written_alone in [5, 30] {
@@ -415,7 +415,7 @@ fn replicas_on_two_branches_find_the_fork_and_end_the_feed_alike() {
         network.restart(1);
         (0..one).for_each(|_| sets(&mut network, 0, 3));
         (0..other).for_each(|_| sets(&mut network, 1, 4));
-        // Somebody has heard of either branch before they meet.
+        // Each branch reaches another replica before the branches meet.
         for (one, other) in [(0, 2), (1, 3), (2, 3), (0, 1)] {
             let link = network.link(one, other);
             network.up(link);

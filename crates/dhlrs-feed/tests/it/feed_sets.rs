@@ -9,7 +9,7 @@ fn feeds() -> FeedSet {
     FeedSet::new(store(), FeedLimits::default())
 }
 
-/// Gives a run to a replica as somebody who tells the head before it.
+/// Delivers a run to a replica together with the preceding head, as a peer would.
 #[track_caller]
 fn give(set: &mut FeedSet, run: &Run) -> Outcome {
     let prev = Some(run.claim().prev);
@@ -169,7 +169,7 @@ fn a_full_replica_keeps_what_it_has_and_takes_no_new_feed() {
         Outcome::Stored,
         "known feeds go on"
     );
-    // Who began to write while there was room is not stopped by others that were quicker.
+    // An author that began to write while there was room is not blocked by faster authors.
     let mut own = Author::new(9, 1);
     assert!(set.restore_own(&own.run(1)));
 }

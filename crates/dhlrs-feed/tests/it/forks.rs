@@ -226,8 +226,8 @@ fn nobody_ends_the_feed_of_another() {
     assert_eq!(set.frontier().count(), 0);
 }
 
-/// An author shows some a run that reaches across the end that it tells others: nobody would get what stands before the
-/// end, and all that depends on it would wait for ever.
+/// An author sends some replicas a run that spans the feed end that it announces to others. Unless this is a fork, the
+/// events before the end never arrive, and their dependants wait for ever.
 #[test]
 fn an_end_within_a_run_is_a_fork() {
     let mut author = Author::new(1, 1);
@@ -342,7 +342,7 @@ fn nobody_proves_a_fork_that_is_none() {
 }
 
 proptest! {
-    /// Whoever has seen what: once all runs and proofs have gone round, all end every feed at one place.
+    /// Once all runs and proofs have been exchanged, all replicas end each feed at the same position.
     #[test]
     fn replicas_agree_where_a_forked_feed_ends(
         forks in proptest::collection::vec((0..6usize, 1..4u64), 1..4),

@@ -1,5 +1,5 @@
-//! What fuzzing found stays found: each kept input, and a thousand mutations of it from a fixed seed, hold what the
-//! fuzz target promises.
+//! Fuzzing regressions: each saved input, and a thousand mutations of it from a fixed seed, must pass the checks of the
+//! fuzz target.
 
 #[path = "../../../../fuzz/checks/kept.rs"]
 mod kept;

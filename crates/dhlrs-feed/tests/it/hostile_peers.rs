@@ -20,7 +20,7 @@ fn bytes_of_any_kind_do_no_harm() {
         network.write(0, set("p", n));
         network.seal(0);
     }
-    // Whatever honest replicas say, with a few bytes changed.
+    // The messages of honest replicas, with a few bytes changed.
     let mut outputs = Vec::new();
     let machine = &mut network.replicas[1].machine;
     let opened = FeedInput::Opened {

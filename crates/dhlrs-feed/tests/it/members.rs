@@ -13,7 +13,7 @@ use crate::authors::{Author, key, set, verifier};
 use crate::network::{Network, Replica};
 use crate::roots::{close, empty_log, open, root_key, rooted_store};
 
-/// What the disk of a member has, in its order.
+/// An entry of a member's log on disk.
 #[derive(Clone)]
 pub(crate) enum Logged {
     Record(SignedRecord, bool),
@@ -27,7 +27,7 @@ pub(crate) enum Logged {
     Cut(FeedCut),
 }
 
-/// What a member has beside what every replica has.
+/// The additional state of a replica that is a member.
 #[derive(Clone)]
 pub(crate) struct Member {
     author: PublicKey,
@@ -41,7 +41,7 @@ pub(crate) struct Member {
     left: Option<FeedId>,
     pub(crate) compacted: Option<SignedRecord>,
     pub(crate) control_forks: usize,
-    /// What is stored next is the own word.
+    /// Whether the next item to be stored was written by this member.
     is_writing: bool,
     image: Vec<u8>,
     imaged: usize,
@@ -124,7 +124,7 @@ impl Member {
             let bases = set.frontier().map(|(feed, _)| (feed, set.base(&feed).seq));
             self.bases = bases.collect();
             (stored, from) = (self.image_stored.clone(), self.imaged);
-            // Own runs of which nobody had heard.
+            // Local runs that no peer had received.
             for run in stored.iter().filter(|run| run.feed().author == self.author) {
                 let _ = set.restore(run.feed(), run.bytes());
             }
@@ -133,7 +133,7 @@ impl Member {
         for logged in &log[from..] {
             let accepted = match logged {
                 Logged::Record(record, is_own) => set.restore_record(record, *is_own).ok(),
-                // What was void when it was written is still in the log.
+                // Runs that were already void when written are still in the log.
                 Logged::Run(run) => set.restore(run.feed(), run.bytes()).ok(),
                 Logged::Proof(proof) => Some(set.restore_proof(proof)),
                 Logged::Base(mark, base) => {
@@ -262,7 +262,7 @@ impl Network {
         }
         let signer = &replica.author.signer;
         let machine = &mut replica.machine;
-        // Who was never opened, or was revoked, has nothing to ask.
+        // An author whose feed was never opened, or that was revoked, has nothing to request.
         let _ = machine.ask_root(now, nonce, signer, &mut outputs);
         self.do_all(at, outputs);
     }

@@ -58,7 +58,7 @@ impl Replica {
             true => {
                 let image = self.machine.feeds().image().unwrap();
                 let mut set = FeedSet::from_image(store(), self.limits, &image).unwrap();
-                // Own runs of which nobody has heard stand in the log alone.
+                // Local runs that no peer has received exist only in the log.
                 for run in &self.stored {
                     set.restore_own(run);
                 }
@@ -76,7 +76,7 @@ impl Replica {
             set.restore_proof(proof);
         }
         for run in &self.stored {
-            // What a close has made void is still in the log.
+            // Runs that a close made void are still in the log.
             let _ = set.restore(run.feed(), run.bytes());
         }
         set
@@ -123,7 +123,7 @@ pub(crate) struct Network {
     pub(crate) traffic: Vec<(u64, usize, usize)>,
     /// Everything that is sent, if it is to be kept.
     pub(crate) recorded: Option<Vec<Vec<u8>>>,
-    /// What the hashes of Marks name.
+    /// The checkpoints of compaction points, by hash.
     pub(crate) checkpoints: BTreeMap<[u8; 32], Vec<u8>>,
 }
 
@@ -194,7 +194,7 @@ impl Network {
         }
     }
 
-    /// What was on its way is lost.
+    /// Takes a link down. Messages in flight are lost.
     pub(crate) fn down(&mut self, link: usize) {
         self.links[link].is_up = false;
         self.links[link].generation += 1;
@@ -294,7 +294,7 @@ impl Network {
                 }
                 FeedOutput::OwnAhead { feed, .. } => {
                     of.own_ahead += 1;
-                    // What was written instead is void.
+                    // The events that were written instead are void.
                     let ends = of.machine.feeds().ends(&feed).to_vec();
                     (of.stored)
                         .retain(|run| *run.feed() != feed || ends.contains(&run.claim().end()));

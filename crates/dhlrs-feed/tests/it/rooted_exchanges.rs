@@ -1,4 +1,4 @@
-//! What members of a store with a root say to one another: the control log first, and nothing when all is whole.
+//! Gossip in a store with a root key: the control log is sent first, and nothing is sent after convergence.
 
 use dhlrs_feed::{
     Capability, CloseReason, ControlErrorKind as Kind, ControlRecord, Epoch, FeedErrorKind, FeedId,
@@ -74,7 +74,7 @@ fn a_beacon_takes_256_bytes_and_tells_of_the_control_log() {
         network.messages() - before
     };
     assert_eq!(hears(&mut network, &beacon), 0, "nothing new");
-    // Who has heard of a later record asks for it.
+    // A replica that learns of a later record requests it.
     network.links[0].is_deaf = true;
     network.record(0, open(9, 0)).unwrap();
     let beacon = network.replicas[0].machine.beacon_to_all();
@@ -379,7 +379,7 @@ fn bytes_of_any_kind_do_no_harm_to_a_member() {
     network.write_run(2, 1);
     network.mark();
     network.settle(10_000);
-    // Whatever the root says to one who knows nothing, with a few bytes changed.
+    // The root's messages to an empty replica, with a few bytes changed.
     let mut said = vec![network.replicas[0].machine.beacon_to_all()];
     let newcomer = network.join(50);
     let link = network.link(0, newcomer);

@@ -59,7 +59,7 @@ fn only_feeds_that_the_root_has_opened_are_taken() {
     let feed = root.open(1);
     let head = root.log.head();
     let run = Author::admitted(1, feed, head).run(3);
-    // Who does not know the record cannot check the run.
+    // A replica that lacks the record cannot verify the run.
     refuses(&mut late, &run, Kind::ControlUnknown);
     hear(&mut late, &root);
     assert_eq!(give(&mut late, &run).outcome, Outcome::Stored);
@@ -91,7 +91,7 @@ fn a_run_from_the_other_branch_of_the_control_log_is_not_taken() {
     let mut one = member(&here);
     let run = Author::admitted(1, feed, there.log.head()).run(1);
     refuses(&mut one, &run, Kind::Refused);
-    // What its author wrote before the branches part counts on both.
+    // Events written before the branches diverge are valid on both.
     let both = (2, here.log.id_at(2).unwrap());
     let run = Author::admitted(1, feed, both).run(1);
     assert_eq!(give(&mut one, &run).outcome, Outcome::Stored);
@@ -262,7 +262,8 @@ fn of_a_forked_feed_each_keeps_its_branch_until_the_root_lists_one() {
 
     let listed = one[3].claim().end();
     root.append(mark(&[(feed, listed)])).unwrap();
-    // Who has it goes on with it. Who has the other one drops what reaches past it, and passes none of it on.
+    // A replica with this branch continues it. A replica with the other branch drops the excess, and forwards none of
+    // it.
     assert_eq!(hear(&mut ours, &root)[0].cuts, []);
     assert_eq!(ours.head(&feed), listed);
     let cut = |at| FeedCut { feed, at };

@@ -66,7 +66,7 @@ fn storm(seed: u64, steps: u64) -> Network {
                 Some(backup) if step % 2 == 0 => {
                     network.put_back(member, &backup.clone());
                     if network.random.chance(85) {
-                        // What is written before anybody is met, and signed before a restart, forks the feed.
+                        // Events that are written before any peer is met, and signed before a restart, fork the feed.
                         network.write_alone(member);
                     }
                 }

@@ -1,4 +1,4 @@
-//! Runs: what was written is read, whoever cut it where; what was not is refused; a restart goes on.
+//! Runs round-trip however they are split, forged runs are rejected, and a feed continues after a restart.
 
 use dhlrs_bag::{Label, Value};
 use dhlrs_clock::{Dot, Stamp, Time};

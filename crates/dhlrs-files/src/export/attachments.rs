@@ -12,9 +12,9 @@ use dhlrs_wire::RefusalKind;
 
 use crate::error::{FileError, FileErrorKind};
 
-/// The hexadecimal digits of the hash that begin the name of a file.
+/// The number of hex digits of the hash that prefix a file name.
 const HASH_DIGITS: usize = 16;
-/// The bytes that are kept of the end of a user's file name.
+/// The number of bytes kept from the end of a user's file name.
 const NAME_BYTES_MAX: usize = 100;
 
 /// Collects the attachments of rows in pre-order.
@@ -23,7 +23,7 @@ pub(super) struct Attachments {
     dir: PathBuf,
     /// The labels from the exported bag down to the last row.
     above: Vec<Label>,
-    /// The labels that lead to each file, by its name and its hash.
+    /// The labels that lead to each file, keyed by file name and hash.
     files: BTreeMap<(String, BlobHash), Vec<Label>>,
 }
 
@@ -44,7 +44,7 @@ impl Attachments {
         }
     }
 
-    /// Returns the bag nodes whose files were not available.
+    /// Writes the attached files. Returns the bag nodes whose files were not available.
     pub(super) async fn write(
         self,
         store: &StoreHandle,
@@ -60,7 +60,7 @@ impl Attachments {
         tokio::fs::create_dir_all(&self.dir)
             .await
             .map_err(unwritable)?;
-        // A rename shows only whole files, and follows no link that has the name.
+        // Renaming exposes only complete files, and does not follow a symbolic link at the target.
         let drafts = tempfile::tempdir_in(&self.dir).map_err(unwritable)?;
         let mut missing = Vec::new();
         for ((name, hash), labels) in &self.files {
@@ -88,8 +88,8 @@ impl Attachments {
     }
 }
 
-/// The name of the exported file. The hash at its beginning keeps a user from choosing a hidden file, a device, an option,
-/// a formula, or the name of another file.
+/// Returns the name of the exported file. The hash prefix prevents a user-supplied name from being treated as a hidden
+/// file, a device, an option or a formula, and from colliding with another file.
 pub(crate) fn file_name(row: &Row) -> Option<String> {
     let hash = hash(row)?.to_string();
     let given = row

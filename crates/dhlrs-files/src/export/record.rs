@@ -1,13 +1,14 @@
-//! A record as a table shows it.
+//! Converts a record to the form in which it appears in a table.
 
 use dhlrs_bag::formats::CSV_ROW_BYTES_MAX;
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Label, List, Row, Value};
 
-/// The most bytes of the rows of one record, with their labels and attributes.
+/// The maximum size of the rows of one record, with their labels and attributes.
 pub(crate) const RECORD_BYTES_MAX: usize = 2 * CSV_ROW_BYTES_MAX;
 
-/// Turns each marked list of scalars into one value, and labels the items of other marked lists by their places.
+/// Converts the bags that are marked as lists. A list of scalars becomes one value. In any other list, the items are
+/// labelled by their positions.
 ///
 /// `rows` are a bag node and its descendants, in the order of a read. The depth of a tree bounds the recursion.
 pub(crate) fn by_places(rows: &[Row]) -> Vec<Row> {
@@ -33,7 +34,8 @@ pub(crate) fn by_places(rows: &[Row]) -> Vec<Row> {
     shown
 }
 
-/// `None`: an item is no scalar, or has a file, which needs a cell of its own.
+/// Converts list items to a single flat list. `None`: an item is not a scalar, or has a file, which needs a cell of its
+/// own.
 fn flat(items: &[Row]) -> Option<Value> {
     let scalars = items.iter().map(|item| {
         item.value

@@ -1,6 +1,6 @@
 //! CSV with a row for each child of a bag, for spreadsheets.
 //!
-//! The header needs the fields of all records, so the rows wait in a spool until the last one is read.
+//! The header needs the fields of all records, so the rows are buffered in a spool until the last record is read.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,18 +16,18 @@ use super::attachments::file_name;
 use super::record::{RECORD_BYTES_MAX, by_places};
 use crate::error::{FileError, FileErrorKind};
 
-/// The columns that spreadsheets have, without that of the labels.
+/// The column limit of spreadsheets, minus the label column.
 const COLUMNS_MAX: usize = 16_383;
 
-/// The name of the column of the labels.
+/// The name of the label column.
 pub(crate) const LABEL_COLUMN: &str = "label";
-/// The name of the column of the children that are values.
+/// The name of the column for children that are plain values instead of records.
 pub(crate) const VALUE_COLUMN: &str = "value";
 
 /// A record in the spool: its label, and the index and the text of each cell.
 type Record = (String, Vec<(usize, String)>);
 
-/// The spelling of a table.
+/// The formatting options of a table.
 #[derive(Debug, Clone)]
 pub(super) struct Style {
     key: Option<String>,
@@ -36,17 +36,17 @@ pub(super) struct Style {
     names_files: bool,
 }
 
-/// Takes the rows of a bag in pre-order, and writes them as a table.
+/// Receives the rows of a bag in pre-order, and writes them as a table.
 pub(super) struct TableWriter<S: Write> {
     style: Style,
     spool: BufWriter<S>,
-    /// The index of the column for each path within a record. The empty path is that of children that are values.
+    /// The index of the column for each path within a record. The empty path is used for children that are values.
     indexes: BTreeMap<Vec<Label>, usize>,
-    /// For each column, the number of records that have their label in it.
+    /// For each column, the number of records whose cell in that column equals the record's label.
     labelled: Vec<u64>,
-    /// The labels from the present record down to the last row.
+    /// The labels from the current record down to the last row.
     above: Vec<Label>,
-    /// The rows of the present record. Only the last child of a bag tells whether it is a list.
+    /// The buffered rows of the current record. Whether a bag is a list is known only after its last child.
     held: Vec<Row>,
     held_bytes: usize,
     record: Option<Record>,
@@ -54,7 +54,8 @@ pub(super) struct TableWriter<S: Write> {
     records: u64,
     is_numbered: bool,
     is_marked_list: bool,
-    /// An import leaves out a row without text, so the rows behind it would meet other records.
+    /// Whether the table has a blank row. An import skips blank rows, so the rows after it would be matched to the
+    /// wrong records.
     has_blank_row: bool,
     is_ascii: bool,
     changes: TableChanges,
@@ -64,9 +65,11 @@ pub(super) struct TableWriter<S: Write> {
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct TableChanges {
-    /// The number of texts that got an apostrophe, because a spreadsheet would take them for a formula.
+    /// The number of strings prefixed with an apostrophe, so that a spreadsheet does not treat them
+    /// as formulas.
     pub guarded: u64,
-    /// The number of texts that look like a number with a point, in a table with decimal commas.
+    /// The number of strings such as `1.5`, which look like a number with a decimal point although the table uses
+    /// decimal commas.
     pub pointed: u64,
     /// The number of attributes that are left out.
     pub attributes: u64,
@@ -93,10 +96,11 @@ impl Style {
             if at > 0 {
                 write!(out, "{}", self.separator)?;
             }
-            // A spreadsheet may split at another separator than ours, and would take the rest for a formula.
+            // A spreadsheet may split at a different separator, and treat the rest of the cell as a
+            // formula.
             let splits = cell.contains([self.separator, ';', '\t', '"', '\r', '\n'])
                 || cell.contains(',') && !(self.has_decimal_comma && is_number(cell));
-            // Excel takes a file that begins with ID for another format.
+            // Excel mistakes a file that begins with ID for another format.
             match splits || is_alone && cell.is_empty() || at == 0 && cell.starts_with("ID") {
                 true => write!(out, "\"{}\"", cell.replace('"', "\"\""))?,
                 false => out.write_all(cell.as_bytes())?,
@@ -186,7 +190,7 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         let label_column = self.label_column(&names);
         let first = usize::from(label_column.is_some());
         names.splice(0..0, label_column);
-        // Without the byte order mark, Excel reads UTF-8 in a code page.
+        // Without the byte order mark, Excel reads UTF-8 as a legacy code page.
         if !self.is_ascii || !names.iter().all(|name| name.is_ascii()) {
             out.write_all("\u{feff}".as_bytes())?;
         }
@@ -243,7 +247,8 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         Ok(index)
     }
 
-    /// The names of the columns, by index. Where two fields would have one name, it is their path with its escapes.
+    /// The column names, by index. Fields whose names would collide use their escaped paths
+    /// instead.
     fn names(&self) -> Vec<String> {
         let mut uses: BTreeMap<String, usize> = BTreeMap::new();
         for field in self.indexes.keys() {
@@ -260,7 +265,8 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         names
     }
 
-    /// The name of a column for the labels. `None`: the table has them without one, as a field or as the order of its rows.
+    /// Returns the name of the label column. `None`: no label column is needed, because a field or the row order
+    /// already gives the labels.
     fn label_column(&self, names: &[String]) -> Option<String> {
         let taken: BTreeSet<&str> = names.iter().map(String::as_str).collect();
         let key = self.style.key.as_deref();
@@ -300,8 +306,8 @@ impl TableChanges {
         }
     }
 
-    /// The text, behind an apostrophe if it begins like a formula. A `=` behind a separator gets one too: a spreadsheet that
-    /// splits at another separator than ours ignores the quotes around the cell.
+    /// Prefixes an apostrophe if the string starts like a formula. A `=` after a separator gets an apostrophe too,
+    /// because a spreadsheet that splits at a different separator ignores the cell's quotes.
     pub(crate) fn guarded<'a>(&mut self, text: &'a str) -> Cow<'a, str> {
         if is_negative_number(text) {
             return text.into();
@@ -335,7 +341,8 @@ pub(crate) fn dotted(field: &[Label]) -> String {
     Vec::from_iter(field.iter().map(Label::as_str)).join(".")
 }
 
-/// A spreadsheet reads such a text as the number, and runs nothing. A `+` would be lost, as in a telephone number.
+/// Whether the string is a negative number, which a spreadsheet reads as a number and not as a formula. A leading `+`
+/// is not exempt, because a spreadsheet would drop it, for example from a telephone number.
 fn is_negative_number(text: &str) -> bool {
     let is_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
     text.strip_prefix('-').is_some_and(|rest| {
@@ -348,7 +355,7 @@ fn is_number(cell: &str) -> bool {
     cell.replace(',', ".").parse::<f64>().is_ok()
 }
 
-/// The name, behind as many underscores as make it a new one.
+/// Prefixes the name with underscores until it is unique.
 fn free(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let mut name = name.to_owned();
     while is_taken(&name) {

@@ -1,4 +1,5 @@
-//! Gives the rows of a plain file the parts of the stored bag nodes that it cannot spell: labels of items, marks, types and files.
+//! Completes the rows of a plain file with stored information that the format cannot express: item labels, list and
+//! object markers, types and attachments.
 
 mod stored_bag;
 
@@ -25,14 +26,14 @@ use crate::note::FileNote;
 use crate::note::doubts::{DoubtKind, Doubts, shown};
 use crate::stored::unfit;
 
-/// A batch that has grown beyond this size is cut again.
+/// A batch that has grown beyond this size is split again.
 const ALIGNED_BYTES_MAX: usize = BATCH_BYTES_MAX * 5 / 4;
 
 /// The kinds of file that have neither attributes nor the labels of items.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum PlainForm {
     Document,
-    /// A document whose top is a list.
+    /// A document whose top level is a list.
     List,
     Table,
 }
@@ -59,17 +60,17 @@ pub(super) struct Aligner<'a> {
     form: PlainForm,
     source: Source,
     path: Path<'static>,
-    /// The stored top, until the first part takes it.
+    /// The stored bag node at the import path, kept until the first part of the file is processed.
     top: Option<Subtree>,
-    /// The top and the bags above the next row.
+    /// The top-level bag node, and the other ancestors of the next row.
     open: Vec<OpenBag>,
-    /// The result for the present part. The first row stands for the top.
+    /// The result for the current part. The first row represents the top-level bag node.
     rows: Vec<Row>,
-    /// `None`: the store was not asked yet.
+    /// Whether the store is a replica. `None`: the store has not been queried yet.
     is_replica: Option<bool>,
-    /// The records that met a stored one at their place, without those in other records.
+    /// The number of records merged with a stored record by position, excluding nested records.
     merged_records: u64,
-    /// Whether a new list of records has got numbers as its labels.
+    /// Whether a new list of records was given numbers as its labels.
     has_numbered: bool,
     /// The fields that are bags in the first stored records of a table.
     nested_fields: BTreeSet<String>,
@@ -78,9 +79,9 @@ pub(super) struct Aligner<'a> {
 
 struct OpenBag {
     label: Label,
-    /// The index of its row in the result.
+    /// The index of the bag's row in the result.
     at: usize,
-    /// The number of its children so far. `None`: in the file, it is an object or has keys.
+    /// The number of the bag's children so far. `None`: in the file, the bag is an object or has keys.
     places: Option<usize>,
     is_in_item: bool,
     stored: Option<StoredBag>,
@@ -113,13 +114,14 @@ impl<'a> Aligner<'a> {
         }
     }
 
-    /// Takes the top from the store.
+    /// Reads the top-level bag node from the store.
     pub(super) async fn reading(mut self) -> Result<Self, FileError> {
         self.top = self.source.subtree(&self.path, SUBTREE_BYTES_MAX).await?;
         Ok(self)
     }
 
-    /// Returns the attributes to write at the top, and the content. A replacement passes all its parts at once.
+    /// Returns the attributes to write at the top-level bag node, and the content. A replacement passes all its parts
+    /// at once.
     pub(super) async fn align(
         &mut self,
         parts: Vec<Part>,
@@ -185,13 +187,13 @@ impl<'a> Aligner<'a> {
         if self.has_numbered && is_replica(&self.source, &mut self.is_replica).await {
             notes.push(FileNote::NumberedInReplica);
         }
-        // The content is written, so a failed read costs only a note.
+        // The content is already written, so a failed read only loses a note.
         let _ = self.close(0).await;
         notes.extend(self.doubts.0.into_iter().map(FileNote::Doubt));
         notes
     }
 
-    /// Ends the open bags from this level on.
+    /// Closes the open bags at this level and deeper.
     async fn close(&mut self, level: usize) -> Result<(), FileError> {
         let merges = !self.options.replace && !self.options.if_missing;
         while self.open.len() > level
@@ -203,7 +205,7 @@ impl<'a> Aligner<'a> {
             {
                 self.doubts.add(DoubtKind::ItemsKept, || {
                     format!(
-                        "the list `{}` keeps items beyond those of the file",
+                        "the list `{}` keeps items that are not in the file",
                         stored.children.path
                     )
                 });
@@ -221,7 +223,7 @@ impl<'a> Aligner<'a> {
         Ok(())
     }
 
-    /// `below` are the descendants of the row, as far as its part has them.
+    /// `below` contains the row's descendants that are in the same part.
     async fn add(&mut self, mut row: Row, below: &[Row]) -> Result<Vec<Row>, FileError> {
         let is_item = marks::is_number(&row.label);
         let stored = self.pair(&mut row, below).await?;
@@ -264,7 +266,7 @@ impl<'a> Aligner<'a> {
         self.add_all(&cells).await
     }
 
-    /// Whether the first item of a list of the file has its label from the key.
+    /// Whether the first item of a list in the file is labelled by its key field.
     fn is_keyed(&self, first: &Row, below: &[Row]) -> bool {
         self.options
             .key
@@ -275,7 +277,7 @@ impl<'a> Aligner<'a> {
             })
     }
 
-    /// Finds the stored bag node that a row means. The row of an item gets its label and its rank.
+    /// Finds the stored bag node that corresponds to a row. If the row is a list item, also sets its label and rank.
     async fn pair(&mut self, row: &mut Row, below: &[Row]) -> Result<Option<Subtree>, FileError> {
         self.close(usize::from(row.depth) + 1).await?;
         let is_keyed = is_place(&row.label, 0) && self.is_keyed(row, below);
@@ -307,7 +309,7 @@ impl<'a> Aligner<'a> {
         {
             self.doubts.add(DoubtKind::AttachmentPassed, || {
                 format!(
-                    "the record {} takes the place and the attachments of {}",
+                    "the record {} takes over the position and the attachments of {}",
                     shown(&new),
                     shown(&old)
                 )
@@ -352,7 +354,8 @@ impl<'a> Aligner<'a> {
         Ok(found)
     }
 
-    /// Adds a row to the result. If it is a flat list and the stored list is a bag, its items are returned as the next rows.
+    /// Adds a row to the result. If the row is a flat list but the store holds that list as a bag, the row's items are
+    /// returned as the next rows.
     async fn enter(
         &mut self,
         mut row: Row,
@@ -422,7 +425,7 @@ impl<'a> Aligner<'a> {
     }
 }
 
-/// A key without the right to ask may still import.
+/// A caller that may not query the kind of store may still import.
 async fn is_replica(source: &Source, known: &mut Option<bool>) -> bool {
     if known.is_none() {
         let documents = source.store.documents(source.timeout);
@@ -435,7 +438,7 @@ async fn is_replica(source: &Source, known: &mut Option<bool>) -> bool {
     *known == Some(true)
 }
 
-/// An export spells decimals, times, bytes and infinite floats as texts.
+/// An export writes decimals, times, bytes and infinite floats as strings.
 fn keep_types(value: &mut Value, stored: &Value) {
     match (&*value, stored) {
         (_, Value::Float(number)) if number.is_finite() => {}
@@ -456,7 +459,7 @@ fn keep_types(value: &mut Value, stored: &Value) {
     }
 }
 
-/// Lets an attachment and the mark of an object outlive a replacement.
+/// Preserves an attachment and the object mark when a bag node is replaced.
 fn keep_attributes(row: &mut Row, stored: &Row, form: PlainForm) {
     if marks::file_fields(stored.value.as_ref(), &stored.attributes).is_some() {
         let mut attributes = stored.attributes.clone();

@@ -1,17 +1,18 @@
-//! Rows cut into branches that fit a message.
+//! Splits rows into branches that each fit in one message.
 
 use dhlrs_bag::{Branch, BranchBuilder, BranchError, Label, Row};
 
-/// The most bytes the rows of one batch encode to, those that only say where it hangs left out.
+/// The maximum encoded size of a batch's rows, excluding the repeated ancestor bags.
 pub const BATCH_BYTES_MAX: usize = 256 * 1024;
 
-// A row's depth, and the share of the branch's length.
+// The encoding overhead of a row: its depth, and its share of the branch's length prefix.
 const ROW_OVERHEAD_BYTES: usize = 4;
 
-/// Cuts rows in pre-order into branches, each of which can be merged at the same place.
+/// Splits rows in pre-order into branches, each of which can be merged at the same path.
 ///
-/// A batch that begins in the middle of a bag repeats the bags above it, without attributes: merging those changes
-/// nothing. So a batch can be merged again, and the next one needs only that those before it were.
+/// A batch that begins in the middle of a bag repeats its ancestor bags without their attributes. Merging these
+/// repeated bags changes nothing. So merging a batch is idempotent, and requires only that the earlier batches were
+/// merged.
 #[derive(Debug, Default)]
 #[doc(hidden)]
 pub struct Batcher {
@@ -20,7 +21,7 @@ pub struct Batcher {
     above: Vec<Label>,
     bytes: usize,
     rows: u64,
-    /// Whether a batch ends only before a child of the top, and so can exceed the limit.
+    /// Whether a batch ends only before a top-level record, and so can exceed the size limit.
     pub(super) keeps_records: bool,
 }
 
@@ -28,24 +29,24 @@ pub struct Batcher {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct Batch {
-    /// What is to be merged.
+    /// The branch to merge.
     pub branch: Branch,
-    /// How many bag nodes it brings.
+    /// The number of new bag nodes in the batch.
     pub rows: u64,
 }
 
 impl Batcher {
-    /// No rows yet.
+    /// Creates a batcher with no rows.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds the next row. `Some` is the batch before it, which had no room left.
+    /// Adds the next row. Returns the previous batch if the row did not fit into it.
     ///
     /// # Errors
     ///
-    /// When the row cannot stand there.
+    /// Fails if the row is invalid at that position.
     pub fn row(&mut self, row: Row) -> Result<Option<Batch>, BranchError> {
         let bytes = row.encoded_bytes() + ROW_OVERHEAD_BYTES;
         let full =
@@ -58,22 +59,23 @@ impl Batcher {
         Ok(full)
     }
 
-    /// Adds what was missing of a bag that came earlier. `Some` is the batch before it.
+    /// Adds a late row to an earlier bag. `Some` is the batch that precedes the row.
     ///
     /// # Errors
     ///
-    /// When the row cannot stand there.
+    /// Fails if the row is invalid at that position.
     pub fn late(&mut self, labels: Vec<Label>, row: Row) -> Result<Option<Batch>, BranchError> {
         let full = self.finish();
         self.above = labels;
         let bytes = row.encoded_bytes() + ROW_OVERHEAD_BYTES;
         self.add(row, bytes)?;
-        // Nothing may follow in this batch: the next row can be of the same bag, whose label is taken here.
+        // End the batch here: the next row may belong to the same bag, whose label this batch has
+        // already used.
         self.bytes = BATCH_BYTES_MAX;
         Ok(full)
     }
 
-    /// The last batch, if there is one.
+    /// Returns the last batch, if any.
     pub fn finish(&mut self) -> Option<Batch> {
         let rows = std::mem::take(&mut self.rows);
         self.bytes = 0;

@@ -4,7 +4,7 @@ use dhlrs_bag::Value;
 
 use super::column_type::ColumnType;
 
-/// A float has so many digits exactly. A longer number may be an identifier.
+/// The number of digits that a float represents exactly. A longer number may be an identifier.
 const FLOAT_DIGITS_MAX: usize = 15;
 
 /// The types that detection tries, in this order.
@@ -15,18 +15,19 @@ pub(super) const DETECTED: [ColumnType; 4] = [
     ColumnType::Timestamp,
 ];
 
-/// How a table writes its numbers.
+/// The number format of a table.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Numbers {
-    /// A comma begins the fraction, and points group thousands.
+    /// Whether a comma is the decimal separator, and points group thousands.
     pub(super) has_decimal_comma: bool,
 }
 
 impl Numbers {
-    /// The value of a cell that is not empty. `None`: it is not of this type.
+    /// Parses a non-empty cell. Returns `None` if the cell is not of the wanted type.
     pub(super) fn typed(self, cell: &str, wanted: ColumnType) -> Option<Value> {
         let text = match wanted {
-            // Programs write 12.0 in a column with gaps. In 12.000, the point may group thousands.
+            // Accept 12.0, which some programs write in an integer column with empty cells. Reject 12.000, because the
+            // point may group thousands.
             ColumnType::Int => {
                 let number = self.with_point(cell)?;
                 let whole = number.strip_suffix(".0").or(number.strip_suffix(".00"));
@@ -39,7 +40,8 @@ impl Numbers {
         wanted.parse(&text)
     }
 
-    /// Whether a cell that is not empty has this type beyond doubt: `007`, `+49` and `1234e56` are texts.
+    /// Whether a non-empty cell unambiguously has this type. `007`, `+49` and `1234e56` are
+    /// strings.
     pub(super) fn is_plainly(self, cell: &str, wanted: ColumnType) -> bool {
         let is_plain = |text: String| {
             let text = text.strip_prefix('-').unwrap_or(&text);
@@ -59,7 +61,7 @@ impl Numbers {
             && self.typed(cell, wanted).is_some()
     }
 
-    /// The number in a cell, for sums.
+    /// Parses the number in a cell, for computing column sums.
     pub(super) fn float(self, cell: &str) -> Option<f64> {
         let number = match self.has_decimal_comma {
             true => self.with_point(cell)?.parse().ok(),
@@ -91,32 +93,32 @@ fn is_grouped(number: &str) -> bool {
         && groups.all(|group| group.len() == 3)
 }
 
-/// A date, or a date and a time without a zone, as a timestamp in UTC.
+/// Parses a date, or a date and a time without a zone, as a timestamp in UTC.
 pub(super) fn in_utc(cell: &str) -> Option<Value> {
     let completions = ["Z", ":00Z", "T00:00:00Z"].iter();
     let mut times = completions.filter_map(|rest| format!("{cell}{rest}").parse().ok());
     times.next().map(Value::Timestamp)
 }
 
-/// The likely cause of a cell that is not of its column's type.
+/// Returns the likely reason why a cell does not match its column's type.
 pub(super) fn cause(cell: &str, wanted: ColumnType, numbers: Numbers) -> &'static str {
     let is_numeral = cell.contains(|c: char| c.is_ascii_digit());
     match wanted {
         ColumnType::Timestamp => "write a date as 2026-01-31, and a time as 2026-01-31T12:00:00Z",
         ColumnType::Bool => "write true or false",
         ColumnType::List | ColumnType::Bytes | ColumnType::Null | ColumnType::Text => {
-            "`dhlrs set --help` shows the spelling of each type"
+            "`dhlrs set --help` shows the syntax of each type"
         }
         _ if !is_numeral => {
             "leave the cell empty if it has no value, and remove rows of units or notes"
         }
         _ if numbers.has_decimal_comma && cell.contains('.') => {
-            "with --decimal-comma, points only group thousands"
+            "with --decimal-comma, a point can only be a thousands separator"
         }
         _ if !numbers.has_decimal_comma && cell.contains(',') => {
-            "if the comma begins the fraction, add --decimal-comma; if it groups thousands, remove it"
+            "if the comma is the decimal separator, add --decimal-comma; if it groups thousands, remove it"
         }
-        ColumnType::Int => "an int is a whole number of 64 bits, without a unit or spaces",
+        ColumnType::Int => "an int must be a 64-bit integer, without a unit or spaces",
         _ => "write the number without a unit, a currency or spaces",
     }
 }

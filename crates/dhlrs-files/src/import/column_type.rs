@@ -11,11 +11,11 @@ pub enum ColumnType {
     Null,
     /// `true` or `false`.
     Bool,
-    /// A whole number of 64 bits.
+    /// A 64-bit integer.
     Int,
     /// A number with a fraction, `nan`, `inf` or `-inf`.
     Float,
-    /// The text as it stands.
+    /// The string, unchanged.
     Text,
     /// Base64.
     Bytes,
@@ -44,7 +44,7 @@ impl ColumnType {
         }
     }
 
-    /// The value that a text spells. `None`: it is not of this type.
+    /// Parses a string. Returns `None` if the string is not of this type.
     #[must_use]
     pub fn parse(self, text: &str) -> Option<Value> {
         match self {

@@ -17,16 +17,16 @@ use crate::note::{FileNote, Notes};
 use crate::stored::{Size, stored, unfit};
 use dhlrs_json::difference::{Difference, in_one, in_parts};
 
-/// How often the branch is read and compared, if others change it before the write.
+/// The maximum number of times that the branch is read and compared, if other writers change it before the write.
 const ATTEMPTS_MAX: usize = 5;
 
 /// The content of a file.
 pub(super) struct Held {
-    /// The place of the imported bag node in the bags in memory. Only the root of a store is their root, which cannot be a
-    /// value.
+    /// The path of the imported bag node in the in-memory trees. A root cannot hold a value, so this path is the root
+    /// only when importing into the store's root.
     pub(super) top: Path<'static>,
     parts: Vec<Part>,
-    /// The attributes of the top.
+    /// The attributes of the top-level bag node.
     pub(super) attributes: Attributes,
     size: Size,
 }
@@ -51,7 +51,7 @@ impl Held {
         Ok(())
     }
 
-    /// The edits that a plain import would send.
+    /// Returns the edits that a plain import would send.
     async fn edits(&self, aligner: Option<&mut Aligner<'_>>) -> Result<Vec<Edit>, FileError> {
         let (attributes, parts) = match aligner {
             Some(aligner) => aligner.align(self.parts.clone()).await?,
@@ -74,7 +74,7 @@ impl Held {
 }
 
 impl<'a> Writer<'a> {
-    /// Writes the difference between the store and the file, or lists it.
+    /// Writes the difference between the store and the file, or only lists the difference in a dry run.
     pub(super) async fn compare(
         &mut self,
         held: &Held,
@@ -108,7 +108,7 @@ impl<'a> Writer<'a> {
             let guard = options.if_unchanged_since.or(own_guard);
             match self.apply(difference.edits, guard, notes).await {
                 Ok(()) if options.if_missing => {
-                    // The count of a plain import leaves out the bag that takes the file.
+                    // A plain import does not count the bag into which the file is imported.
                     let is_new_bag = !was_there && inserted > 1;
                     self.report.nodes = inserted - u64::from(is_new_bag);
                 }
@@ -134,7 +134,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Fails if a merge policy has kept other values than those of the file.
+    /// Fails if a merge policy has kept values that differ from the file's values.
     async fn check_policies(&mut self, held: &Held) -> Result<(), FileError> {
         // Only a replica has policies.
         let policies = self.store.policies().timeout(self.options.timeout).await;
@@ -188,7 +188,8 @@ impl<'a> Writer<'a> {
             })?;
         }
         let old = stored.node(&held.top);
-        // Most forms have no place for the attributes of the top. In the root of a store, they hold its policies.
+        // Most formats cannot express the attributes of the top bag node. In the root of a store, these attributes hold
+        // the store's merge policies.
         let is_kept = |name: &str| match name {
             marks::POSITION | marks::KEY => true,
             marks::SHAPE | marks::NUMBERS => false,
@@ -221,7 +222,7 @@ impl<'a> Writer<'a> {
             .iter()
             .flat_map(BagNode::walk)
             .map(|visited| visited.node);
-        // A file follows its item to another number.
+        // An attachment follows its item when the item is renumbered.
         let blobs = BTreeSet::from_iter(
             new.walk()
                 .filter_map(|visited| Some(visited.node.attribute("blob")?.to_string())),
@@ -247,7 +248,7 @@ impl<'a> Writer<'a> {
         Ok(difference)
     }
 
-    /// The marks of the stored lists that get items with unique labels.
+    /// Returns the marks of the stored lists that get items with unique labels.
     fn list_marks(
         &self,
         stored: &Bag,
@@ -274,7 +275,8 @@ impl<'a> Writer<'a> {
         Ok(edits)
     }
 
-    /// Writes the edits as one transaction if the store takes that, else in parts. The guard holds for the first write.
+    /// Writes the edits as one transaction if the store accepts it, and otherwise in parts. The
+    /// precondition applies to the first write.
     async fn apply(
         &mut self,
         mut edits: Vec<(GuardedEdit, usize)>,

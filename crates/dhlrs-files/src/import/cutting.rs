@@ -1,4 +1,4 @@
-//! From what a reader hands out to pieces that a store takes.
+//! Splits a reader's output into pieces that a store accepts.
 
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, Item};
 use dhlrs_bag::{Branch, BranchError, Content, Edit, Label, NODE_BYTES_MAX, Row, Value};
@@ -10,22 +10,22 @@ use super::batch::{Batch, Batcher};
 use super::reading::Piece;
 use super::report::SkippedNodes;
 
-/// Cuts rows into batches, and leaves out those that no node takes.
+/// Splits rows into batches, and skips rows that no node would accept.
 pub(super) struct Cutter<'a> {
     to_writer: &'a mpsc::Sender<Piece>,
     // Whether the only attribute is the mark of a list.
     is_plain: bool,
     batcher: Batcher,
     skipped: SkippedNodes,
-    // The labels above the next row.
+    // The labels of the next row's ancestors.
     above: Vec<Label>,
-    // The depth of a row that was left out, while those in it come.
+    // The depth of a skipped row, while its descendants are being skipped too.
     leaving_out: Option<u16>,
-    // Whether there was anything but attributes.
+    // Whether the document contained anything other than attributes.
     has_content: bool,
 }
 
-/// Nobody takes the pieces any more.
+/// The writer task no longer receives batches.
 struct Gone;
 
 impl<'a> Cutter<'a> {
@@ -41,19 +41,20 @@ impl<'a> Cutter<'a> {
         }
     }
 
-    /// Cuts no record in two.
+    /// Keeps each record within one batch.
     pub(super) fn keeping_records(mut self) -> Self {
         self.batcher.keeps_records = true;
         self
     }
 
-    /// Sends everything, to the end or to the first error that ends the document.
+    /// Sends all batches to the writer task, until the end of the document or the first fatal error.
     pub(super) fn cut(
         mut self,
         items: impl Iterator<Item = Result<Item, FormatError>>,
     ) -> Result<(), FormatError> {
         let mut attributes = None;
-        // It takes the place of all that is there, so only a document that has nothing else may do that.
+        // A single value replaces all existing content, so it is allowed only if the document
+        // contains nothing else.
         let mut whole = None;
         for item in items {
             let item = match item {
@@ -87,7 +88,7 @@ impl<'a> Cutter<'a> {
                     Ok(())
                 }
             };
-            // Whoever took the pieces knows why it ended.
+            // Ignore a failed send: a writer task that has stopped already has an error to report.
             if sent.is_err() {
                 return Ok(());
             }
@@ -101,7 +102,7 @@ impl<'a> Cutter<'a> {
             batch => batch,
         };
         let skipped = (self.skipped.nodes > 0).then(|| std::mem::take(&mut self.skipped));
-        // Last, because a bag that is not there yet is made by its content.
+        // Attributes come last, because a missing bag is created by writing its content.
         let rest = [
             whole.map(Piece::Value),
             batch.map(Piece::Batch),
@@ -130,7 +131,7 @@ impl<'a> Cutter<'a> {
             let labels = self.above.iter().chain([&row.label]);
             let path: Vec<&str> = labels.map(Label::as_str).collect();
             let why = format!(
-                "{}: {bytes} bytes of label, value and attributes, limits {} a value and {NODE_BYTES_MAX} in all",
+                "{}: {bytes} bytes of label, value and attributes, limits {} per value and {NODE_BYTES_MAX} in total",
                 path.join(" / "),
                 dhlrs_bag::VALUE_BYTES_MAX
             );
@@ -150,8 +151,8 @@ impl<'a> Cutter<'a> {
     }
 }
 
-/// Writes a document that is one value. An empty list may be one of records, so it is merged: a bag that is there keeps
-/// what it has.
+/// Writes a document that is one value. An empty list may be a list of records, so the empty list is merged: an
+/// existing bag keeps its content.
 pub(super) fn whole_value(path: Path<'static>, value: Value) -> Edit {
     if !value.as_list().is_some_and(<[Value]>::is_empty) {
         return Edit::set(path, Content::Value(value));

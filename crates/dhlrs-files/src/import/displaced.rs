@@ -1,4 +1,5 @@
-//! Labels of the form `label~ID`, which an export of a conflict has and a replicated store refuses.
+//! Replaces labels of the form `label~ID`. An export of a conflict contains such labels, but a replicated store refuses
+//! to write them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,25 +14,26 @@ use super::batch::Batch;
 use crate::error::{FileError, FileErrorKind};
 use crate::note::FileNote;
 
-/// Characters for the place of the `~`. The ID stays, so that no other bag node has the new label, and a second import
-/// finds the bag node of the first. Another character is needed if the file has the result of an earlier import too.
+/// Characters that can replace the `~` in `label~ID`. The ID is kept, so the new label is unique, and a second import
+/// finds the same bag node. Several characters are needed because the file may already contain `label-ID` from an
+/// earlier import.
 const SEPARATORS: [char; 4] = ['-', '_', '+', '='];
 
 /// The labels that an import has replaced.
 #[derive(Debug, Default)]
 pub(super) struct Relabelled {
-    /// Whether the store is replicated. `None`: it was not asked yet.
+    /// Whether the store is replicated. `None`: the store has not been queried yet.
     is_replicated: Option<bool>,
-    /// The old path and the new label of the first one. `None`: there was none.
+    /// The old path and the new label of the first relabelled bag node. `None`: nothing was relabelled.
     first: Option<(Path<'static>, Label)>,
     count: u64,
-    /// The label that each `label~ID` has got, so that all batches agree on it.
+    /// The replacement chosen for each `label~ID`, so that all batches use the same label.
     chosen: BTreeMap<Label, Label>,
 }
 
 impl Relabelled {
-    /// The branch of a batch for `top`, with labels that the store takes. A bag node that the store shows as `label~ID`
-    /// keeps that label.
+    /// Returns the branch of a batch for `top`, with labels that the store accepts. A bag node that the store shows as
+    /// `label~ID` keeps that label.
     pub(super) async fn branch(
         &mut self,
         store: &StoreHandle,
@@ -53,7 +55,7 @@ impl Relabelled {
             if !looks_displaced(label) {
                 continue;
             }
-            // The store refuses a path that is too long, and says so.
+            // The store refuses a path that is too long, and reports the refusal.
             let path = (way.iter()).try_fold(top.clone(), |path, label| path.child(label));
             let free = (self.chosen.get(label).cloned()).or_else(|| free_label(&rows, label));
             let (Ok(path), Some(free)) = (path, free) else {

@@ -1,7 +1,7 @@
 //! A YAML or TOML document in memory.
 //!
-//! It is handed on as JSON, so that lists, keys and labels follow the same rules in all three forms. Each element stays on
-//! its line, so that errors name the line of the file.
+//! The document is converted to JSON, so that lists, keys and labels follow the same rules in JSON, YAML and TOML. Each
+//! element keeps its line number, so that errors report the correct line of the file.
 
 use std::io::{Cursor, Read};
 
@@ -12,10 +12,10 @@ use dhlrs_bag::formats::{
 use dhlrs_bag::{List, Value};
 use dhlrs_path::DEPTH_MAX;
 
-/// The most bytes of a YAML or TOML file.
+/// The maximum size of a YAML or TOML file.
 pub(super) const DOCUMENT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Begins a JSON string that stands for a value without a type in JSON. The next character names the type.
+/// The prefix of a JSON string that encodes a value whose type JSON lacks. The next character identifies the type.
 const TYPE_MARK: char = '\0';
 
 pub(super) const NO_BREAK_SPACE: char = '\u{a0}';
@@ -34,20 +34,20 @@ pub(super) enum Element {
 /// A child of a list or of a mapping.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
-    /// Empty in a list.
+    /// The key in a mapping. Empty for a list item.
     pub(super) key: String,
-    /// Counted from 1.
+    /// The line number, counted from 1.
     pub(super) line: usize,
     pub(super) element: Id,
 }
 
-/// The elements of a file. Several entries can name one element.
+/// The elements of a file. Several entries can refer to the same element.
 #[derive(Debug, Default)]
 pub(super) struct Document {
     pub(super) elements: Vec<Element>,
 }
 
-/// All of a text.
+/// Reads the whole input as a string.
 pub(super) fn whole_text(text: impl Read) -> Result<String, FormatError> {
     let mut bytes = Vec::new();
     let read = text
@@ -55,21 +55,24 @@ pub(super) fn whole_text(text: impl Read) -> Result<String, FormatError> {
         .read_to_end(&mut bytes);
     if read.map_err(FormatError::io)? > DOCUMENT_BYTES_MAX {
         let detail = format!(
-            "YAML and TOML files have at most {DOCUMENT_BYTES_MAX} bytes; JSON and tables have no such limit"
+            "YAML and TOML files are limited to {DOCUMENT_BYTES_MAX} bytes; JSON and tables have no such limit"
         );
         return Err(FormatError::new(FormatErrorKind::TooLarge, detail));
     }
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// The error of a parser, on a line counted from 1. It names a no-break space nearby, which looks like a space and is none.
+/// Builds a parser error for a line counted from 1. The message mentions any nearby no-break space, which is easily
+/// mistaken for a space.
 pub(super) fn syntax_error(text: &str, line: usize, mut detail: String) -> FormatError {
     let mut nearby = (1..)
         .zip(text.lines())
         .take(line)
         .skip(line.saturating_sub(2));
     if let Some((number, _)) = nearby.find(|(_, line)| line.contains(NO_BREAK_SPACE)) {
-        detail += &format!("; line {number} has a no-break space, as text from a web page does");
+        detail += &format!(
+            "; line {number} has a no-break space, which is common in text copied from web pages"
+        );
     }
     FormatError::new(FormatErrorKind::Syntax, detail).on_line(line as u64)
 }
@@ -102,7 +105,7 @@ impl Document {
         )
     }
 
-    /// The rows of an element; `key` labels the records of lists.
+    /// Returns the rows of an element; `key` labels the records of lists.
     pub(super) fn items(
         self,
         top: Id,

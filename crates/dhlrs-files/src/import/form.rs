@@ -1,4 +1,4 @@
-//! The format of a file: one that an import reads, or one that it knows and refuses.
+//! Detects the format of a file, including known formats that an import refuses.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use dhlrs_bag::formats::{DocumentForm, FormatError, FormatErrorKind};
 
 use super::ImportOptions;
 
-/// The first lines with content by which YAML and TOML are recognised.
+/// The number of content lines sampled to detect YAML and TOML.
 const SAMPLE_LINES_MAX: usize = 3;
 
 /// The formats that an import reads.
@@ -17,9 +17,9 @@ pub enum InputFormat {
     Json,
     /// JSON Lines: a record on each line.
     Jsonl,
-    /// YAML 1.2. It needs the feature `yaml`.
+    /// YAML 1.2. Requires the feature `yaml`.
     Yaml,
-    /// TOML. It needs the feature `toml`.
+    /// TOML. Requires the feature `toml`.
     Toml,
     /// CSV with a header.
     Csv,
@@ -41,7 +41,7 @@ impl From<DocumentForm> for InputFormat {
     }
 }
 
-/// The format that the options name, else that of the file's name, else that of its beginning.
+/// Determines the format from the options, else from the file name, else from the first bytes.
 pub(super) fn form(options: &ImportOptions, beginning: &[u8]) -> Result<InputFormat, FormatError> {
     let name = options
         .file
@@ -51,7 +51,7 @@ pub(super) fn form(options: &ImportOptions, beginning: &[u8]) -> Result<InputFor
     let name = name.to_string_lossy().to_ascii_lowercase();
     let text = String::from_utf8_lossy(beginning);
     if text.trim_start().starts_with("```") && options.header_line.is_none() {
-        let detail = "the file begins with a code fence of Markdown; remove both lines with ```";
+        let detail = "the file begins with a Markdown code fence; remove both lines with ```";
         return Err(FormatError::new(FormatErrorKind::Refused, detail));
     }
     let named = match name.rsplit_once('.') {
@@ -79,7 +79,8 @@ pub(super) fn form(options: &ImportOptions, beginning: &[u8]) -> Result<InputFor
 const INI: &str = "an INI file";
 const ENV: &str = "a .env file";
 
-/// The refusal of assignments that are no TOML. Unless the user has called them TOML, it names the form that they may have.
+/// The error for assignments that are not valid TOML. Unless the user specified TOML, the message suggests the likely
+/// format.
 #[cfg(feature = "toml")]
 pub(super) fn of_other_assignments(
     options: &ImportOptions,
@@ -97,8 +98,9 @@ pub(super) fn of_other_assignments(
         return cause;
     }
     let form = if has_sections { INI } else { ENV };
-    let detail =
-        format!("{cause}; if this is {form}, which is not read, put each text in double quotes");
+    let detail = format!(
+        "{cause}; if this is {form}, which is not supported, put each string in double quotes"
+    );
     FormatError::new(FormatErrorKind::Syntax, detail)
 }
 
@@ -113,12 +115,12 @@ fn unread_form(name: &str) -> Option<&'static str> {
 
 fn not_read(form: &str) -> FormatError {
     let detail = format!(
-        "this looks like {form}, which is not read; with each text in double quotes it is TOML, for --format toml"
+        "this looks like {form}, which is not supported; with each string in double quotes it is TOML, for --format toml"
     );
     FormatError::new(FormatErrorKind::Syntax, detail)
 }
 
-/// Recognises the forms whose first line can look like JSON or like the header of a table.
+/// Recognises the formats whose first line can look like JSON or like the header of a table.
 fn of_content(text: &str) -> Option<InputFormat> {
     let lines: Vec<&str> = content_lines(text).take(SAMPLE_LINES_MAX).collect();
     let first = *lines.first()?;
@@ -134,7 +136,7 @@ fn of_content(text: &str) -> Option<InputFormat> {
     let first = entries
         .next()
         .filter(|line| is_assignment(line) && !line.starts_with("sep="))?;
-    // The name of a column can have this sign too.
+    // A column name can contain this character too.
     let is_table =
         !first.contains(" = ") && entries.next().is_some_and(|second| !second.contains('='));
     (!is_table).then_some(InputFormat::Toml)

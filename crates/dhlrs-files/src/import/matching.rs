@@ -1,4 +1,4 @@
-//! Compares the items of a file with those of a stored list, as a write of a document does.
+//! Matches the items of a file to the items of a stored list, using the same rules as a document write.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,8 @@ use crate::export::attachments::file_name;
 use crate::export::record::by_places;
 use crate::export::table::{TableChanges, VALUE_COLUMN, dotted};
 
-/// For each item of the file, the place of the stored item that it continues. Files lack types, so items are compared as cells.
+/// For each item of the file, returns the index of the matching stored item. Files lack types, so items are compared by
+/// their text, like table cells.
 pub(super) fn sources(stored: &[Row], file: &[Row], has_decimal_comma: bool) -> Vec<Option<usize>> {
     let texts = BTreeSet::from_iter(file.iter().filter_map(|row| row.value.as_ref()?.as_text()));
     let cells = |item: &[Row]| {

@@ -1,9 +1,9 @@
-//! Rows of a table that look like units or sums, and not like records.
+//! Detects rows of a table that look like units or sums, and not like records.
 
 use super::cell::Numbers;
 use crate::note::doubts::{DoubtKind, Doubts};
 
-/// Characters of a cell that can be a unit.
+/// The maximum length of a cell that may be a unit.
 const UNIT_CHARS_MAX: usize = 12;
 
 const SUM_WORDS: [&str; 12] = [
@@ -36,7 +36,7 @@ pub(super) struct OddRows {
 struct Column {
     first: Cell,
     last: Cell,
-    /// Of all rows.
+    /// The sum over all rows.
     sum: f64,
     numbers: u64,
     texts: u64,
@@ -53,7 +53,7 @@ enum Cell {
 }
 
 impl OddRows {
-    /// Takes the next row.
+    /// Processes the next row.
     pub(super) fn row<'a>(
         &mut self,
         line: u64,
@@ -100,7 +100,7 @@ impl OddRows {
         }
     }
 
-    /// Judges the first row and the last one.
+    /// Checks the first and the last row.
     pub(super) fn finish(&self, doubts: &mut Doubts) {
         if self.begins_with_units() {
             doubts.add(DoubtKind::UnitsRow, || {

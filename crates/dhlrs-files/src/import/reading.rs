@@ -20,24 +20,24 @@ use super::titles;
 use crate::export::ROOT_NAME;
 use crate::note::doubts::{DoubtKind, Doubts};
 
-/// What the reader hands to the writer.
+/// A message from the reader to the writer.
 pub(super) enum Piece {
     Batch(Batch),
     Value(Value),
     Attributes(Attributes),
-    /// Rows that no node takes, with what is in them.
+    /// Rows that no node would accept, with their descendants.
     Skipped(SkippedNodes),
-    /// What else differs from the file.
+    /// Other ways in which the imported data differs from the file.
     Notes(ReadNotes),
-    /// Precedes the content of a plain file.
+    /// The kind of a plain file, sent before the file's content.
     Form(PlainForm),
     /// The text is UTF-8, though it declares this encoding.
     Misdeclared(TextEncoding),
-    /// Places that may have been meant in another way.
+    /// Ambiguous parts of the file.
     Doubts(Doubts),
 }
 
-/// Reads a file to its end, or until the writer takes no more pieces.
+/// Reads a file to its end, or until the writer task accepts no more batches.
 pub(super) fn read(
     options: &ImportOptions,
     input: impl Read,
@@ -48,7 +48,8 @@ pub(super) fn read(
     let key = options.key.clone();
     let mut text = Utf8Reader::new(input, options.encoding);
     let form = form::form(options, text.beginning().map_err(FormatError::io)?)?;
-    // A failed download must not empty the bag. In a merge, an empty log is an empty list.
+    // Refuse to replace from an empty file, so that a failed download cannot empty the bag. A merging import treats an
+    // empty log file as an empty list.
     if options.replace
         && text
             .beginning()
@@ -62,7 +63,7 @@ pub(super) fn read(
         ));
     }
     if options.has_types() && !matches!(form, InputFormat::Csv | InputFormat::Tsv) {
-        let detail = "--types is for tables, and this file has another form";
+        let detail = "--types applies only to tables, and this file is not a table";
         return Err(FormatError::new(FormatErrorKind::Syntax, detail));
     }
     let plain = match form {
@@ -72,21 +73,22 @@ pub(super) fn read(
     };
     let cutter = Cutter::new(to_writer, plain.is_some());
     if let Some(plain) = plain {
-        // If nobody takes the pieces any more, the writer knows why.
+        // Ignore a failed send: a writer task that has stopped receiving already has an error to report.
         let _ = to_writer.blocking_send(Piece::Form(plain));
     }
     match form {
         InputFormat::Xml => {
             let mut reader = XmlReader::new(text, XmlRoot::Bag, key);
             cutter.cut(reader.by_ref())?;
-            // An export calls the root element as its node, unless the node says another name.
+            // An export names the root element after its bag node, unless the bag node specifies
+            // another name.
             let name = reader.root_name().filter(|name| *name != root_name);
             let named = name.and_then(|name| Some((Name::new(ROOT_NAME).ok()?, Value::from(name))));
             let named = named.map(|own| Piece::Attributes(Attributes::from_iter([own])));
             let misdeclared = reader.input().overruled().map(Piece::Misdeclared);
             let notes = [Piece::Notes(*reader.notes())];
             for piece in named.into_iter().chain(misdeclared).chain(notes) {
-                // If nobody takes the pieces any more, the writer knows why.
+                // Ignore a failed send: a writer task that has stopped receiving already has an error to report.
                 let _ = to_writer.blocking_send(piece);
             }
             Ok(())

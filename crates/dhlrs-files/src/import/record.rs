@@ -1,4 +1,4 @@
-//! Puts the cells of a row back at the places of a stored record from which an export takes them.
+//! Maps each cell of a table row back to the path in the stored record from which the cell was exported.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::export::attachments::file_name;
 use crate::export::record::by_places;
 use crate::export::table::{LABEL_COLUMN, TableChanges, VALUE_COLUMN, dotted};
 
-/// The value of the record if it is no bag, and the rows in it.
+/// Returns the record's value, if the record is not a bag, and the rows inside the record.
 pub(super) fn nested(
     label: &Label,
     mut cells: Vec<Row>,
@@ -51,7 +51,7 @@ pub(super) fn nested(
     let mut unused = BTreeMap::from_iter(cells.iter().map(|cell| (cell.label.to_string(), cell)));
     let mut rows = Vec::new();
     let mut field: Vec<Label> = Vec::new();
-    // For the record and each bag above a row, whether it is a list.
+    // One flag for the record and for each bag above the current row. A flag is true if that bag is a list.
     let mut lists = vec![is_list(&stored.own, &stored.below)];
     for member in shown[1..].chunk_by(|_, next| next.depth > 1) {
         let start = rows.len();
@@ -76,7 +76,7 @@ pub(super) fn nested(
                     })
             });
             is_named |= cell.is_some();
-            // An item without a column holds the places of those behind it.
+            // An item without a column is kept, so that later items keep their positions.
             if cell.is_some() || row.value.is_none() || is_item {
                 rows.push(Row {
                     value: cell.map_or_else(|| row.value.clone(), |cell| value(cell, row, options)),
@@ -93,13 +93,13 @@ pub(super) fn nested(
     cells.retain(|cell| {
         !is_key(cell) && !is_empty(cell) && unused.binary_search(&cell.label.to_string()).is_ok()
     });
-    // A cell with the name of a bag replaces it.
+    // A cell with the name of a bag replaces the bag.
     let members = rows.chunk_by(|_, next| next.depth > 1);
     let kept = members.filter(|member| cells.iter().all(|cell| cell.label != member[0].label));
     (None, kept.flatten().chain(&cells).cloned().collect())
 }
 
-/// The attributes by which the row of a file tells whether it is a list.
+/// Returns the attributes that indicate whether a row of a file is a list.
 pub(super) fn list_mark(is_list: bool) -> Attributes {
     match is_list {
         true => marks::attribute(marks::SHAPE, marks::Shape::List.name()),
@@ -107,7 +107,8 @@ pub(super) fn list_mark(is_list: bool) -> Attributes {
     }
 }
 
-/// The stored value if the cell spells it, else that of the cell. An edited number, truth value or list stays one.
+/// Returns the stored value if the cell represents it, and otherwise the cell's value. An edited number, boolean or
+/// list keeps its type.
 fn value(cell: &Row, stored: &Row, options: &ImportOptions) -> Option<Value> {
     let has_type = options
         .column_types
@@ -133,7 +134,7 @@ fn value(cell: &Row, stored: &Row, options: &ImportOptions) -> Option<Value> {
         Value::Int(_) | Value::Float(_) => dhlrs_bag::formats::number_from_json(&number).ok(),
         _ => None,
     };
-    // `007` and `1,000` are no spellings of an export.
+    // An export never writes a number as `007` or `1,000`.
     let is_exact = |value: &Value| {
         value.as_list().is_some()
             || text == TableChanges::default().cell(value, options.decimal_comma)
@@ -141,7 +142,7 @@ fn value(cell: &Row, stored: &Row, options: &ImportOptions) -> Option<Value> {
     edited.filter(is_exact).or_else(|| cell.value.clone())
 }
 
-/// An export puts underscores before the name of its own column if a field has that name.
+/// If the name of a generated column collides with a field name, an export prefixes the column name with underscores.
 fn is_column(cell: &Row, name: &str) -> bool {
     cell.label.trim_start_matches('_') == name
 }

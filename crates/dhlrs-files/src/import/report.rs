@@ -9,7 +9,7 @@ use crate::note::doubts::Doubts;
 use crate::note::{FileNote, counted};
 use dhlrs_json::difference::PlannedChange;
 
-/// The most reasons that [`SkippedNodes`] keeps.
+/// The maximum number of reasons that [`SkippedNodes`] keeps.
 pub const SKIPPED_REASONS_MAX: usize = 8;
 
 /// The result of an import.
@@ -18,22 +18,22 @@ pub const SKIPPED_REASONS_MAX: usize = 8;
 pub struct ImportReport {
     /// The number of imported bag nodes.
     pub nodes: u64,
-    /// The bag nodes of the file that were not imported. The import continues behind them.
+    /// The bag nodes of the file that were not imported. The import continues after skipping a bag node.
     pub skipped: SkippedNodes,
     /// The number of bag nodes that a replacement has removed.
     pub removed: u64,
     /// The revision of the last write, or of the comparison. `None`: this is a dry run, or nothing could be sent.
     pub revision: Option<Revision>,
-    /// The changes of a dry run. `None`: this is no dry run.
+    /// The changes of a dry run. `None`: this is not a dry run.
     pub planned: Option<Vec<PlannedChange>>,
-    /// The parts of an XML file that the tree lacks, or keeps as text.
+    /// The parts of an XML file that were not imported, or were imported as text.
     pub xml: ReadNotes,
     /// Results that the caller may not expect.
     pub notes: Vec<FileNote>,
 }
 
 impl ImportReport {
-    /// The failure of a replacement with a file of which parts were skipped.
+    /// The error for a replacement in which parts of the file were skipped.
     pub(super) fn nothing_replaced(&self) -> FileError {
         let message = format!(
             "nothing was replaced, because {} of the file cannot be imported: {}",
@@ -44,13 +44,13 @@ impl ImportReport {
     }
 }
 
-/// Bag nodes that were not imported, because they exceed a limit or conflict with stored ones.
+/// Bag nodes that were not imported, because they exceed a limit or conflict with stored bag nodes.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct SkippedNodes {
-    /// Their number.
+    /// The number of skipped bag nodes.
     pub nodes: u64,
-    /// The first reasons, for people: at most [`SKIPPED_REASONS_MAX`].
+    /// The first human-readable reasons, at most [`SKIPPED_REASONS_MAX`].
     pub first: Vec<String>,
 }
 
@@ -66,13 +66,13 @@ impl SkippedNodes {
     }
 }
 
-/// Bags that gave way to a value of the file.
+/// Bags that a value from the file has replaced.
 #[derive(Debug, Default)]
 pub(super) struct Replaced {
-    // What is told of the first one.
+    // The description of the first occurrence.
     first: Option<String>,
     others: u64,
-    // Whether a write had more of them than it tells.
+    // Whether a write replaced more bags than it reported.
     has_more: bool,
 }
 
@@ -88,10 +88,10 @@ impl Replaced {
     }
 }
 
-/// The facts from which the notes of an import are made, when the file has been read.
+/// The findings from which an import's notes are generated after the file has been read.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// What a text in UTF-8 declares.
+    /// The encoding that the file declares, although it is in UTF-8.
     pub(super) misdeclared: Option<TextEncoding>,
     pub(super) relabelled: Relabelled,
     pub(super) replaced: Replaced,

@@ -1,4 +1,5 @@
-//! The stored content that a file meets. It is read beside the file, so that neither has to fit into memory.
+//! The stored content that a file is matched against. It is streamed alongside the file, so neither
+//! has to fit in memory.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -12,19 +13,21 @@ use dhlrs_wire::{RefusalKind, View};
 use crate::error::{FileError, FileErrorKind};
 use crate::stored::{branch_row, unfit};
 
-/// A larger bag is read child by child.
+/// A bag larger than this is read child by child.
 pub(super) const SUBTREE_BYTES_MAX: usize = 128 * 1024;
-/// The children of a large bag that are read by their paths. For more, all its children are read in their order.
+/// The maximum number of children of a large bag that are looked up by path. Beyond this limit, all children are
+/// scanned in order.
 const LOOKUPS_MAX: usize = 64;
-/// The bytes of the children of a bag that wait for the file to name them. Further ones are read again by their paths.
+/// The maximum size of the children buffered until the file refers to them. Children that do not
+/// fit are reread by path.
 const PASSED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// A stored bag node with its descendants.
 pub(super) struct Subtree {
     pub(super) own: Row,
-    /// In pre-order, and in the order of lists. The depth of a child is 0.
+    /// The descendants in pre-order, with list items in list order. Direct children have depth 0.
     pub(super) below: Vec<Row>,
-    /// `false`: `below` has only the first rows.
+    /// Whether `below` is complete. If `false`, it contains only the first rows.
     pub(super) is_whole: bool,
 }
 
@@ -46,7 +49,7 @@ impl Subtree {
     }
 }
 
-/// Cuts the descendants of a bag into its children, each with its own descendants.
+/// Splits the descendants of a bag into its children, each with its own descendants.
 pub(super) fn children(below: &[Row]) -> impl Iterator<Item = &[Row]> {
     below.chunk_by(|_, next| next.depth > below[0].depth)
 }
@@ -56,7 +59,7 @@ pub(super) fn descendants(rows: &[Row], at: usize) -> &[Row] {
     children(&rows[at..]).next().map_or(&[], |own| &own[1..])
 }
 
-/// Whether a bag node is a bag that JSON shows as a list.
+/// Whether a bag node is a bag that JSON represents as a list.
 pub(super) fn is_list(own: &Row, below: &[Row]) -> bool {
     let items = || children(below).map(|item| &item[0]);
     let is_inner = |row: &Row| {
@@ -80,7 +83,7 @@ pub(super) fn is_place(label: &str, place: usize) -> bool {
     marks::is_number(label) && label.parse() == Ok(place)
 }
 
-/// The label that `key` gives to a record. `rows` are its descendants.
+/// Returns the label that the field `key` gives to a record. `rows` are the record's descendants.
 pub(super) fn label_by_key(rows: &[Row], key: &str) -> Option<Label> {
     let top = rows.first()?.depth;
     let mut field = Vec::new();
@@ -134,7 +137,7 @@ impl Source {
                 .timeout(self.timeout)
         };
         let mut rows = match self.store.documents(self.timeout).retrying(read).await {
-            // The store checks the rights of the write.
+            // A denied read is not an error, because the store still checks the rights for the write.
             Err(cause) if cause.refusal() == Some(RefusalKind::Denied) => return Ok(None),
             rows => rows.map_err(interrupted)?,
         };
@@ -150,7 +153,8 @@ impl Source {
     }
 }
 
-/// Stands for the label of the top of a read or of a file, which may be the root.
+/// Returns a placeholder label for the top-level bag node of a read or a file. That bag node may be the root, which has
+/// no label.
 pub(super) fn top_label() -> Result<Label, FileError> {
     Label::new("top").map_err(unfit)
 }
@@ -159,18 +163,19 @@ fn interrupted(cause: dhlrs_node::Error) -> FileError {
     FileError::of(FileErrorKind::ImportWrite(cause.kind()), cause)
 }
 
-/// Hands out each child of a stored bag once.
+/// Yields each child of a stored bag once.
 pub(super) struct Children {
     pub(super) path: Path<'static>,
-    /// The rows before those of the stream.
+    /// Buffered rows that precede the rows of the stream.
     rows: VecDeque<Row>,
     stream: Option<RowStream>,
-    /// The remaining reads of single children. `None`: the children come in their order.
+    /// The number of single-child lookups still allowed. `None`: the children are scanned in order.
     lookups: Option<usize>,
-    /// The children that were read in search of another, by their label or key. `Err` has the label of one without room.
+    /// The children that were read while searching for another child, keyed by their label or key. `Err` contains the
+    /// label of a child that did not fit the buffer.
     passed: BTreeMap<Label, Result<Box<Subtree>, Label>>,
     passed_bytes: usize,
-    /// The last child that has come in order.
+    /// The last child that the ordered scan has returned.
     pub(super) last: Option<Row>,
 }
 
@@ -195,7 +200,8 @@ impl Children {
         !self.passed.is_empty()
     }
 
-    /// The child that has this name in its field `key`. Without a key, the name is its label.
+    /// Finds the child whose field `key` contains this name. Without a key, finds the child with this name as its
+    /// label.
     pub(super) async fn find(
         &mut self,
         source: &Source,
@@ -264,7 +270,7 @@ impl Children {
     }
 
     async fn read(&mut self, source: &Source, label: &Label) -> Result<Option<Subtree>, FileError> {
-        // The store skips a row whose path is too long, and says so.
+        // The store skips a row whose path is too long, and reports the skipped row.
         let Ok(path) = self.path.child(label) else {
             return Ok(None);
         };

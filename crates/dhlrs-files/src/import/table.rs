@@ -12,11 +12,11 @@ use super::column_type::ColumnType;
 use super::odd_rows::OddRows;
 use crate::note::doubts::{DoubtKind, Doubts, shown};
 
-/// Detection judges each column by the rows within so many cells, and within [`SAMPLE_BYTES_MAX`].
+/// The maximum number of cells that type detection samples. [`SAMPLE_BYTES_MAX`] also limits the sample.
 const SAMPLE_CELLS_MAX: usize = 250_000;
 const SAMPLE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Hands on the items of a table, and notes its doubtful places.
+/// Yields the items of a table, and records ambiguities.
 pub(super) struct Table<'a, R> {
     reader: CsvReader<R>,
     options: &'a ImportOptions,
@@ -27,13 +27,13 @@ pub(super) struct Table<'a, R> {
     columns: Option<Vec<Column>>,
     /// Records that were read to detect types.
     sample: VecDeque<Result<Record, FormatError>>,
-    /// The remaining rows of the present record.
+    /// The remaining rows of the current record.
     rows: std::vec::IntoIter<Row>,
 }
 
 struct Record {
     line: u64,
-    /// The bag, then a text for each column.
+    /// The row of the record's bag, then a string row for each column.
     rows: Vec<Row>,
 }
 
@@ -41,9 +41,9 @@ struct Column {
     name: Label,
     wanted: ColumnType,
     is_detected: bool,
-    /// The first number whose point may group thousands, with its line.
+    /// The line and text of the first number whose point may be a thousands separator, as in `1.234`.
     grouped: Option<(u64, String)>,
-    /// Whether a point in this column cannot group thousands.
+    /// Whether this column contains a point that cannot be a thousands separator.
     has_fraction: bool,
 }
 
@@ -97,7 +97,7 @@ impl<'a, R: Read> Table<'a, R> {
         Some(Ok(Record { line, rows }))
     }
 
-    /// Reads the header and the first record, or all records by which types are detected.
+    /// Reads the header and the first record, or all records that are sampled for type detection.
     fn read_sample(&mut self) {
         let (mut cells, mut bytes) = (0, 0);
         while let Some(record) = self.read() {
@@ -173,7 +173,7 @@ impl<'a, R: Read> Table<'a, R> {
         Ok(columns)
     }
 
-    /// The type of all cells of a column in the sample, but for empty ones.
+    /// The type shared by all non-empty cells of a column in the sample.
     fn detect(&mut self, at: usize, name: &str) -> ColumnType {
         let records = self.sample.iter().flatten();
         let cells =
@@ -296,7 +296,7 @@ impl Column {
         }
         let cause = match self.is_detected {
             true => format!(
-                "the first rows have this type; name another one with --types auto,{}=TYPE",
+                "the first rows have this type; specify another type with --types auto,{}=TYPE",
                 self.name
             ),
             false => cell::cause(cell, self.wanted, numbers).to_owned(),
@@ -317,7 +317,7 @@ fn text(row: &Row) -> &str {
 fn no_column(name: &str, names: &[Label]) -> FormatError {
     let names: Vec<&str> = names.iter().map(Label::as_str).collect();
     let detail = format!(
-        "--types names the column `{name}`, but there are {}; if a title stands above the header, add --header-line N",
+        "--types names the column `{name}`, but the columns are {}; if there is a title above the header, add --header-line N",
         names.join(", ")
     );
     FormatError::new(Kind::BadValue, detail)

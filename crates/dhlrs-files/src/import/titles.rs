@@ -3,12 +3,13 @@
 use dhlrs_bag::Value;
 use dhlrs_bag::formats::{BEGINNING_BYTES_MAX, CsvReader, Item};
 
-/// The most lines above a header that is found without an option.
+/// The maximum number of title lines above an automatically detected header.
 const TITLE_LINES_MAX: usize = 20;
-/// The records by which a header is judged.
+/// The number of records that are sampled to detect a header.
 const SAMPLE_RECORDS_MAX: usize = TITLE_LINES_MAX + 10;
 
-/// The line of the header, counted from 1. `None`: the first line can be the header, or not exactly one other line can.
+/// Returns the line of the header, counted from 1. `None`: the first line can be the header, or there is no unique
+/// other candidate.
 pub(super) fn header_line(
     beginning: &[u8],
     separator: Option<u8>,
@@ -40,14 +41,14 @@ pub(super) fn header_line(
     headers.next().is_none().then_some(only as u64 + 1)
 }
 
-/// The beginning of a table. It tells for each cell whether it begins like a number or a date.
+/// A sample from the beginning of a table. It records which cells begin like a number or a date.
 struct Sample {
     names: Vec<bool>,
     records: Vec<Vec<bool>>,
 }
 
 impl Sample {
-    /// `None`: with its header on this line, the table is refused.
+    /// Reads a sample with the header on this line. Returns `None` if that gives an invalid table.
     fn read(text: &str, line: u64, separator: Option<u8>, key: Option<&str>) -> Option<Self> {
         let reader = CsvReader::new(text.as_bytes(), key.map(str::to_owned)).header_on_line(line);
         let mut reader = separator.into_iter().fold(reader, CsvReader::separated_by);
@@ -67,7 +68,7 @@ impl Sample {
         Some(Self { names, records })
     }
 
-    /// Whether these lines are titles beyond doubt. With `has_key`, the user has named one of the columns.
+    /// Whether these lines are definitely titles. With `has_key`, the user has named one of the columns.
     fn is_below(&self, titles: &[&str], separator: char, has_key: bool) -> bool {
         let widest = titles
             .iter()
@@ -87,7 +88,7 @@ impl Sample {
         {
             // A first record without numbers could be the header too.
             Some(first) => first == 0,
-            // Two columns of texts could be one column of names such as `Doe, Jo`.
+            // Two columns of strings could be one column of names such as `Doe, Jo`.
             None => {
                 let is_set_off = |line: &&str| line.trim().is_empty() || line.ends_with(separator);
                 widest == 1 && (self.names.len() > 2 || titles.last().is_some_and(is_set_off))

@@ -1,4 +1,4 @@
-//! TOML as a document.
+//! Parses TOML into a document.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 use super::document::{Document, Element, Entry, Id, syntax_error};
 use crate::note::doubts::{DoubtKind, Doubts, shown};
 
-/// The document and its top table. The parser refuses more than 80 levels.
+/// Returns the document and its top-level table. The parser refuses more than 80 levels of nesting.
 pub(super) fn read(text: &str, doubts: &mut Doubts) -> Result<(Document, Id), FormatError> {
     let line_ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
     let line = |span: Range<usize>| line_ends.partition_point(|end| *end < span.start) + 1;
@@ -18,7 +18,7 @@ pub(super) fn read(text: &str, doubts: &mut Doubts) -> Result<(Document, Id), Fo
         let detail = format!("not TOML: {}", cause.message());
         syntax_error(text, cause.span().map_or(1, line), detail)
     })?;
-    // A failed download must not empty the bag.
+    // Refuse an empty file, so that a failed download cannot empty the bag.
     if table.get_ref().is_empty() {
         return Err(FormatError::new(
             Kind::Refused,
@@ -28,7 +28,7 @@ pub(super) fn read(text: &str, doubts: &mut Doubts) -> Result<(Document, Id), Fo
     let root = Spanned::new(0..0, DeValue::Table(table.into_inner()));
     let mut document = Document::default();
     let top = document.push(Element::Scalar(Value::Null));
-    // Each element is a placeholder until its turn.
+    // Each element is a placeholder until it is visited.
     let mut left = vec![(top, &root)];
     while let Some((id, value)) = left.pop() {
         let mut children: Vec<(&str, Range<usize>, _)> = match value.get_ref() {
@@ -43,7 +43,7 @@ pub(super) fn read(text: &str, doubts: &mut Doubts) -> Result<(Document, Id), Fo
                 continue;
             }
         };
-        // The parser sorts the keys of a table by name.
+        // Restore the order of the file, because the parser sorts the keys of a table by name.
         children.sort_by_key(|(_, span, _)| span.start);
         let entries = children.iter().map(|(key, span, _)| Entry {
             key: (*key).to_owned(),
@@ -68,7 +68,7 @@ fn scalar(
     doubts: &mut Doubts,
 ) -> Result<Value, FormatError> {
     let too_large = || {
-        let detail = format!("{} is beyond a number of 64 bits", shown(written));
+        let detail = format!("{} does not fit a 64-bit number", shown(written));
         FormatError::new(Kind::BadNumber, detail).on_line(line as u64)
     };
     Ok(match value {

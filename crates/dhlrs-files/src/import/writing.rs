@@ -22,7 +22,7 @@ use crate::note::counted;
 use crate::note::doubts::Doubts;
 use crate::progress::Progress;
 
-/// Batches that are read ahead of the one that is being written.
+/// The maximum number of batches that are read ahead of the batch being written.
 const BATCHES_AHEAD_MAX: usize = 2;
 
 pub(super) async fn import(
@@ -62,7 +62,7 @@ pub(super) async fn import(
         move || {
             let mut doubts = Doubts::default();
             let read = read(&options, input, &to_writer, &root_name, &mut doubts);
-            // If nobody takes the pieces any more, the writer knows why.
+            // Ignore a failed send: a writer task that has stopped receiving already has an error to report.
             let _ = to_writer.blocking_send(Piece::Doubts(doubts));
             read
         }
@@ -74,7 +74,7 @@ pub(super) async fn import(
         Ok(())
     }
     .await;
-    // The reader ends when nobody takes its pieces.
+    // Dropping the receiver stops the reader.
     drop(pieces);
     let read = reader.await;
     for note in std::mem::take(&mut writer.findings).into_notes() {
@@ -105,7 +105,7 @@ pub(super) async fn import(
         }
     }
     if let Some(held) = writer.held.take() {
-        // Otherwise the stored bag nodes would be removed in the place of the skipped ones.
+        // Refuse the replacement, because otherwise the stored counterparts of the skipped bag nodes would be removed.
         if options.replace && writer.report.skipped.nodes > 0 {
             return Err(writer.report.nothing_replaced());
         }
@@ -115,7 +115,7 @@ pub(super) async fn import(
     Ok(writer.report)
 }
 
-/// A number can name the place of an item in a read, but only its label in a batch.
+/// In a read, a number can be an item's position. In a batch, it is always a label.
 async fn in_labels(
     store: &StoreHandle,
     path: &Path<'static>,
@@ -137,7 +137,7 @@ async fn in_labels(
 
 pub(super) struct Writer<'a> {
     pub(super) options: &'a ImportOptions,
-    /// The file so far. `None`: each piece is written at once.
+    /// The buffered content of the file. `None`: each piece is written at once.
     held: Option<Held>,
     pub(super) store: StoreHandle,
     pub(super) path: Path<'static>,
@@ -156,7 +156,7 @@ impl Writer<'_> {
             Piece::Batch(batch) => self.content(batch.rows, Part::Batch(batch)).await?,
             Piece::Value(value) => self.content(1, Part::Value(value)).await?,
             Piece::Attributes(mut attributes) => {
-                // The place of an item belongs to its list.
+                // The position of an item belongs to its list.
                 attributes.remove(marks::POSITION);
                 self.attributes(attributes).await?;
             }
@@ -177,7 +177,7 @@ impl Writer<'_> {
             Some(aligner) => aligner.align(vec![part]).await?,
             None => (Attributes::new(), vec![part]),
         };
-        // The mark comes first, so that an interrupted import leaves a list.
+        // Write the list mark first, so that an interrupted import leaves a list.
         self.attributes(attributes).await?;
         let mut refused = 0;
         for mut part in parts {
@@ -209,13 +209,13 @@ impl Writer<'_> {
         Ok(())
     }
 
-    // How many nodes were refused.
+    // Writes an edit. Returns the number of bag nodes that were refused.
     async fn write(&mut self, edit: Edit) -> Result<u64, FileError> {
         self.send(self.store.batch(vec![GuardedEdit::from(edit)]))
             .await
     }
 
-    // How many nodes were refused.
+    // Sends a write. Returns the number of bag nodes that were refused.
     pub(super) async fn send(&mut self, mut write: WriteBuilder) -> Result<u64, FileError> {
         if let Some(reason) = &self.options.reason {
             write = write.reason(reason.as_str());

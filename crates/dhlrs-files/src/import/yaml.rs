@@ -1,4 +1,4 @@
-//! YAML as a document: anchors, merge keys, and several documents in one file.
+//! Parses YAML into a document. Supports anchors, merge keys, and several documents in one file.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,19 +11,21 @@ use super::document::{Document, Element, Entry, Id, NO_BREAK_SPACE, syntax_error
 use super::yaml_scalar;
 use crate::note::doubts::{DoubtKind, Doubts, shown};
 
-/// The most bytes that all aliases of a file stand for. An element counts with its text, and with [`ELEMENT_BYTES`].
+/// The maximum bytes that all aliases of a file may expand to. The size of an element is the length of its text plus
+/// [`ELEMENT_BYTES`].
 const ALIASED_BYTES_MAX: usize = 16 * 1024 * 1024;
 const ELEMENT_BYTES: usize = 8;
 const MERGE_KEY: &str = "<<";
 
-/// The document and its top element. Several documents are the items of a list, and so is a single one that has the `key`.
+/// Returns the document and its top-level element. Several YAML documents become the items of a list. A single document
+/// also becomes a list item if it contains the field `key`.
 pub(super) fn read(
     text: &str,
     key: Option<&str>,
     keeps_tags: bool,
     doubts: &mut Doubts,
 ) -> Result<(Document, Id), FormatError> {
-    // The parser takes this character for the end of the file.
+    // The parser treats a NUL character as the end of the file.
     if let Some((before, _)) = text.split_once('\0') {
         let line = before.matches('\n').count() + 1;
         return Err(refused(line, "not YAML: a NUL character".to_owned()));
@@ -47,7 +49,7 @@ pub(super) fn read(
         [] => {
             return Err(refused(
                 1,
-                "the file has no YAML document; an empty one is {}".to_owned(),
+                "the file has no YAML document; write an empty document as {}".to_owned(),
             ));
         }
         [only] if key.is_some_and(|key| document.has(only.element, key)) => {
@@ -71,7 +73,7 @@ pub(super) fn read(
 struct Reader {
     document: Document,
     open: Vec<Open>,
-    /// The top of each document that is not empty.
+    /// The top-level element of each document that is not empty.
     tops: Vec<Entry>,
     /// The complete elements that have an anchor.
     anchors: BTreeMap<usize, Complete>,
@@ -85,7 +87,7 @@ struct Reader {
 #[derive(Clone, Copy)]
 struct Complete {
     element: Id,
-    /// Its size with all aliases expanded.
+    /// The element's size with all aliases expanded.
     bytes: usize,
 }
 
@@ -94,14 +96,14 @@ struct Open {
     is_mapping: bool,
     /// A tag that is kept.
     tag: Option<String>,
-    /// 0: it has none.
+    /// The id of the element's anchor. 0: the element has no anchor.
     anchor: usize,
     line: usize,
     bytes: usize,
     /// The key whose value comes next.
     key: Option<Key>,
     keys: BTreeSet<String>,
-    /// Each with whether its key is `<<`.
+    /// Each entry, and whether its key is `<<`.
     entries: Vec<(Entry, bool)>,
 }
 
@@ -135,7 +137,7 @@ impl Reader {
                         .split_once(NO_BREAK_SPACE)
                         .is_some_and(indents_or_separates)
                 {
-                    let detail = "a no-break space, as text from a web page has, stands in the place of a space";
+                    let detail = "a no-break space, common in text from web pages, is used instead of a space";
                     return Err(refused(line, detail.to_owned()));
                 }
                 let value = match tag.as_deref() {
@@ -176,7 +178,7 @@ impl Reader {
             return Ok(());
         };
         if !key.merges && !open.keys.insert(key.text.clone()) {
-            let detail = format!("the key {} stands twice in its mapping", shown(&key.text));
+            let detail = format!("the key {} appears twice in its mapping", shown(&key.text));
             return Err(FormatError::new(Kind::DuplicateLabel, detail).on_line(key.line as u64));
         }
         open.bytes += key.text.len();
@@ -188,7 +190,8 @@ impl Reader {
         let Some(complete) = self.anchors.get(&anchor).copied() else {
             return Err(refused(
                 line,
-                "an alias within its own anchor; a tree has no cycles".to_owned(),
+                "an alias must not appear within its own anchor, because a tree cannot have cycles"
+                    .to_owned(),
             ));
         };
         self.aliased_bytes += complete.bytes;
@@ -260,8 +263,8 @@ impl Reader {
         self.place(complete, open.line)
     }
 
-    /// The entries, with those of the named mappings in the place of each key `<<`. A tagged element such as `!include FILE` has
-    /// none to give. These elements stay, in one list under that key.
+    /// Returns the entries, with each merge key `<<` expanded. Tagged elements such as `!include FILE` cannot be
+    /// expanded, and remain in one list under that key.
     fn merged(
         &mut self,
         given: Vec<(Entry, bool)>,
@@ -281,7 +284,7 @@ impl Reader {
                             if self.keeps_tags && other.key == MERGE_KEY {
                                 kept.extend_from_slice(self.items(other));
                             } else if keys.insert(other.key.clone()) {
-                                // The mapping's own keys win, and then those that were merged first.
+                                // The mapping's own keys take precedence. Among merged keys, the first one merged wins.
                                 entries.push(other.clone());
                             }
                         }
@@ -305,7 +308,7 @@ impl Reader {
         Ok(entries)
     }
 
-    /// The items of a list, or any other element alone.
+    /// Returns the items of a list. Any other element is returned as a single item.
     fn items<'a>(&'a self, entry: &'a Entry) -> &'a [Entry] {
         match &self.document.elements[entry.element] {
             Element::List(items) => items,
@@ -324,7 +327,7 @@ impl Reader {
         complete
     }
 
-    /// Adds an element to the innermost list or mapping, or as the top of a document.
+    /// Adds an element to the innermost list or mapping, or as the top-level element of a document.
     fn place(&mut self, complete: Complete, line: usize) -> Result<(), FormatError> {
         let mut entry = Entry {
             key: String::new(),
@@ -334,11 +337,11 @@ impl Reader {
         let Some(open) = self.open.last_mut() else {
             match &self.document.elements[entry.element] {
                 Element::Scalar(Value::Null) => {}
-                // Nearly any text is a YAML scalar, and it would take the place of the whole bag.
+                // Nearly any text is a YAML scalar, and a top-level scalar would replace the whole bag.
                 Element::Scalar(value) => {
                     let remedy = match self.tagged.contains(&entry.element) {
                         true => "if its tag names a file, import that file",
-                        false => "is a space missing behind a colon?",
+                        false => "is a space missing after a colon?",
                     };
                     let detail = format!(
                         "{} is one value, not a mapping or a list; {remedy}",
@@ -389,7 +392,7 @@ fn unread_tag(tag: &Tag, line: usize) -> FormatError {
     refused(
         line,
         format!(
-            "the tag {} has no meaning here; write the value itself, or {remedy}",
+            "the tag {} is not supported; write the value itself, or {remedy}",
             shown(&spelled(tag))
         ),
     )

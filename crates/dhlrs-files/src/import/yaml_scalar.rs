@@ -1,4 +1,5 @@
-//! The scalars of YAML, by the core schema of YAML 1.2. Each spelling that other readers take differently gets a note.
+//! Parses YAML scalars according to the core schema of YAML 1.2. Each spelling that other parsers interpret differently
+//! gets a note.
 
 use dhlrs_bag::Value;
 use dhlrs_bag::formats::bytes_of_base64;
@@ -27,7 +28,7 @@ pub(super) fn plain(text: &str, line: usize, doubts: &mut Doubts) -> Value {
         }
         Value::Text(_) if is_glued_entry(text) => {
             doubts.add(DoubtKind::YamlColon, || {
-                format!("{} is read as one text", place())
+                format!("{} is read as a single string", place())
             });
         }
         _ => {}
@@ -35,13 +36,13 @@ pub(super) fn plain(text: &str, line: usize, doubts: &mut Doubts) -> Value {
     value
 }
 
-/// Whether a text such as `enabled:false` is likely an entry. `host:8080` is not.
+/// Whether a string such as `enabled:false` is likely a mapping entry that lacks a space. `host:8080` is not.
 fn is_glued_entry(text: &str) -> bool {
     text.split_once(':')
         .is_some_and(|(_, value)| matches!(core(value), Value::Bool(_)))
 }
 
-/// The value of a scalar with the tag `!!name`. `None`: the tag is unknown, or the text does not fit it.
+/// Parses a scalar with the tag `!!name`. `None`: the tag is unknown, or the text is invalid for the tag.
 pub(super) fn tagged(name: &str, text: &str) -> Option<Value> {
     match (name, core(text)) {
         ("str", _) => Some(text.into()),
@@ -80,7 +81,7 @@ fn number(text: &str) -> Option<Value> {
         }
     }
     match unsigned(text).as_bytes() {
-        // 0755 is 755 in YAML 1.2, 493 in YAML 1.1, and a postal code to its author.
+        // 0755 is 755 in YAML 1.2, 493 in YAML 1.1, and may have been meant as a postal code.
         [b'0', b'0'..=b'9', ..] => None,
         digits if digits.iter().all(u8::is_ascii_digit) => text.parse().ok().map(Value::Int),
         _ => (text.parse().ok())
@@ -102,7 +103,8 @@ fn is_old_bool(text: &str) -> bool {
     words.iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
-/// Leading zeros, more than 64 bits, `1_000`, `0b11`, and base 60 as in `12:30`.
+/// Whether other parsers may read the text as a number: leading zeros, more than 64 bits, `1_000`, `0b11`, and base 60
+/// as in `12:30`.
 fn is_old_number(text: &str) -> bool {
     let text = unsigned(text);
     let text = text.strip_prefix("0b").unwrap_or(text);

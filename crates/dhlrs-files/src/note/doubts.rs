@@ -1,17 +1,17 @@
-//! Places in a file that were imported in a way that its author may not have meant.
+//! Ambiguous parts of a file, which may not have been imported as its author intended.
 
-/// Characters of a value that a message shows.
+/// The maximum number of characters of a value that a message shows.
 const SHOWN_CHARS_MAX: usize = 40;
 
-/// Places of one kind that the author of a file may have meant in another way.
+/// Ambiguities of one kind: parts of a file that its author may have meant differently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Doubt {
-    /// The kind of the places.
+    /// The kind of ambiguity.
     pub kind: DoubtKind,
-    /// The description of the first place, for people.
+    /// A human-readable description of the first occurrence.
     pub message: String,
-    /// The number of further places.
+    /// The number of further occurrences.
     pub others: u64,
 }
 
@@ -25,15 +25,15 @@ pub enum DoubtKind {
     SumRow,
     /// The name of a column has spaces around it.
     ColumnSpaces,
-    /// Columns have got a detected type.
+    /// Types were detected for some columns.
     DetectedTypes,
-    /// A column stays text because of a few cells.
+    /// A column was kept as text, because a few of its cells do not match the type of the other cells.
     MixedColumn,
-    /// A column stays text, and may have numbers with a decimal comma.
+    /// A column was kept as text, but may contain numbers with a decimal comma.
     DecimalComma,
-    /// A point was read as a decimal point, and may group thousands.
+    /// A point was read as a decimal point, but may group thousands.
     DecimalPoint,
-    /// A point was read as grouping thousands, and may be a decimal point.
+    /// A point was read as grouping thousands, but may be a decimal point.
     ThousandsPoint,
     /// A time without a zone was read as UTC.
     TimeZone,
@@ -41,25 +41,25 @@ pub enum DoubtKind {
     KeptAsText,
     /// The documents of a YAML file were numbered.
     YamlDocuments,
-    /// A scalar was read as a number with another spelling.
+    /// A scalar was read as a number that is spelt differently from the text in the file.
     Respelled,
-    /// A text is a bool in YAML 1.1.
+    /// A string would be a bool in YAML 1.1.
     YamlBool,
-    /// A text may be meant as a number.
+    /// A string may be meant as a number.
     YamlNumber,
-    /// A text may be meant as an entry, and lacks the space behind its colon.
+    /// A string may be meant as a mapping entry, but lacks the space after its colon.
     YamlColon,
     /// The lines above the header of a table were left out as its title.
     TitleLines,
     /// A stored list keeps items beyond the end of the file's list.
     ItemsKept,
-    /// A record with an attachment has got another `id`.
+    /// A record with an attachment was given a different `id`.
     AttachmentPassed,
     /// A column with a dotted name became one field, although stored records nest such fields.
     DottedField,
 }
 
-/// The first place of each kind, and the number of the others.
+/// The first occurrence of each kind, and the number of further occurrences.
 #[derive(Debug, Default)]
 pub(crate) struct Doubts(pub(crate) Vec<Doubt>);
 
@@ -76,7 +76,7 @@ impl Doubts {
     }
 }
 
-/// The beginning of a text, in backticks and on one line.
+/// Formats the beginning of a string in backticks, on one line.
 pub(crate) fn shown(text: &str) -> String {
     let (beginning, rest) = match text.char_indices().nth(SHOWN_CHARS_MAX) {
         Some((end, _)) => (&text[..end], "…"),

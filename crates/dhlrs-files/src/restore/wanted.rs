@@ -1,20 +1,21 @@
-//! The state that a restore aims at: the past one, without the parts that belong to running processes.
+//! The target state of a restore: the earlier state, without the parts that belong to running processes.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
-use dhlrs_bag::{Bag, BagNode, Edit, Label, Timestamp, Value, marks};
+use dhlrs_bag::{Bag, BagNode, Edit, Label, Name, Timestamp, Value, marks};
 use dhlrs_node::BlobId;
 use dhlrs_path::Path;
 use dhlrs_reducer::looks_displaced;
-use dhlrs_store::PastStore;
-use dhlrs_store::cluster_layout::{BAGS_OF_MEMBERS, EXPIRES, KEY_DEPTH, MAPS, has_expired};
+use dhlrs_store::cluster_layout::{BAGS_OF_MEMBERS, EXPIRES};
 
+use super::earlier::{Earlier, now_ms, unfit, whole};
+use crate::attached::attachments;
 use crate::error::{FileError, FileErrorKind};
 use crate::note::{FileNote, Notes};
 use dhlrs_json::difference::Difference;
 
-/// The most former neighbours that are looked for, to give a removed branch its place.
+/// The maximum number of former siblings checked to find a removed branch's position.
 pub(super) const NEIGHBOURS_MAX: usize = 16;
 
 pub(super) struct Wanted {
@@ -22,72 +23,44 @@ pub(super) struct Wanted {
     top: Path<'static>,
     tree: Bag,
     present: Bag,
-    /// The times to live that the restore sets. `None`: it ends a deadline.
+    /// The TTLs that the restore sets. `None` clears a deadline.
     pub(super) deadlines: Vec<(Path<'static>, Option<Duration>)>,
 }
 
 impl Wanted {
-    /// Refuses a branch that cannot be restored.
-    pub(super) fn check(past: &PastStore, top: &Path<'_>) -> Result<(), FileError> {
-        let (kind, why) = if past.follows_others() {
-            (
-                FileErrorKind::FollowsOthers,
-                "this store follows others".to_owned(),
-            )
-        } else if !top.labels_only() {
-            (
-                FileErrorKind::PathByPosition,
-                format!("{top} may have named another bag node then"),
-            )
-        } else if past.tree().stored_node(top).is_none() {
-            (
-                FileErrorKind::MissingThen,
-                format!("{top} is missing at revision {}", past.revision().number),
-            )
-        } else {
-            return Ok(());
-        };
-        Err(FileError::new(kind, why))
-    }
-
-    pub(super) fn new(past: &PastStore, present: Bag, top: &Path<'static>) -> Self {
+    pub(super) fn new(past: &Earlier, present: Bag, top: &Path<'static>) -> Self {
         Self {
             top: top.clone(),
-            tree: past.tree().clone(),
+            tree: past.tree.clone(),
             present,
             deadlines: Vec::new(),
         }
     }
 
-    /// Takes the locks and kept entries of then and of now out of both trees.
+    /// Removes locks and keep-alive entries from both the earlier and the current tree, so that the restore does not
+    /// modify them.
     pub(super) fn leave_alone(
         &mut self,
-        past: &PastStore,
+        past: &Earlier,
         held: Vec<Path<'static>>,
-        is_strong: bool,
         notes: &mut Notes,
     ) -> Result<(), FileError> {
-        let around = self
-            .tree
-            .stored_node(&self.top)
-            .into_iter()
-            .flat_map(|top| top.ancestors());
-        let held_then = self.nodes().chain(around).filter(|node| {
-            past.deadline(node.id())
-                .is_some_and(|deadline| deadline.ttl.is_held)
-        });
+        let held_then = past
+            .deadlines
+            .iter()
+            .filter(|(_, deadline)| deadline.ttl.is_held);
         let of_members = BAGS_OF_MEMBERS
             .iter()
             .filter_map(|label| Path::ROOT.child(label).ok())
             .filter(|path| {
-                is_strong
+                past.is_strong
                     && path.starts_with(&self.top)
                     && [&self.tree, &self.present]
                         .iter()
                         .any(|tree| tree.node(path).is_some())
             });
         let paths: BTreeSet<_> = held_then
-            .map(|node| node.path())
+            .map(|(path, _)| path.clone())
             .chain(held)
             .chain(of_members)
             .collect();
@@ -99,7 +72,7 @@ impl Wanted {
                 ));
             }
             if self.present.node(path).is_some() && self.tree.node(path).is_none() {
-                // The bags around it must stay.
+                // Keep the ancestor bags of this bag node.
                 self.tree
                     .edit(Edit::Set {
                         path: path.clone(),
@@ -121,72 +94,79 @@ impl Wanted {
         Ok(())
     }
 
-    /// Keeps the deadlines that lie ahead. A past one would remove its bag node again at once. An unchanged bag node that is
-    /// `expiring` now too keeps its present time.
+    /// Keeps future deadlines, and restarts the TTL of expired bag nodes. An unchanged bag node
+    /// that is still `expiring` keeps its current deadline.
     pub(super) fn take_deadlines(
         &mut self,
-        past: &PastStore,
+        past: &Earlier,
         expiring: &BTreeSet<Path<'static>>,
-        is_strong: bool,
         notes: &mut Notes,
     ) -> Result<(), FileError> {
-        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
-        let now_ms = now.as_millis().try_into().unwrap_or(u64::MAX);
-        let is_written = |node: &BagNode<'_>| {
-            self.present
-                .node(&node.path())
-                .is_none_or(|present| present.value() != node.value())
+        let now_ms = now_ms();
+        let is_restored =
+            |path: &Path<'_>| path.starts_with(&self.top) && self.tree.node(path).is_some();
+        let is_unchanged = |path: &Path<'_>| {
+            let both = self.present.node(path).zip(self.tree.node(path));
+            both.is_some_and(|(present, wanted)| present.value() == wanted.value())
         };
-        let timed = self
-            .nodes()
-            .filter_map(|node| Some((node, past.deadline(node.id())?)))
-            .filter(|(node, _)| is_written(node) || !expiring.contains(&node.path()));
-        let (passed, ahead): (Vec<_>, Vec<_>) = timed
-            .map(|(node, deadline)| (node.path(), Duration::from_millis(deadline.left_ms(now_ms))))
-            .partition(|(_, left)| left.is_zero());
-        let had_none = |path: &&Path<'_>| {
-            path.starts_with(&self.top)
-                && self.tree.node(path).is_some()
-                && past
-                    .tree()
-                    .node(path)
-                    .is_some_and(|node| past.deadline(node.id()).is_none())
-        };
-        let ended = expiring
-            .iter()
-            .filter(had_none)
-            .map(|path| (path.clone(), None));
-        self.deadlines = ended
-            .chain(ahead.into_iter().map(|(path, left)| (path, Some(left))))
-            .collect();
+        let ended = expiring.iter().filter(|path| {
+            is_restored(path)
+                && past.tree.node(path).is_some()
+                && !past.deadlines.contains_key(path)
+        });
+        self.deadlines = ended.map(|path| (path.clone(), None)).collect();
+        let mut renewed = Vec::new();
+        for (path, deadline) in &past.deadlines {
+            if !is_restored(path) || is_unchanged(path) && expiring.contains(path) {
+                continue;
+            }
+            let mut left_ms = deadline.left_ms(now_ms);
+            if left_ms == 0 {
+                left_ms = deadline.ttl.ms;
+                renewed.push(path.clone());
+            }
+            self.deadlines
+                .push((path.clone(), Some(Duration::from_millis(left_ms))));
+        }
 
-        let now = Timestamp::from_ns(now.as_nanos().try_into().unwrap_or(i64::MAX));
-        let is_map_key = |path: &Path<'_>| {
-            is_strong && path.depth() == KEY_DEPTH && path.step_texts().next() == Some(MAPS)
-        };
-        let keys: Vec<_> = self
-            .nodes()
-            .filter(|node| has_expired(*node, now))
-            .map(|node| node.path())
-            .filter(is_map_key)
-            .collect();
-        for key in &keys {
+        let keys = past.expired_keys.iter().filter(|(key, _)| is_restored(key));
+        let keys = Vec::from_iter(keys.map(|(key, ttl_ms)| (key, ttl_ms, is_unchanged(key))));
+        let mut dropped = Vec::new();
+        for (key, ttl_ms, is_unchanged) in keys {
+            let present = self
+                .present
+                .node(key)
+                .and_then(|key| key.attribute(EXPIRES));
+            let expires = match (present, ttl_ms) {
+                (Some(present), _) if is_unchanged => present.clone(),
+                (_, Some(ttl_ms)) => {
+                    renewed.push(key.clone());
+                    Timestamp::from_ms(now_ms.saturating_add(*ttl_ms)).into()
+                }
+                (_, None) => {
+                    dropped.push(key.clone());
+                    Value::Null
+                }
+            };
+            let path = key.clone();
+            let attributes = [(Name::new(EXPIRES).map_err(unfit)?, expires)]
+                .into_iter()
+                .collect();
             self.tree
-                .remove(&format!("{key}?{EXPIRES}"))
+                .edit(Edit::SetAttributes { path, attributes })
                 .map_err(unfit)?;
         }
-        let dropped: Vec<_> = passed
-            .into_iter()
-            .map(|(path, _)| path)
-            .chain(keys)
-            .collect();
+        if !renewed.is_empty() {
+            notes.add(FileNote::DeadlinesRenewed(renewed));
+        }
         if !dropped.is_empty() {
             notes.add(FileNote::DeadlinesDropped(dropped));
         }
         Ok(())
     }
 
-    /// Renames each `label~ID` of a past conflict, because a replica refuses to write such a label.
+    /// Renames each `label~ID` that a conflict left in the earlier snapshot, because a replica refuses to write such a
+    /// label.
     pub(super) fn relabel_displaced(&mut self, notes: &mut Notes) -> Result<(), FileError> {
         let is_gone = |node: &BagNode<'_>| {
             looks_displaced(node.label()) && self.present.node(&node.path()).is_none()
@@ -222,7 +202,13 @@ impl Wanted {
         .map_err(unfit)
     }
 
-    /// The bag nodes before the branch in its bag, the nearest first. `None`: the branch exists, or its rank places it.
+    /// Whether the store has a bag node at the written path now.
+    pub(super) fn is_occupied(&self) -> bool {
+        self.present.node(&self.top).is_some()
+    }
+
+    /// Returns the siblings that preceded the branch in the earlier snapshot, nearest first. `None`: the branch still
+    /// exists, or is a list item whose rank determines its position.
     pub(super) fn former_neighbours(&self) -> Option<Vec<Path<'static>>> {
         let top = self
             .tree
@@ -239,37 +225,14 @@ impl Wanted {
     }
 
     pub(super) fn attachments(&self) -> Vec<(Path<'static>, BlobId)> {
-        let attachment = |node: BagNode<'_>| {
-            let hash = node.attribute("blob")?.as_text()?.parse().ok()?;
-            let Value::Int(size) = node.attribute("size")? else {
-                return None;
-            };
-            Some((
-                node.path(),
-                BlobId {
-                    hash,
-                    size_bytes: (*size).try_into().ok()?,
-                },
-            ))
-        };
-        self.nodes().filter_map(attachment).collect()
-    }
-
-    fn nodes(&self) -> impl Iterator<Item = BagNode<'_>> {
         self.tree
             .stored_node(&self.top)
             .into_iter()
-            .flat_map(|top| {
-                [top]
-                    .into_iter()
-                    .chain(top.stored_walk().map(|visited| visited.node))
-            })
+            .flat_map(attachments)
+            .collect()
     }
-}
 
-fn unfit(cause: impl std::error::Error) -> FileError {
-    FileError::new(
-        FileErrorKind::Unrestorable,
-        format!("the branch cannot be restored as a whole: {cause}"),
-    )
+    fn nodes(&self) -> impl Iterator<Item = BagNode<'_>> {
+        self.tree.stored_node(&self.top).into_iter().flat_map(whole)
+    }
 }

@@ -49,3 +49,18 @@ async fn a_restore_undoes_writes_from_the_directory_of_the_running_node() {
     assert_eq!((report.from, report.edits, report.removed), (good, 2, 1));
     assert_eq!(store.get_as("limits.low").await.unwrap(), Some(1_i64));
 }
+
+#[tokio::test]
+async fn old_copies_are_backed_up_and_verified() {
+    let (dir, _node, store) = start().await;
+    store.set("level", 1).await.unwrap();
+    let [data, first, second] = ["data", "first", "second"].map(|name| dir.path().join(name));
+    Backup::new(&data, &first).run().unwrap();
+    Backup::new(&data, first.join("old/1")).run().unwrap();
+    let marker = "old/1/stores/main/uncompared";
+    fs::write(first.join(marker), "").unwrap();
+    let copied = Backup::new(&first, &second).run().unwrap().stores;
+    assert!(copied.contains(&"old/1/main".to_owned()) && second.join(marker).exists());
+    let verified = Verify::new(&second).run().unwrap().stores;
+    assert!(verified.iter().map(|store| &store.name).eq(&copied));
+}

@@ -1,4 +1,4 @@
-//! Signed tokens of one issuer, and the users that they stand for.
+//! Signed tokens of one issuer, and the users that they identify.
 
 mod fetching;
 mod keys;
@@ -39,13 +39,13 @@ use crate::response::failure::Failure;
 /// # Ok::<(), dhlrs_http::TokensError>(())
 /// ```
 ///
-/// The crate `jsonwebtoken` has one `CryptoProvider` for the process. This crate uses the one that the program has chosen,
-/// by a feature of `jsonwebtoken` or by `install_default`. If there is none when the first token arrives, it installs one that
-/// only verifies. So call `install_default` before the router serves.
+/// The crate `jsonwebtoken` has one `CryptoProvider` for the process. This crate uses the provider that the program has
+/// chosen, by a feature of `jsonwebtoken` or by `install_default`. If no provider is set when the first token arrives,
+/// this crate installs a provider that can only verify. So call `install_default` before the router serves requests.
 #[derive(Clone)]
 pub struct Jwt {
     shared: Arc<AssertUnwindSafe<Shared>>,
-    /// In PEM. `None`: only those of the system are trusted.
+    /// Extra certificate authorities, in PEM. `None`: only the system's authorities are trusted.
     authorities: Option<Arc<[u8]>>,
 }
 
@@ -63,7 +63,7 @@ struct Trust {
 }
 
 impl Jwt {
-    /// Reads a file; see [`parse`](Self::parse). A relative path in it begins at its folder.
+    /// Reads a file; see [`parse`](Self::parse). Relative paths are resolved against the file's directory.
     ///
     /// # Errors
     ///
@@ -74,11 +74,12 @@ impl Jwt {
     }
 
     /// Parses the lines `issuer ISSUER`, `audience AUDIENCE`, `secret SECRET` or `jwks URL|FILE`, and lines of rights:
-    /// `read|write [nodes] [STORE[/PATH]]…`. A label of a path can be `{CLAIM}`. The router fetches a URL, and follows its changes.
+    /// `read|write [nodes] [STORE[/PATH]]…`. A label of a path can be `{CLAIM}`. If `jwks` is a URL, the router fetches
+    /// the keys and keeps them up to date.
     ///
     /// # Errors
     ///
-    /// A line is invalid or missing, or the file of `jwks` cannot be read. The message quotes no secret.
+    /// A line is invalid or missing, or the `jwks` file cannot be read. The message quotes no secret.
     pub fn parse(text: &str) -> Result<Self, TokensError> {
         Self::new(Settings::parse(text, None)?)
     }
@@ -95,18 +96,18 @@ impl Jwt {
         })
     }
 
-    /// Trusts the certificate authorities of a PEM text for the URL of `jwks`, beside those of the system.
+    /// Trusts these PEM certificate authorities for the `jwks` URL, in addition to the system's.
     #[must_use]
     pub fn also_trusting(mut self, pem: &[u8]) -> Self {
         self.authorities = Some(pem.into());
         self
     }
 
-    /// Replaces the lines of all clones by those of a file, which may be empty.
+    /// Reloads the settings of all clones from a file, which may be empty.
     ///
     /// # Errors
     ///
-    /// Those of [`read`](Self::read). The lines then stay as they are.
+    /// Fails like [`read`](Self::read). The previous settings then stay in effect.
     #[doc(hidden)]
     pub fn reload(&self, file: &Path, change: FileChange) -> Result<(), TokensError> {
         let text = text_of(file)?;
@@ -135,18 +136,18 @@ impl Jwt {
         Ok(())
     }
 
-    /// Logs each store that a line names, and that the node lacks.
+    /// Logs a warning for each store that the rights mention but the node does not have.
     #[doc(hidden)]
     pub fn warn_of_lacking_stores(&self, node: &NodeHandle) {
         let settings = self.trust().settings;
         for store in node.lacking_stores(settings.lines.iter().map(|line| &line.pattern)) {
             tracing::warn!(
-                "the rights of JWTs name the store {store}, which this node lacks: correct the name, or add the store"
+                "the rights of JWTs refer to the store {store}, which does not exist on this node: correct the name, or add the store"
             );
         }
     }
 
-    /// Verifies a token. If its key may be a new one, this waits for the next fetch of the JWKS.
+    /// Verifies a token. If the signing key may be new, waits for the next fetch of the JWKS.
     pub(crate) async fn user_of(&self, node: &NodeHandle, token: &[u8]) -> Result<User, Failure> {
         let header = jsonwebtoken::decode_header(token)
             .map_err(|_| invalid("is malformed, unsigned, or has an unknown algorithm"))?;
@@ -163,7 +164,7 @@ impl Jwt {
         user.ok_or_else(|| invalid("is not signed with a key and an algorithm of the issuer"))
     }
 
-    /// The principal that a valid token would be. The text is its subject, or its claims as a JSON object.
+    /// Returns the principal that a valid token would yield, given its subject or its claims as a JSON object.
     pub(crate) async fn supposed(
         &self,
         node: &NodeHandle,
@@ -183,7 +184,7 @@ impl Jwt {
         Ok(Principal::new(PrincipalKind::Jwt, subject, permits))
     }
 
-    /// Ends when the lines have changed, or the key of the user's token is gone.
+    /// Completes when the settings change, or the key that signed the user's token is removed.
     pub(crate) fn withdrawal(&self, user: Arc<User>) -> impl Future<Output = ()> + use<> {
         let shared = self.shared.clone();
         async move {

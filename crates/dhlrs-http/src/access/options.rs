@@ -1,4 +1,4 @@
-//! The callers that a router accepts.
+//! The options that determine which callers a router accepts.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -49,9 +49,9 @@ impl Options {
         }
     }
 
-    /// Lets every caller read and write all stores but rule stores, unless there are tokens. This is for a listener on
-    /// loopback, or behind the program's own login. It has no effect at a node that
-    /// [requires authentication](dhlrs_node::NodeBuilder::require_auth).
+    /// Lets every caller read and write all stores except rule stores, unless tokens are configured. Use this option
+    /// for a listener on loopback, or behind the program's own login. It has no effect at a node that [requires
+    /// authentication](dhlrs_node::NodeBuilder::require_auth).
     pub fn trust_all_callers(mut self) -> Self {
         if matches!(self.callers, Callers::None) {
             self.callers = Callers::All;
@@ -65,27 +65,29 @@ impl Options {
         self
     }
 
-    /// Accepts this name in the header `Host`, beside the names of loopback. With tokens, every name is accepted.
+    /// Accepts this name in the `Host` header, in addition to loopback names. If tokens are configured, every name is
+    /// accepted.
     pub fn host(mut self, name: &str) -> Self {
         self.hosts.push(name.to_owned());
         self
     }
 
-    /// Takes the links of copies in browsers at `/link`, from the keys of the node's access file. The server must allow upgrades.
+    /// Accepts links at `/link` from browser replicas whose keys are in the node's access file. The server must allow
+    /// WebSocket upgrades.
     pub const fn links(mut self) -> Self {
         self.has_links = true;
         self
     }
 
-    /// Serves the files of a folder under `/app/`, to callers without a token too. Names that begin with a dot are left out, and so
-    /// are symbolic links that lead out of the folder.
+    /// Serves a directory under `/app/`, without requiring a token. Dotfiles, and symbolic links that lead out of the
+    /// directory, are not served.
     pub fn files(mut self, folder: impl AsRef<Path>) -> Self {
         self.files = Some(folder.as_ref().into());
         self
     }
 
-    /// Sets the most event streams, of which one token gets nine tenths. Each takes one of the server's
-    /// [connections](crate::Listener::connections_max).
+    /// Sets the maximum number of event streams. A single token can use up to 90 % of the streams. Each stream uses one
+    /// of the server's [connections](crate::Listener::connections_max).
     pub const fn streams_max(mut self, streams: usize) -> Self {
         self.streams_max = Some(streams);
         self

@@ -1,4 +1,5 @@
-//! Which stores are rule stores. Their rules call programs, so a write there needs a token that names the store.
+//! Identifies rule stores. Their rules call programs, so a write to a rule store needs a token that lists the store
+//! explicitly.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,7 +11,8 @@ use tokio::time::Instant;
 
 use crate::response::failure::Failure;
 
-/// How long the status of a node is used. Another node may restart with other stores.
+/// How long the status of a node is cached. The cache must expire because a remote node may restart with different
+/// stores.
 const KNOWN_MS_MAX: u64 = 10_000;
 const NODES_MAX: usize = 1_024;
 
@@ -24,7 +26,7 @@ struct Known {
 }
 
 impl RuleStores {
-    /// Refuses a rule store, for a writer whose token does not name it.
+    /// Fails if the store is a rule store. Called for writers whose token does not list the store explicitly.
     pub(crate) async fn check(
         &self,
         node: &NodeHandle,
@@ -38,7 +40,7 @@ impl RuleStores {
         Err(
             Failure::denied(format!("{name} is a rule store, and rules call programs")).hint(
                 format!(
-                    "use a token that names it: a line `TOKEN write {name}` in --http-tokens FILE"
+                    "use a token that lists this store explicitly: a line `TOKEN write {name}` in --http-tokens FILE"
                 ),
             ),
         )

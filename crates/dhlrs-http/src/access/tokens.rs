@@ -9,6 +9,7 @@ use std::{fmt, fs};
 
 use dhlrs_node::{FileChange, NodeHandle};
 use dhlrs_path::StoreName;
+use dhlrs_storage::{OsVfs, Readers, Vfs};
 use dhlrs_wire::access::{Permit, Principal, PrincipalKind, words_of_lines};
 use tokio::sync::watch;
 
@@ -21,14 +22,14 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 #[derive(Clone)]
 pub struct Tokens(Arc<AssertUnwindSafe<watch::Sender<Entries>>>);
 
-/// By the hash of the token, which compares in constant time.
+/// Keyed by the hash of the token, which compares in constant time.
 type Entries = HashMap<blake3::Hash, Entry>;
 
 /// The lines of one token.
 #[derive(Debug)]
 struct Entry {
     principal: Arc<Principal>,
-    /// Each bare `read`, `write` or `admin` among its places, with the index of its line. It is a slip unless it is a store.
+    /// Each bare `read`, `write` or `admin` among its scopes, with its line index. It is a mistake unless a store has that name.
     bare_rights: Vec<(usize, StoreName)>,
 }
 
@@ -45,7 +46,7 @@ impl Tokens {
     /// Parses lines `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]…`. A token can have several. Lines that begin with `#`
     /// are comments.
     ///
-    /// A line has one right. If a second one stands among its places, and the node has no store of that name, the
+    /// A line has one right. If a second one appears among its scopes, and the node has no store of that name, the
     /// [`router`](crate::router) logs an error and refuses the token.
     ///
     /// # Errors
@@ -54,7 +55,7 @@ impl Tokens {
     pub fn parse(text: &str) -> Result<Self, TokensError> {
         let tokens = entries_of(text)?;
         match tokens.is_empty() {
-            true => Err(TokensError("it has no token".to_owned())),
+            true => Err(TokensError("it contains no token".to_owned())),
             false => Ok(Self(Arc::new(AssertUnwindSafe(watch::Sender::new(tokens))))),
         }
     }
@@ -67,7 +68,7 @@ impl Tokens {
     ///
     /// # Errors
     ///
-    /// Those of [`read`](Self::read). The tokens then stay as they are.
+    /// Fails like [`read`](Self::read), and then keeps the old tokens.
     #[doc(hidden)]
     pub fn reload(
         &self,
@@ -116,7 +117,7 @@ impl Tokens {
             let name = Some(store.as_str()).filter(|name| name.len() < TOKEN_BYTES_MIN);
             let name = name.map_or_else(|| format!("{:.4}…", store.as_str()), str::to_owned);
             tracing::warn!(
-                "an access token names the store {name}, which this node lacks: correct the name, or add the store"
+                "an access token refers to the store {name}, which does not exist on this node: correct the name, or add the store"
             );
         }
     }
@@ -162,20 +163,25 @@ impl fmt::Debug for Tokens {
 
 pub(super) fn text_of(file: &std::path::Path) -> Result<String, TokensError> {
     let unreadable = |error| TokensError(format!("cannot be read: {error}"));
-    let file = fs::File::open(file).map_err(unreadable)?;
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::PermissionsExt;
-        let mode = file.metadata().map_err(unreadable)?.permissions().mode() & 0o777;
-        if mode & 0o077 != 0 {
-            let why = format!("other users can access it: its mode is {mode:04o}, not 0600");
-            return Err(TokensError(why));
-        }
+    // Docker creates a directory if the source of a mount is missing.
+    if file.is_dir() {
+        return Err(TokensError("is a directory, not a file".to_owned()));
     }
+    // Read-only, because probing the mode would look like a change of the file, and trigger a reload.
+    if let Readers::Others { mode } = OsVfs::read_only().readers(file).map_err(unreadable)? {
+        let mut why = format!("other users can access it: its mode is {mode:04o}, not 0600");
+        if cfg!(target_os = "linux") && mode & 0o007 == 0 {
+            why.push_str(", and this process is not in the file's group");
+        }
+        return Err(TokensError(why));
+    }
+    let file = fs::File::open(file).map_err(unreadable)?;
     let mut text = String::new();
     let read = file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text);
     if read.map_err(unreadable)? as u64 > FILE_BYTES_MAX {
-        return Err(TokensError(format!("it has over {FILE_BYTES_MAX} bytes")));
+        return Err(TokensError(format!(
+            "it has more than the limit of {FILE_BYTES_MAX} bytes"
+        )));
     }
     Ok(text)
 }
@@ -188,7 +194,7 @@ fn entries_of(text: &str) -> Result<Entries, TokensError> {
         let token = words.next().unwrap_or_default();
         if token.len() < TOKEN_BYTES_MIN || !token.bytes().all(|b| b.is_ascii_graphic()) {
             return Err(wrong(&format!(
-                "a token has at least {TOKEN_BYTES_MIN} ASCII characters"
+                "a token must have at least {TOKEN_BYTES_MIN} ASCII characters"
             )));
         }
         let (name, permits, bare_rights) = lines.entry(blake3::hash(token.as_bytes())).or_default();
@@ -197,7 +203,7 @@ fn entries_of(text: &str) -> Result<Entries, TokensError> {
             words.next();
             if !(1..=NAME_BYTES_MAX).contains(&given.len()) || given.contains(token) {
                 return Err(wrong(&format!(
-                    "a name has 1 to {NAME_BYTES_MAX} bytes, and is no secret"
+                    "a name must have 1 to {NAME_BYTES_MAX} bytes, and must not be a secret"
                 )));
             }
             if *name.get_or_insert(given) != given {
@@ -206,7 +212,7 @@ fn entries_of(text: &str) -> Result<Entries, TokensError> {
         }
         if !matches!(words.peek(), Some(&("read" | "write"))) {
             return Err(wrong(
-                "`read` or `write` follows the token, or its `name=NAME`",
+                "`read` or `write` must follow the token, or its `name=NAME`",
             ));
         }
         let bare = words.clone().skip(1).filter(|word| Permit::is_right(word));
@@ -239,7 +245,7 @@ fn principals(entries: &Entries) -> HashMap<&blake3::Hash, &Principal> {
         .collect()
 }
 
-/// Names no place, because any word may be a token.
+/// The error quotes no scope, because any word may be a token.
 fn log_changes(old: &Entries, new: &Entries) {
     let log = |change: &str, entry: &Entry| {
         tracing::info!(target: "dhlrs::access", "an edit of the file of access tokens has {change}: {}", entry.principal);

@@ -39,7 +39,7 @@ pub(crate) async fn get(folder: Option<&Arc<Path>>, request: &Parts) -> Result<R
         ""
     };
     let name = format!("{}{index}", decoded(name)?);
-    // Such names are those of `.git` and `.env`.
+    // Hides dotfiles such as `.git` and `.env`.
     if name.split(['/', '\\']).any(|step| step.starts_with('.')) {
         return Err(missing());
     }
@@ -62,7 +62,8 @@ pub(crate) async fn get(folder: Option<&Arc<Path>>, request: &Parts) -> Result<R
     }
 }
 
-/// The folder is opened for each request, because a build replaces it. No link leads out of it.
+/// Returns the directory is reopened for each request, because a build may replace it. Symbolic links cannot escape the
+/// directory.
 fn open(folder: &Path, name: &str, takes_gzip: bool) -> io::Result<Entry> {
     let folder = Dir::open_ambient_dir(folder, cap_std::ambient_authority())?;
     let (plain, gzipped) = (folder.metadata(name)?, format!("{name}.gz"));
@@ -130,7 +131,7 @@ fn media_type(name: &str) -> String {
     }
 }
 
-/// Without the slash, the relative links of a folder's page would miss.
+/// Without the trailing slash, relative links in a directory's page would break.
 fn with_slash(request: &Parts) -> Response {
     let last = request.uri.path().rsplit('/').next().unwrap_or_default();
     let query = request

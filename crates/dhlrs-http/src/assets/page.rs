@@ -19,7 +19,9 @@ const FILES: &[(&str, &str)] = files![
     "index.html",
     "style.css",
     "icon.svg",
+    "attachment.js",
     "changes.js",
+    "conflicts.js",
     "details.js",
     "document.js",
     "dom.js",
@@ -27,6 +29,7 @@ const FILES: &[(&str, &str)] = files![
     "finder.js",
     "format.js",
     "graph.js",
+    "history.js",
     "input.js",
     "levels.js",
     "main.js",
@@ -74,7 +77,7 @@ const FILES: &[(&str, &str)] = files![
     "watch.js",
 ];
 
-/// The file at `/` or below `/page/`.
+/// Returns the file at `/` or below `/page/`.
 pub(crate) fn file(url_path: &str) -> Option<Response> {
     let name = url_path.strip_prefix("/page/").unwrap_or("index.html");
     let (_, text) = FILES.iter().find(|(own, _)| *own == name)?;

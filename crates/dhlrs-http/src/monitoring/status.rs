@@ -19,9 +19,9 @@ use tokio::time::timeout;
 use crate::response::failure::Failure;
 use crate::response::json_answer;
 
-/// The nodes that are asked at once.
+/// The maximum number of nodes queried concurrently.
 const ASKED_NODES_MAX: usize = 64;
-/// The wait for the answer of another node.
+/// The timeout for another node's status.
 const ANSWER_MS_MAX: u64 = 1_000;
 
 pub(crate) async fn stores(node: &NodeHandle, principal: &Principal) -> Result<Response, Failure> {
@@ -61,7 +61,7 @@ pub(crate) async fn stores(node: &NodeHandle, principal: &Principal) -> Result<R
         {
             let mut row = store_value(&name, store);
             if !scope.has_all_stores() {
-                // Forwards name other places.
+                // Forwards would reveal paths outside the token's scope.
                 row["forwards"] = json!([]);
                 row["places"] = json!(Vec::from_iter(
                     scope.places_in(&store.name).map(Path::as_str)
@@ -74,7 +74,7 @@ pub(crate) async fn stores(node: &NodeHandle, principal: &Principal) -> Result<R
     Ok(json_answer(StatusCode::OK, list.to_string()))
 }
 
-/// `shows_names`: the caller may see the whole status.
+/// Reports whether the node is ready. `shows_names` is true if the caller may see the whole status.
 pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Response, Failure> {
     let report = node.report_of(None, shows_names).await?;
     let mut waiting = Vec::new();
@@ -94,12 +94,13 @@ pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Re
     Ok(json_answer(status, body.to_string()))
 }
 
-/// The status of the node, with the details of each store.
+/// Returns the status of the node, with the details of each store.
 pub(crate) async fn document(node: &NodeHandle) -> Result<Json, Failure> {
     gather(node, true).await
 }
 
-/// The status without the feeds and state hashes of replicas, which are costly, and which no metric shows.
+/// Returns the status without the feeds and state hashes of replicas. These fields are costly to compute, and no metric
+/// uses them.
 pub(super) async fn numbers(node: &NodeHandle) -> Result<Json, Failure> {
     gather(node, false).await
 }
@@ -177,9 +178,13 @@ async fn feeds(node: &NodeHandle, status: &Status, store: &StoreHandle) -> Resul
     for peer in &feeds.peers {
         names.insert(peer.key, peer.node.clone());
     }
-    Ok(feeds_value(
-        &feeds,
-        &names,
-        &node.other_roots(store.address().store(), &feeds).await,
-    ))
+    let roster = store.roster().await?;
+    let keys = roster.iter().map(|row| row.key).collect();
+    for known in node.names_at(status.node.clone(), keys).await? {
+        names.insert(known.key, known.node);
+    }
+    let roots = node.other_roots(store.address().store(), &feeds).await;
+    let mut shown = feeds_value(&feeds, &names, &roots);
+    shown["copies"] = dhlrs_json::roster_value(&roster, &names);
+    Ok(shown)
 }

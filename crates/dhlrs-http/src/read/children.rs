@@ -75,7 +75,8 @@ pub(crate) async fn children(
     api.rereads.run(read).await
 }
 
-/// A search runs no resolver, a pattern has no displaced step, and a release has no searches.
+/// Returns whether a search can list the children. Searches do not run resolvers, cannot match displaced steps, and are
+/// not supported by older releases.
 async fn can_be_searched(store: &StoreHandle, path: &Path<'static>) -> Result<bool, Failure> {
     match store
         .is_resolved(path.clone(), Duration::from_millis(DEFAULT_TIMEOUT_MS))
@@ -140,5 +141,5 @@ async fn skip_past(rows: &mut RowStream, label: &str) -> Result<(), Failure> {
     }
     let message = format!("the bag has no child {}", text_to_json(label));
     Err(Failure::refused(RefusalKind::BadPosition, message)
-        .hint("it may have been removed: list the bag from its start"))
+        .hint("the child may have been removed: list the bag from its start"))
 }

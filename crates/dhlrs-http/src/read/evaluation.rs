@@ -1,4 +1,4 @@
-//! Questions to rules: the conclusions from given facts, and the reasons of a conclusion.
+//! Evaluates rules on given facts, and explains conclusions.
 
 use axum::body::Body;
 use axum::http::request::Parts;
@@ -59,7 +59,7 @@ pub(crate) async fn evaluate(
         ),
         _ => error.into(),
     })?;
-    // Line breaks in texts are escaped.
+    // Line breaks in strings are escaped.
     let json = conclusions
         .unwrap_or_default()
         .root()
@@ -82,7 +82,7 @@ pub(crate) async fn why(
         .has_all_stores()
     {
         return Err(Failure::denied(
-            "reasons show the facts of other stores, so they need a token without places",
+            "explanations reveal the facts of other stores, so they need a token without scopes",
         ));
     }
     let reasons = api
@@ -106,7 +106,7 @@ pub(crate) async fn why(
     ))
 }
 
-/// The trace id in the W3C header `traceparent`. `None`: there is no valid header.
+/// Returns the trace id in the W3C header `traceparent`. `None`: there is no valid header.
 fn trace_id(headers: &HeaderMap) -> Option<&str> {
     let mut parts = headers.get("traceparent")?.to_str().ok()?.split('-');
     let mut hex = |digits| {
@@ -119,7 +119,7 @@ fn trace_id(headers: &HeaderMap) -> Option<&str> {
     };
     let [version, trace, parent, _flags] = [hex(2)?, hex(32)?, hex(16)?, hex(2)?];
     let is_zero = |id: &str| id.bytes().all(|byte| byte == b'0');
-    // Later versions can add parts.
+    // Later versions of the `traceparent` format can add fields.
     let is_invalid = version == "ff"
         || version == "00" && parts.next().is_some()
         || is_zero(trace)

@@ -21,7 +21,7 @@ pub(crate) struct ItemWriter<'a> {
 }
 
 impl ItemWriter<'_> {
-    /// Writes the read of a list as an array of rows. A missing list has no items.
+    /// Writes the list being read as an array of rows. A missing list has no items.
     pub(crate) async fn list(mut self) -> Result<(), Failure> {
         self.out.write_all(b"[")?;
         if let Some(top) = self.rows.next().await? {
@@ -39,9 +39,9 @@ impl ItemWriter<'_> {
         Ok(self.out.write_all(b"]")?)
     }
 
-    /// Writes the read of the item at `path` as the members of its row.
+    /// Writes the item at `path` as the JSON members of its row.
     pub(crate) async fn item(mut self, path: &Path<'_>) -> Result<(), Failure> {
-        // In some lists, a read takes the number of a removed item for a place, and finds another item.
+        // In some lists, a read interprets the numeric label of a removed item as an index, and finds another item.
         match self
             .rows
             .next()
@@ -53,7 +53,7 @@ impl ItemWriter<'_> {
         }
     }
 
-    /// Returns the first row behind the item's content.
+    /// Returns the first row after the item's content.
     async fn members(
         &mut self,
         path: &Path<'_>,

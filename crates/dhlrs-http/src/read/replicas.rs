@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
-use axum::http::StatusCode;
+use axum::http::{HeaderName, StatusCode};
 use axum::response::Response;
 use dhlrs_json::{Names, attributed_event_json};
 use dhlrs_node::PublicKey;
@@ -17,8 +17,11 @@ use crate::request::parameters::Parameters;
 use crate::request::target::Target;
 use crate::response::failure::Failure;
 use crate::response::spool::Spool;
-use crate::response::{JSON, answer, json_answer};
+use crate::response::{JSON, answer, json_answer, with_header};
 use crate::state::Api;
+
+/// The header with the time up to which entries may be missing from the response.
+const INCOMPLETE_UNTIL: HeaderName = HeaderName::from_static("dhlrs-incomplete-until");
 
 pub(crate) async fn history(
     api: &Api,
@@ -32,7 +35,7 @@ pub(crate) async fn history(
     let whole_store = check_whole_store(
         principal,
         target,
-        "a bag node may have come from another place, so its history",
+        "a bag node may have been moved from another path, so its history",
     );
     let reads_whole_store = whole_store.is_ok();
     if parameters.flag("siblings")? {
@@ -44,7 +47,8 @@ pub(crate) async fn history(
     if let Some(stamp) = parameters.parsed("before")? {
         history = history.before(stamp);
     }
-    let rows = history.limit(limit(parameters)?).await?;
+    let listing = history.limit(limit(parameters)?).listing().await?;
+    let rows = &listing.rows;
     let names = names(
         api,
         target,
@@ -52,12 +56,13 @@ pub(crate) async fn history(
     )
     .await;
     let attributions = match reads_whole_store {
-        true => store.attributions(&rows).await?,
+        true => store.attributions(rows).await?,
         false => vec![Attribution::default(); rows.len()],
     };
     let events = rows.iter().zip(&attributions);
     list(
         api,
+        listing.cut_time(),
         events.map(|(row, attribution)| attributed_event_json(row, &names, attribution)),
     )
 }
@@ -68,11 +73,13 @@ pub(crate) async fn conflicts(
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
     parameters.only(&["conflicts"])?;
-    let conflicts = api
+    let listing = api
         .node
         .handle(&target.store)
         .conflicts(target.bag_node()?)
+        .listing()
         .await?;
+    let conflicts = &listing.rows;
     let authors = conflicts
         .iter()
         .flat_map(|conflict| &conflict.values)
@@ -81,6 +88,7 @@ pub(crate) async fn conflicts(
     let names = names(api, target, authors).await;
     list(
         api,
+        listing.cut_time(),
         conflicts.iter().map(|conflict| conflict.to_json(&names)),
     )
 }
@@ -98,7 +106,7 @@ pub(crate) async fn token(
     ))
 }
 
-/// Names are an addition: a node of an earlier release knows none.
+/// Looks up the node names of `keys`. This is best-effort: nodes of earlier releases report no names.
 async fn names(api: &Api, target: &Target, keys: BTreeSet<PublicKey>) -> Names {
     let mut names = Names::default();
     names.insert(api.node.key(), api.node.name().clone());
@@ -113,12 +121,20 @@ async fn names(api: &Api, target: &Target, keys: BTreeSet<PublicKey>) -> Names {
     names
 }
 
-fn list(api: &Api, items: impl Iterator<Item = String>) -> Result<Response, Failure> {
+fn list(
+    api: &Api,
+    cut_time: Option<String>,
+    items: impl Iterator<Item = String>,
+) -> Result<Response, Failure> {
     let mut out = Spool::new(&api.room);
     out.write_all(b"[")?;
     for (at, item) in items.enumerate() {
         write!(out, "{}{item}", if at == 0 { "" } else { "," })?;
     }
     out.write_all(b"]")?;
-    Ok(answer(StatusCode::OK, JSON, out.into_body()))
+    let list = answer(StatusCode::OK, JSON, out.into_body());
+    Ok(match cut_time {
+        Some(time) => with_header(list, INCOMPLETE_UNTIL, time),
+        None => list,
+    })
 }

@@ -18,10 +18,10 @@ use crate::response::spool::Spool;
 pub(crate) const OPTIONS: [&str; 8] = [
     "where", "args", "sort", "desc", "limit", "fields", "count", "after",
 ];
-/// The time for a query, with the wait for its turn.
+/// The timeout of a query, including the time that it is queued.
 const QUERY_MS_MAX: u64 = 30_000;
 
-/// The search of a request that has one of the [`OPTIONS`]. `others` are its further options.
+/// Parses the search, if the request contains one of the [`OPTIONS`]. `others` lists the other allowed options.
 pub(crate) fn of(
     store: &StoreHandle,
     target: &Target,
@@ -65,7 +65,7 @@ pub(crate) fn of(
     }
     let wrong = || {
         Failure::usage(
-            r#"the option `args` is a JSON object of scalars and flat lists, such as {"least":100}"#,
+            r#"the option `args` must be a JSON object of scalars and flat lists, such as {"least":100}"#,
         )
     };
     let Ok(Document::Object(arguments)) = Document::parse(parameters.text("args").unwrap_or("{}"))
@@ -78,7 +78,8 @@ pub(crate) fn of(
     Ok(Some(search))
 }
 
-/// Writes `{"rows","count","after","notes","more"}`. A stream leaves out the cursor, which changes with records outside of the result.
+/// Writes `{"rows","count","after","notes","more"}`. A stream omits the cursor, because the cursor also depends on
+/// records outside of the result.
 pub(crate) fn document(
     hits: Hits,
     reader: &Reader,
@@ -107,17 +108,16 @@ pub(crate) fn document(
     })
 }
 
-/// `DELETE` of a pattern. The answer is `{"removed","changed","notes"}`.
+/// Handles `DELETE` for a pattern. The response is `{"removed","changed","notes"}`.
 pub(crate) async fn remove(
     search: SearchBuilder,
     parameters: &Parameters,
 ) -> Result<String, Failure> {
-    // With a limit, a repetition would remove further records.
+    // `limit` is not allowed, because a retry would remove further records.
     parameters.only(&["where", "args", "reason"])?;
     if parameters.text("where").is_none() {
-        return Err(
-            Failure::usage("the removal of matches needs `where`").hint("`where=true` removes all")
-        );
+        return Err(Failure::usage("the removal of matches needs `where`")
+            .hint("`where=true` removes all matches"));
     }
     let removed = search.remove_with_reason(parameters.text("reason")).await?;
     Ok(

@@ -12,12 +12,12 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::response::failure::Failure;
 
-/// The most bytes of a JSON body.
+/// The maximum size of a JSON body.
 pub const BODY_BYTES_MAX: usize = 2 << 20;
-/// The time in which a JSON body, or the next piece of an attachment, must arrive.
+/// The time in which a JSON body, or the next chunk of an attachment, must arrive.
 pub const BODY_MS_MAX: u64 = 10_000;
 
-/// The whole body as text.
+/// Returns the whole body as text.
 pub(crate) async fn text(body: Body) -> Result<String, Failure> {
     check_size(body.size_hint().lower(), BODY_BYTES_MAX as u64)?;
     let (mut pieces, deadline) = (body.into_data_stream(), deadline());
@@ -26,7 +26,7 @@ pub(crate) async fn text(body: Body) -> Result<String, Failure> {
         check_size((bytes.len() + piece.len()) as u64, BODY_BYTES_MAX as u64)?;
         bytes.extend_from_slice(&piece);
     }
-    let text = String::from_utf8(bytes).map_err(|_| Failure::bad_input("the body is no UTF-8"))?;
+    let text = String::from_utf8(bytes).map_err(|_| Failure::bad_input("the body is not UTF-8"))?;
     Ok(text
         .strip_prefix('\u{feff}')
         .map(str::to_owned)
@@ -42,7 +42,7 @@ pub(crate) fn check_size(bytes: u64, bytes_max: u64) -> Result<(), Failure> {
         true => Ok(()),
         false => Err(Failure::refused(
             RefusalKind::TooLarge,
-            format!("the body has over {bytes_max} bytes"),
+            format!("the body has more than the limit of {bytes_max} bytes"),
         )),
     }
 }
@@ -64,7 +64,8 @@ pub(crate) async fn next_piece(
         .map_err(|error| Failure::bad_input(format!("the body is incomplete: {error}")))
 }
 
-/// The content of a body, and its attributes. `None`: the body names none, so the present ones stay.
+/// Returns the content of a body, and its attributes. `None`: the body has no attributes, so the stored attributes are
+/// kept.
 pub(crate) fn content(
     json: &str,
     is_typed: bool,
@@ -91,18 +92,22 @@ pub(crate) fn content(
     }
     let content = match value {
         Some(_) if !rows.is_empty() => {
-            return Err(Failure::bad_input("the body has both `$value` and `$bag`"));
+            return Err(Failure::bad_input(
+                "the body must not have both `$value` and `$bag`",
+            ));
         }
         Some(value) => Content::Value(value),
         None if !names_bag(json) => {
-            return Err(Failure::bad_input("a typed body has `$value` or `$bag`"));
+            return Err(Failure::bad_input(
+                "a typed body must have `$value` or `$bag`",
+            ));
         }
         None => Content::Branch(Branch::from_rows(rows).map_err(Failure::bad_input)?),
     };
     Ok((content, attributes))
 }
 
-/// The reader takes a document with `attrs` alone for an empty bag, which would replace the value.
+/// The parser treats a document with only `attrs` as an empty bag, which would replace the value.
 fn names_bag(json: &str) -> bool {
     #[derive(serde::Deserialize)]
     struct Document {

@@ -6,11 +6,11 @@ use std::str::FromStr;
 use crate::request::target::decoded;
 use crate::response::failure::Failure;
 
-/// Options by name. No name stands twice.
+/// Query parameters by name, without duplicates.
 #[derive(Clone, Debug)]
 pub(crate) struct Parameters(Vec<(String, String)>);
 
-/// More options than any request has.
+/// The maximum number of query parameters. No valid request needs this many.
 const PARAMETERS_MAX: usize = 16;
 
 impl Parameters {
@@ -22,14 +22,14 @@ impl Parameters {
             let (name, value) = pair.split_once('=').unwrap_or((&pair, ""));
             let name = decoded(name)?.into_owned();
             if all.iter().any(|(known, _)| *known == name) {
-                return Err(Failure::usage(format!("the option `{name}` stands twice")));
+                return Err(Failure::usage(format!("the option `{name}` appears twice")));
             }
             all.push((name, decoded(value)?.into_owned()));
         }
         Ok(Self(all))
     }
 
-    /// Removes an option that many requests have.
+    /// Removes and parses an option that is common to many requests.
     pub(crate) fn take<T: FromStr<Err: Display>>(
         &mut self,
         name: &str,
@@ -39,7 +39,7 @@ impl Parameters {
         parsed
     }
 
-    /// Refuses every other option.
+    /// Fails if the request contains an option that is not in `known`.
     pub(crate) fn only(&self, known: &[&str]) -> Result<(), Failure> {
         let Some((name, _)) = self
             .0
@@ -49,13 +49,13 @@ impl Parameters {
             return Ok(());
         };
         let hint = match known {
-            [] => "this request has no options".to_owned(),
+            [] => "this request accepts no options".to_owned(),
             _ => format!(
                 "known options: {}; an attribute is written PATH%3FNAME",
                 known.join(", ")
             ),
         };
-        Err(Failure::usage(format!("`{name}` is no option of this request")).hint(hint))
+        Err(Failure::usage(format!("`{name}` is not a query parameter of this request")).hint(hint))
     }
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
@@ -73,7 +73,7 @@ impl Parameters {
             Some("" | "true") => Ok(true),
             Some("false") => Ok(false),
             Some(_) => Err(Failure::usage(format!(
-                "the option `{name}` is `true` or `false`"
+                "the option `{name}` must be `true` or `false`"
             ))),
         }
     }

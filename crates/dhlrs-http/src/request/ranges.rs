@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-/// The one range that a header asks for. It is empty if the content has none of it. `None`: the header is to be ignored.
+/// Returns the single range that a header requests. An unsatisfiable range is returned as empty. `None`: the header
+/// must be ignored.
 pub(crate) fn range_of(header: &str, size_bytes: u64) -> Option<Range<u64>> {
     let (unit, range) = header.split_once('=')?;
     let number = |text: &str| {

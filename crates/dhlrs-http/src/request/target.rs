@@ -1,4 +1,4 @@
-//! The path of a URL as an address.
+//! Parses the path of a URL into an address.
 
 use std::borrow::Cow;
 
@@ -18,19 +18,19 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
 
 pub(crate) const V2: &str = "/v2";
 
-/// A store, and the bag nodes in it that a URL names.
+/// The store and the bag nodes that a URL refers to.
 #[derive(Clone, Debug)]
 pub(crate) struct Target {
     pub(crate) store: StoreAddress,
     /// Whether the store is at this node.
     pub(crate) is_here: bool,
     pub(crate) selection: Selection,
-    /// Whether the URL is below [`V2`], where JSON comes back as it was written.
+    /// Whether the URL is below [`V2`], where JSON round-trips unchanged.
     pub(crate) is_v2: bool,
 }
 
 impl Target {
-    /// Parses `[/v2][/nodes/MACHINE/PROCESS]/KIND/STORE[/PATH]`. The routes have checked the fixed words.
+    /// Parses `[/v2][/nodes/MACHINE/PROCESS]/KIND/STORE[/PATH]`. The router has already checked the literal segments.
     pub(crate) fn parse(url_path: &str, here: &NodeName) -> Result<Self, Failure> {
         let below_v2 = url_path.strip_prefix(V2);
         let url_path = below_v2.map_or(url_path.into(), with_encoded_slashes);
@@ -55,7 +55,7 @@ impl Target {
         })
     }
 
-    /// The path that all named bag nodes begin with.
+    /// Returns the common path prefix of all bag nodes that the URL refers to.
     pub(crate) fn prefix(&self) -> Path<'_> {
         match &self.selection {
             Selection::Path(path) => path.borrowed(),
@@ -63,30 +63,30 @@ impl Target {
         }
     }
 
-    /// The path, for a request that takes no pattern.
+    /// Returns the path, or an error if the URL contains a pattern.
     pub(crate) fn path(&self) -> Result<&Path<'static>, Failure> {
         match &self.selection {
             Selection::Path(path) => Ok(path),
             Selection::Pattern(pattern) => Err(Failure::usage(format!(
-                "{pattern} is a pattern, and this request needs a path"
+                "{pattern} is a pattern, but this request needs a path"
             ))
-            .hint("a star in a label is `%5C*`")),
+            .hint("write a star in a label as `%5C*`")),
         }
     }
 
-    /// The path, for a request that takes no pattern and no attribute.
+    /// Returns the path, or an error if the URL contains a pattern or selects an attribute.
     pub(crate) fn bag_node(&self) -> Result<&Path<'static>, Failure> {
         let path = self.path()?;
         match path.query() {
             None => Ok(path),
             Some(_) => Err(Failure::usage(format!(
-                "{path} names attributes, and this request needs a bag node"
+                "{path} selects attributes, but this request needs a bag node"
             ))),
         }
     }
 }
 
-/// Encodes each slash again that belongs to a label. nginx decodes them when it cuts off a sub-path.
+/// Re-encodes the slashes that belong to a label. nginx decodes them when it strips a path prefix.
 pub(crate) fn with_encoded_slashes(url_path: &str) -> Cow<'_, str> {
     if !url_path.contains(['%', '\\']) {
         return url_path.into();
@@ -110,17 +110,17 @@ fn joined<'a>(segments: impl Iterator<Item = &'a str>) -> Result<String, Failure
     for segment in segments {
         let segment = decoded(segment)?;
         if segment.is_empty() {
-            return Err(Failure::usage("the URL has two slashes in a row"));
+            return Err(Failure::usage("the URL must not have two slashes in a row"));
         }
         if let Some(before) = before {
-            // A backslash at its end, or an attribute, would take the dot that joins the segments.
+            // A trailing backslash or an attribute would swallow the dot that joins the segments.
             let has_query = match before.as_ref().into_selection()? {
                 Selection::Path(path) => path.query().is_some(),
                 Selection::Pattern(pattern) => pattern.query().is_some(),
             };
             if has_query {
                 return Err(Failure::usage(
-                    "only the last segment of the URL can name attributes",
+                    "only the last segment of the URL can select attributes",
                 ));
             }
             if !segment.starts_with('?') {
@@ -135,7 +135,7 @@ fn joined<'a>(segments: impl Iterator<Item = &'a str>) -> Result<String, Failure
 
 pub(crate) fn decoded(text: &str) -> Result<Cow<'_, str>, Failure> {
     let decoded = percent_decode_str(text).decode_utf8();
-    decoded.map_err(|_| Failure::usage("the URL has percent-encoded bytes that are no UTF-8"))
+    decoded.map_err(|_| Failure::usage("the URL has percent-encoded bytes that are not UTF-8"))
 }
 
 pub(crate) fn encoded(text: &str) -> String {

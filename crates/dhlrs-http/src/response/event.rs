@@ -15,13 +15,13 @@ const USUAL_EVENT_BYTES: usize = 192;
 #[derive(Clone, Debug)]
 pub(crate) struct Event {
     pub(crate) name: &'static str,
-    /// The place of its subscription in a bundle.
+    /// The index of the event's subscription in a shared stream.
     pub(crate) number: Option<usize>,
     pub(crate) id: Option<Revision>,
     pub(crate) data: Data,
-    /// Whether it tells only of resolved values, which have the revision of the change before them.
+    /// Whether the event reports only resolved values, which carry the revision of the preceding change.
     pub(crate) is_of_resolver: bool,
-    /// The hash of a whole state, which a reader does not get twice in a row. `None`: the stream is one of changes.
+    /// The hash of a whole state, used to skip consecutive duplicates. `None`: the stream sends changes.
     pub(crate) hash: Option<Arc<str>>,
 }
 
@@ -49,7 +49,7 @@ impl Event {
         let mut head = Vec::with_capacity(USUAL_EVENT_BYTES);
         match self.number {
             Some(number) => writeln!(head, "event: {} {number}", self.name)?,
-            // A simple reader may expect data behind each name.
+            // Omit the name of a heartbeat, because a simple client may expect data after every event name.
             None if self.is_heartbeat() => {}
             None => writeln!(head, "event: {}", self.name)?,
         }
@@ -70,7 +70,7 @@ impl Event {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Data {
-    /// An `EventSource` takes the id of such an event, and calls no listener.
+    /// The event has no data. An `EventSource` records the id of such an event, and calls no listener.
     Absent,
     Text(Arc<str>),
     Spooled(Line),

@@ -1,4 +1,4 @@
-//! Errors as answers.
+//! Error responses.
 
 use std::{fmt, io};
 
@@ -11,7 +11,7 @@ use dhlrs_wire::RefusalKind;
 
 use crate::response::json_answer;
 
-/// The answer to a request that has failed.
+/// The response to a failed request.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     status: StatusCode,
@@ -55,7 +55,7 @@ impl Failure {
         self.kind == kind.name()
     }
 
-    /// Whether the same request may succeed later.
+    /// Returns whether the same request may succeed later.
     pub(crate) fn may_pass(&self) -> bool {
         self.status == StatusCode::SERVICE_UNAVAILABLE
     }
@@ -91,10 +91,12 @@ const fn hint(kind: RefusalKind) -> Option<&'static str> {
         RefusalKind::NoStore | RefusalKind::NoRoute => {
             "`/stores` lists the stores that this node reaches"
         }
-        RefusalKind::PreconditionFailed => "read it again, then decide",
-        RefusalKind::ThroughScalar => "a value stands above this path: delete it first",
+        RefusalKind::PreconditionFailed => "read the current value, then decide whether to retry",
+        RefusalKind::ThroughScalar => {
+            "an ancestor of this path holds a value: delete that value first"
+        }
         RefusalKind::TooLarge => {
-            "send less at once; a value has at most 256 KiB, and larger ones are attachments"
+            "send less at once; a value is limited to 256 KiB, and larger ones are attachments"
         }
         RefusalKind::Timeout | RefusalKind::Unavailable | RefusalKind::Overloaded => {
             "try again in a moment"
@@ -150,19 +152,19 @@ impl From<FormatError> for Failure {
                 Self::refused(RefusalKind::TooLarge, error)
             }
             FormatErrorKind::Syntax => Self::bad_input(error)
-                .hint(r#"the body is JSON, so a text has quotes: curl -d '"paid"'"#),
+                .hint(r#"the body is JSON, so a string needs quotes: curl -d '"paid"'"#),
             _ => Self::bad_input(error),
         }
     }
 }
 
-/// The only files of this crate are temporary ones.
+/// Converts errors from temporary files, the only files that this crate writes.
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
-        tracing::warn!("an HTTP request has no room in a temporary file: {error}");
+        tracing::warn!("cannot buffer an HTTP request in a temporary file: {error}");
         Self::refused(
             RefusalKind::Overloaded,
-            format!("a temporary file: {error}"),
+            format!("cannot use a temporary file: {error}"),
         )
     }
 }
@@ -170,7 +172,7 @@ impl From<io::Error> for Failure {
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         let mut answer = json_answer(self.status, self.to_json());
-        // Refused clients must not fill the connections that health checks need.
+        // Refused clients must not use up the connections that health checks need.
         if self.is(RefusalKind::Overloaded) {
             answer
                 .headers_mut()

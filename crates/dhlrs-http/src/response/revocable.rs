@@ -1,4 +1,4 @@
-//! A body that ends with the rights of its token.
+//! A body that is aborted when its token loses its rights.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -9,7 +9,7 @@ use hyper::body::{Frame, SizeHint};
 
 pub(crate) struct Revocable {
     pub(crate) body: Body,
-    /// `None`: it has happened.
+    /// `None`: the rights have been revoked.
     pub(crate) withdrawal: Option<BoxFuture<'static, ()>>,
 }
 

@@ -1,7 +1,7 @@
-//! Answers that wait for their reader, in memory or in a temporary file.
+//! Buffers responses in memory or in a temporary file.
 //!
-//! An answer is complete before its first byte is sent. So a slow reader holds no snapshot of a store, and a read that fails
-//! has a status code.
+//! A response is complete before its first byte is sent. As a result, a slow reader holds no snapshot of a store, and a
+//! failed read can still return an error status.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -14,9 +14,9 @@ use futures_util::stream;
 
 use crate::mutex::lock;
 
-/// The bytes of one spool in memory, and of a piece that is sent.
+/// The maximum bytes that a spool keeps in memory, and the size of the chunks that it sends.
 const PIECE_BYTES_MAX: usize = 64 << 10;
-/// The bytes in all temporary files of a router.
+/// The maximum total size of a router's temporary files.
 const ROOM_BYTES_MAX: u64 = 8 << 30;
 
 const HASH_DIGITS: usize = 24;
@@ -28,7 +28,7 @@ pub(crate) struct Room {
     bytes_max: u64,
 }
 
-/// Bytes of a [`Room`] that are taken until this is dropped.
+/// A reservation of bytes in a [`Room`], released on drop.
 #[derive(Debug)]
 pub(crate) struct Taken {
     room: Room,
@@ -61,7 +61,7 @@ impl Taken {
         match self.room.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes <= bytes_max {
             true => Ok(()),
             false => Err(io::Error::other(format!(
-                "answers and uploads take {bytes_max} bytes already"
+                "buffered responses and uploads have reached the limit of {bytes_max} bytes"
             ))),
         }
     }
@@ -73,10 +73,10 @@ impl Drop for Taken {
     }
 }
 
-/// One line of JSON. Line breaks between tokens are dropped; JSON has no others.
+/// A buffer for one line of JSON. Line breaks between tokens are dropped; JSON allows no line breaks elsewhere.
 #[derive(Debug)]
 pub(crate) struct Spool {
-    /// The beginning, once the line has outgrown memory.
+    /// The temporary file with the start of the line. `None`: the line still fits in memory.
     file: Option<File>,
     end: Vec<u8>,
     taken: Taken,
@@ -101,7 +101,7 @@ impl Spool {
         }
     }
 
-    /// A hash of the line, in hex digits.
+    /// Returns a hash of the line, in hex digits.
     pub(crate) fn hash(&mut self) -> io::Result<String> {
         let mut hasher = blake3::Hasher::new();
         if let Some(file) = &mut self.file {
@@ -142,7 +142,7 @@ impl Write for Spool {
     }
 }
 
-/// A finished spool, piece by piece. Each clone reads it for itself.
+/// Iterates over the chunks of a finished spool. Clones read independently.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     file: Option<Arc<(Mutex<File>, Taken)>>,

@@ -1,7 +1,7 @@
 //! The `ETag` of a read below `/v2`: `"INCARNATION/REVISION;HASH"`.
 //!
-//! A write's `If-Match` needs the revision. A read's `If-None-Match` needs the hash of the content: revisions also pass with
-//! changes elsewhere, and a resolved value changes without one.
+//! A write's `If-Match` needs the revision. A read's `If-None-Match` needs the hash of the content: revisions also
+//! advance with changes elsewhere, and a resolved value changes without a new revision.
 
 use axum::http::request::Parts;
 use axum::http::{HeaderName, StatusCode, header};
@@ -24,7 +24,7 @@ impl Tag<'_> {
         )
     }
 
-    /// Whether the header has a tag of the same content.
+    /// Returns whether the header `name` contains an entity tag with this tag's content hash.
     pub(crate) fn is_named(&self, request: &Parts, name: HeaderName) -> bool {
         let values = request.headers.get_all(name).into_iter();
         let mut tags = values
@@ -39,7 +39,7 @@ impl Tag<'_> {
         })
     }
 
-    /// The answer for a caller that has the content.
+    /// Returns a 304 response if the caller already has the content.
     pub(crate) fn not_modified(&self, request: &Parts) -> Option<Response> {
         self.is_named(request, header::IF_NONE_MATCH)
             .then(|| self.put_on(StatusCode::NOT_MODIFIED.into_response()))

@@ -1,4 +1,4 @@
-//! `/link`: the WebSocket over which a copy in a browser links to the node.
+//! `/link`: the WebSocket over which a browser replica links to the node.
 
 use std::net::SocketAddr;
 
@@ -18,7 +18,7 @@ pub(crate) async fn open(api: &Api, request: &Parts) -> Result<Response, Failure
         upgraded::answer(request),
         request.extensions.get::<OnUpgrade>().cloned(),
     ) else {
-        return Err(Failure::usage("this URL takes a WebSocket").hint(
+        return Err(Failure::usage("this URL accepts only WebSocket connections").hint(
             "a proxy has to pass on the headers `Upgrade`, `Connection` and `Host`, with HTTP/1.1",
         ));
     };
@@ -27,7 +27,7 @@ pub(crate) async fn open(api: &Api, request: &Parts) -> Result<Response, Failure
         .get::<ConnectInfo<SocketAddr>>()
         .map_or_else(|| "the HTTP port".to_owned(), |peer| peer.to_string());
     let node = api.node.clone();
-    // The task ends as soon as the answer is written, or the connection is gone.
+    // The task ends as soon as the response is written, or the connection closes.
     tokio::spawn(async move {
         if let Ok(stream) = upgrade.await {
             node.accept_listed(upgraded::channel(TokioIo::new(stream), peer).await)

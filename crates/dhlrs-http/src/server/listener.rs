@@ -1,4 +1,4 @@
-//! A server for a router, with limits on connections and on the heads of requests.
+//! A server for a router, with limits on connections and request headers.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -23,17 +23,17 @@ use crate::server::routes::fallback;
 
 /// The default of [`Listener::connections_max`].
 pub const CONNECTIONS_MAX: usize = 512;
-/// The most bytes of a request line with its headers.
+/// The maximum size of a request line with its headers.
 pub const HEAD_BYTES_MAX: usize = 64 << 10;
-/// The time for a TLS handshake, and for the head of the next request.
+/// The timeout for a TLS handshake, and for the headers of the next request.
 pub const HEAD_MS_MAX: u64 = 10_000;
-/// The time after which a connection ends whose other side takes no bytes, or is gone.
+/// The time after which a connection is closed if its peer has stopped reading or is unreachable.
 const STALL_MS_MAX: u64 = 60_000;
 const ACCEPT_RETRY_MS: u64 = 100;
-/// The least time between two warnings.
+/// The minimum interval between two warnings.
 const WARNING_MS_MIN: u64 = 10_000;
 
-/// A port that speaks HTTP/1.1.
+/// An HTTP/1.1 listener.
 pub struct Listener {
     socket: TcpListener,
     address: SocketAddr,
@@ -43,11 +43,11 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Opens the port. Port 0 takes a free one.
+    /// Binds the address. Port 0 selects a free port.
     ///
     /// # Errors
     ///
-    /// The port is taken, or the address is not one of this machine.
+    /// The port is in use, or the address does not belong to this machine.
     pub async fn bind(address: SocketAddr) -> io::Result<Self> {
         let socket = TcpListener::bind(address).await?;
         Ok(Self {
@@ -59,41 +59,41 @@ impl Listener {
         })
     }
 
-    /// Speaks HTTPS.
+    /// Serves HTTPS.
     #[must_use]
     pub fn tls(mut self, acceptor: TlsAcceptor) -> Self {
         self.tls = Some(acceptor);
         self
     }
 
-    /// Sets the most open connections, those of event streams included. Further ones wait until one ends.
+    /// Sets the maximum number of open connections, including event streams. Further connections wait until one closes.
     #[must_use]
     pub const fn connections_max(mut self, connections: usize) -> Self {
         self.connections_max = connections;
         self
     }
 
-    /// The address, with the port that was taken.
+    /// Returns the bound address, with the actual port.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// The URL of the server, without a slash at its end.
+    /// Returns the URL of the server, without a trailing slash.
     #[must_use]
     pub fn url(&self) -> String {
         let scheme = if self.tls.is_some() { "https" } else { "http" };
         format!("{scheme}://{}", self.address)
     }
 
-    /// Serves until the future is dropped, which ends all connections. This replaces the router's fallback.
+    /// Serves until the future is dropped, which closes all connections. This replaces the router's fallback.
     pub async fn serve(mut self, router: Router) -> Infallible {
         let router = router.fallback(fallback);
         let mut connections = JoinSet::new();
         loop {
             if connections.len() >= self.connections_max {
                 self.warn(format_args!(
-                    "{} connections are open, and further ones wait",
+                    "{} connections are open, and new connections must wait",
                     connections.len()
                 ));
                 connections.join_next().await;

@@ -1,4 +1,4 @@
-//! The routes, and the steps that every request takes.
+//! The routes, and the processing common to all requests.
 
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use axum::routing::any;
 use dhlrs_json::document::by_places;
 use dhlrs_node::NodeHandle;
 use dhlrs_path::Path;
+use dhlrs_store::RESTORED_WITHOUT_REACTIONS;
 use dhlrs_wire::Selection;
 use dhlrs_wire::access::{Principal, Right};
 use tokio::time::Instant;
@@ -32,14 +33,14 @@ use crate::state::Api;
 use crate::stream;
 use crate::stream::bundle;
 use crate::write::documents::{DocumentWriter, documents_of};
-use crate::write::{Writer, attachments, expiry};
+use crate::write::{Writer, attachments, expiry, lock};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-/// Other answers can be text of users, such as an attached page.
+/// Other responses can contain user content, such as an attached HTML page.
 const DATA_POLICY: &str = "default-src 'none'; sandbox; frame-ancestors 'none'";
 
-/// An application sets its own policy, in its pages.
+/// An application sets its own Content Security Policy in its pages.
 const APP_POLICY: &str = "frame-ancestors 'self'";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,14 +89,16 @@ const ROUTES: &[(&str, Route)] = &[
     ),
 ];
 
-/// The routes of the API and of the inspector, for a [`Listener`](crate::Listener) or for a program's own server.
+/// Returns the routes of the API and of the inspector, for a [`Listener`](crate::Listener) or for a program's own
+/// server.
 ///
-/// A router does not know its listener. It refuses every request unless the options have tokens or trust all callers.
+/// A router does not know which address it is served on. It therefore refuses every request unless the options specify
+/// tokens or trust all callers.
 pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
     let mut router = Router::new();
     for &(path, route) in ROUTES {
         let prefixes: &[&str] = match route {
-            // A program may have routes of its own there.
+            // Leave `/app/` free for the embedding program's own routes.
             Route::Files if options.files.is_none() => &[],
             Route::Link if !options.has_links => &[],
             Route::Page | Route::Files | Route::Link => &[""],
@@ -152,7 +155,8 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     ) {
         set(&mut answer, header::ALLOW, route.methods());
     }
-    // hyper hangs up if an unread body is still on its way. A retry with a new token must not use that connection.
+    // hyper closes the connection if an unread body is still arriving. A retry with a new token must not use that
+    // connection.
     if has_body && [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&answer.status()) {
         set(&mut answer, header::CONNECTION, "close");
     }
@@ -165,7 +169,7 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     }
     api.durations
         .observe(&request.method, answer.status(), began.elapsed());
-    // The answer to a write must arrive, and is whole in memory.
+    // The response to a write must be delivered, and is already complete in memory.
     match answer.body().size_hint().exact() {
         Some(_) => answer,
         None => answer.map(revocable),
@@ -187,7 +191,7 @@ async fn dispatch(
         .split(", ")
         .any(|name| name == request.method.as_str())
     {
-        let message = format!("this URL takes {}", route.methods());
+        let message = format!("this URL accepts only {}", route.methods());
         return Err(Failure::new(
             StatusCode::METHOD_NOT_ALLOWED,
             "usage",
@@ -201,7 +205,7 @@ async fn dispatch(
     let principal = || principal.map_err(Failure::clone);
     let parameters = || Parameters::parse(request.uri.query());
     let sees_all = || match principal()?.scope(Right::Read, true).has_all_stores() {
-        false => Err(Failure::denied("this URL needs a token without places")),
+        false => Err(Failure::denied("this URL needs a token without scopes")),
         true => parameters()?.only(&[]),
     };
     match route {
@@ -258,7 +262,7 @@ async fn at_store(
 ) -> Result<Response, Failure> {
     let mut target = access::target(principal, request.uri.path(), api.node.name())?;
     if route == Route::Evaluation {
-        // The conclusions show what the text of the rules says.
+        // Conclusions reveal the content of the rules.
         access::check_place(principal, Right::Read, &target, &Path::ROOT)?;
         return Box::pin(evaluate(api, &target.store, request, body)).await;
     }
@@ -266,7 +270,7 @@ async fn at_store(
         && let Err(unreadable) =
             access::check_place(principal, Right::Read, &target, &target.prefix())
     {
-        // The refusal of a write names the right that the write needs.
+        // If the request is a write, report the missing write right instead of the missing read right.
         if !request.method.is_safe() {
             access::check_place(principal, Right::Write, &target, &target.prefix())?;
         }
@@ -289,7 +293,7 @@ async fn at_store(
     }
     match request.method {
         Method::GET | Method::HEAD => read(api, principal, target, request, &parameters).await,
-        // Its future is large, and reads would pay for moving it.
+        // Box the large future of a write, so that reads do not pay for moving it.
         _ => {
             let answer = Box::pin(write(
                 api,
@@ -342,7 +346,12 @@ async fn write(
     if principal.scope(Right::Write, true).is_empty() {
         return Err(Failure::denied("the token is for reading only"));
     }
-    // An empty variable, or a `#` that the client took for a fragment, would hit the whole bag above.
+    if parameters.text("reason") == Some(RESTORED_WITHOUT_REACTIONS) {
+        let why = "this reason keeps rules from reacting, and is reserved for `dhlrs restore`";
+        return Err(Failure::denied(why).hint("give another reason"));
+    }
+    // A trailing slash can come from an empty variable, or from a `#` that the client treated as a fragment. The write
+    // would then affect the whole parent bag.
     if request.method != Method::POST && with_encoded_slashes(request.uri.path()).ends_with('/') {
         return Err(
             Failure::usage("the URL ends with a slash, so its last step is missing")
@@ -374,6 +383,7 @@ async fn write(
     }
     match request.method {
         _ if route == Route::Transaction => writer.transaction().await,
+        Method::PUT if parameters.flag("acquire")? => lock::acquire(api, &writer).await,
         Method::PUT => writer.put().await,
         Method::PATCH => writer.patch().await,
         Method::DELETE
@@ -403,7 +413,7 @@ impl Route {
     }
 }
 
-/// The answer to a URL without a route.
+/// Returns the response for a URL that matches no route.
 pub(crate) async fn fallback() -> Response {
     let mut answer = unknown().into_response();
     protect(&mut answer, DATA_POLICY);
@@ -421,7 +431,7 @@ fn protect(answer: &mut Response, policy: &'static str) {
     set(answer, header::CACHE_CONTROL, "no-store");
 }
 
-/// Lets a page of a listed origin send the request and read the answer.
+/// Adds the CORS headers that let a page from an allowed origin send the request and read the response.
 fn share_with(answer: &mut Response, origin: HeaderValue, route: Route) {
     answer
         .headers_mut()
@@ -435,7 +445,7 @@ fn share_with(answer: &mut Response, origin: HeaderValue, route: Route) {
     set(answer, header::ACCESS_CONTROL_MAX_AGE, "600");
     let sent = "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Range, Last-Event-ID, Range, Traceparent, Tracestate";
     set(answer, header::ACCESS_CONTROL_ALLOW_HEADERS, sent);
-    let read = "Accept-Ranges, Content-Disposition, Content-Range, Dhlrs-Leader, ETag, Location, Retry-After";
+    let read = "Accept-Ranges, Content-Disposition, Content-Range, Dhlrs-Incomplete-Until, Dhlrs-Leader, Dhlrs-Note, ETag, Location, Retry-After";
     set(answer, header::ACCESS_CONTROL_EXPOSE_HEADERS, read);
 }
 
@@ -443,4 +453,28 @@ fn set(answer: &mut Response, name: HeaderName, text: &'static str) {
     answer
         .headers_mut()
         .insert(name, HeaderValue::from_static(text));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_description_has_each_route_with_its_methods() {
+        let description = openapi::document();
+        let aliases = ["/app", "/stores/"];
+        for (path, route) in ROUTES.iter().filter(|(path, _)| !aliases.contains(path)) {
+            let prefix = if *route == Route::Streams { V2 } else { "" };
+            let path = path.replace("{*rest}", "{store}/{path}").replace('*', "");
+            let operations = &description["paths"][format!("{prefix}{path}")];
+            let methods = route.methods().to_lowercase();
+            for method in methods.split(", ") {
+                let is_implied = ["head", "options"].contains(&method);
+                assert!(
+                    is_implied || operations[method].is_object(),
+                    "{method} {path}"
+                );
+            }
+        }
+    }
 }

@@ -1,4 +1,5 @@
-//! The events of one subscription, for many receivers. It needs no task: the receiver that is ahead polls the subscription.
+//! Broadcasts the events of one subscription to many receivers. No task is needed: the receiver that is furthest ahead
+//! polls the subscription.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,11 +14,11 @@ use crate::mutex::lock;
 use crate::response::event::{Event, Events};
 use crate::response::failure::Failure;
 
-/// The most events, and bytes of them, that wait for slow receivers.
+/// The maximum number and size of the events that are buffered for slow receivers.
 const WAITING_EVENTS_MAX: usize = 4_096;
 const WAITING_BYTES_MAX: u64 = 4 << 20;
 
-/// The broadcasts of a router, by their URLs.
+/// The broadcasts of a router, keyed by URL.
 #[derive(Debug, Default)]
 pub(crate) struct Broadcasts(Mutex<HashMap<String, Weak<Broadcast>>>);
 
@@ -28,19 +29,19 @@ struct Broadcast {
 
 struct Queue {
     subscription: Events,
-    /// How the subscription has ended. `None`: it runs.
+    /// How the subscription has ended. `None`: it is still running.
     end: Option<Result<(), Failure>>,
-    /// Each event with the number of receivers that have not taken it.
+    /// The buffered events, each with the number of receivers that have not read it yet.
     waiting: VecDeque<(Event, usize)>,
     waiting_bytes: u64,
-    /// The number of events that have left `waiting`.
+    /// The number of events that have been removed from `waiting`.
     dropped: u64,
-    /// A stream with this revision needs none of the dropped events.
+    /// A stream that has reached this revision needs none of the dropped events.
     complete_from: Revision,
     receivers: usize,
 }
 
-/// Wakes all receivers when the subscription may have more.
+/// Wakes all receivers when the subscription may have more events.
 struct Bell {
     has_rung: AtomicBool,
     receivers: Notify,
@@ -48,21 +49,22 @@ struct Bell {
 
 pub(crate) struct Receiver {
     broadcast: Arc<Broadcast>,
-    /// The number of the next event.
+    /// The sequence number of the next event to read.
     position: u64,
-    /// The revision that the stream had when it joined. `None`: it has taken a later event.
+    /// The revision that the stream had when it joined. `None`: the stream has since read a later event.
     joined_at: Option<u64>,
     last: Revision,
 }
 
 pub(crate) enum Next {
     Event(Option<Result<Event, Failure>>),
-    /// Events behind this revision were dropped.
+    /// Events after this revision were dropped.
     Behind(Revision),
 }
 
 impl Broadcasts {
-    /// Takes a stream whose subscription has come as far as `last`. If the broadcast is elsewhere, it gets the subscription back.
+    /// Adds a stream whose subscription has reached `last`. If the broadcast cannot continue from that revision, the
+    /// subscription is returned.
     pub(crate) fn join(
         &self,
         url: String,
@@ -73,7 +75,7 @@ impl Broadcasts {
         if let Some(broadcast) = all.get(&url).and_then(Weak::upgrade) {
             let mut queue = lock(&broadcast.queue);
             if queue.end.is_none() && queue.complete_from.incarnation == last.incarnation {
-                // If all receivers stand still, the subscription has a backlog, which is none of this stream's.
+                // If all receivers are stalled, the subscription has a backlog that this stream does not need.
                 let newest = queue
                     .waiting
                     .back()
@@ -124,7 +126,7 @@ impl Receiver {
         }
     }
 
-    /// `None`: there is no event yet.
+    /// Returns `None` if there is no event yet.
     fn take(&mut self, Broadcast { queue, bell }: &Broadcast) -> Option<Next> {
         let mut queue = lock(queue);
         loop {
@@ -143,12 +145,12 @@ impl Receiver {
                 continue;
             };
             (*untaken, self.position) = (*untaken - 1, self.position + 1);
-            // Two states of one revision can differ in resolved values, which their hashes tell.
+            // Two states of one revision can differ in resolved values, which their hashes reveal.
             let is_known = self.joined_at.is_some_and(|at| match &event.hash {
                 Some(_) => event.id.is_some_and(|id| at > id.number),
                 None => at >= first_containing(event),
             });
-            // The id of a heartbeat would claim a state that was left out.
+            // Skip outdated heartbeats too: their id would imply that the client has received a skipped state.
             let is_replaced = (event.hash.is_some() || event.is_heartbeat()) && !is_newest;
             let event = (!is_known && !is_replaced).then(|| event.clone());
             queue.trim();
@@ -188,7 +190,8 @@ impl Queue {
         }
     }
 
-    /// Adds the next event or the end. Receivers wait only while the bell is silent, so all are awake then.
+    /// Queues the subscription's next event or its end. Receivers sleep only until the bell rings, so none needs waking
+    /// afterwards.
     fn poll(&mut self, bell: &Arc<Bell>) -> Poll<()> {
         if !bell.has_rung.swap(false, Ordering::SeqCst) {
             return Poll::Pending;
@@ -224,7 +227,8 @@ impl Queue {
     }
 }
 
-/// The first revision whose state surely has an event. A resolved value makes no revision of its own.
+/// Returns the first revision whose state is certain to include the event. A resolved value creates no revision of its
+/// own.
 fn first_containing(event: &Event) -> u64 {
     event.id.map_or(0, |id| id.number) + u64::from(event.is_of_resolver)
 }

@@ -1,4 +1,4 @@
-//! The number of conflicts in each replica. A count walks the whole tree, so that of a large tree is used for a while.
+//! Caches the number of conflicts in each replica, because counting walks the whole tree.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,15 +9,15 @@ use dhlrs_wire::views::CONFLICT_COUNT;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// A count is used for a second for each so many bag nodes.
+/// A count is cached for one second per this many bag nodes.
 const NODES_PER_SECOND: u64 = 5_000;
 
-/// The last count of each store of this node, with its time.
+/// The latest conflict count and the time of counting, keyed by store name.
 #[derive(Debug, Default)]
 pub(crate) struct ConflictCounts(Mutex<BTreeMap<String, (i64, Instant)>>);
 
 impl ConflictCounts {
-    /// `None`: the store does not answer.
+    /// Returns the number of conflicts in a store, or `None` if the store does not respond.
     pub(crate) async fn of(&self, node: &NodeHandle, store: &str, nodes: u64) -> Option<i64> {
         let mut known = self.0.lock().await;
         if let Some((count, at)) = known.get(store)

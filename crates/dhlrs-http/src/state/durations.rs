@@ -8,7 +8,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 
 type RequestLabels = [(&'static str, &'static str); 2];
 
-/// The times until the heads of answers, by method and class of status.
+/// The time to the response headers, by method and status class.
 #[derive(Debug)]
 pub(crate) struct Durations(pub(crate) Family<RequestLabels, Histogram, fn() -> Histogram>);
 

@@ -1,4 +1,4 @@
-//! The leaders of this node's strong stores. A client saves a hop if it writes there.
+//! The leaders of this node's strong stores. A client saves a hop if it writes directly to the leader.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -15,7 +15,7 @@ use crate::request::target::encoded;
 use crate::response::with_header;
 
 const LEADER: HeaderName = HeaderName::from_static("dhlrs-leader");
-/// How long a report of a member is used.
+/// How long a report of a member is cached.
 const KNOWN_TIME_MAX: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Default)]
@@ -25,14 +25,14 @@ pub(crate) struct Leaders(Mutex<Known>);
 struct Known {
     /// When the node was last asked. `None`: never.
     asked: Option<Instant>,
-    /// Whether the node is known to have no strong store. It cannot get one while it runs.
+    /// Whether the node is known to have no strong store. A running node cannot gain a strong store.
     is_no_member: bool,
     /// The percent-encoded name of the leader, for each store that another member leads.
     by_store: BTreeMap<String, String>,
 }
 
 impl Leaders {
-    /// Names the leader in the answer to a write that this node has passed on.
+    /// Adds the leader's name to the response to a write that this node has forwarded.
     pub(crate) async fn name_in(
         &self,
         answer: Response,

@@ -1,4 +1,4 @@
-//! The places for event streams.
+//! Slots that limit the number of event streams.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -14,9 +14,11 @@ use crate::access::options::{Callers, Options};
 use crate::mutex::lock;
 use crate::response::failure::Failure;
 
-/// The default of [`Options::streams_max`]. One token may take all of these.
+/// The default of [`Options::streams_max`]. If the limit is not set explicitly, a single access token may use all
+/// streams.
 pub const STREAMS_MAX: usize = 256;
-/// The most streams of a user who has signed in. A small server gives each user a tenth of its streams.
+/// The maximum number of streams for a signed-in user. If a tenth of the server's stream limit is lower, that limit
+/// applies.
 const USER_STREAMS_MAX: usize = 64;
 const WARNING_PAUSE: Duration = Duration::from_secs(10);
 
@@ -27,7 +29,7 @@ pub(crate) struct Places {
     warned_at: Option<Instant>,
 }
 
-/// A place that is taken until this is dropped.
+/// A stream slot, which is released on drop.
 #[derive(Debug)]
 pub(crate) struct Place {
     places: Arc<Mutex<Places>>,
@@ -51,9 +53,11 @@ pub(crate) fn reserve(
     let message = if places.taken >= all_max {
         format!("{all_max} event streams are open, the limit of --streams-max")
     } else if user.is_some() && places.by_token.get(&token) >= Some(&user_max) {
-        format!("{user_max} event streams of one user are open")
+        format!("limit reached: {user_max} event streams of one user are open")
     } else if is_divided && places.by_token.get(&token) >= Some(&token_max) {
-        format!("{token_max} event streams of one token are open, nine tenths of --streams-max")
+        format!(
+            "limit reached: {token_max} event streams of one token are open, nine tenths of --streams-max"
+        )
     } else {
         places.taken += 1;
         *places.by_token.entry(token).or_default() += 1;

@@ -1,4 +1,4 @@
-//! Shows the callers of a router to its node, for the status and for `access check`.
+//! Reports the callers of a router to its node, for the status and for `access check`.
 
 use dhlrs_node::PrincipalSource;
 use dhlrs_wire::access::Principal;

@@ -1,4 +1,4 @@
-//! Repeats the reads whose snapshot has expired.
+//! Retries the reads whose snapshot has expired.
 
 use std::time::Duration;
 
@@ -8,11 +8,11 @@ use tokio::time::Instant;
 
 use crate::response::failure::Failure;
 
-/// Reads that are repeated at once; see [`Rereads`].
+/// The maximum number of concurrent retries; see [`Rereads`].
 const REREADS_MAX: usize = 4;
 const REREAD_MS_MAX: u64 = 30_000;
 
-/// A store keeps few reads of several pages for one node, and ends the oldest. Those queue here to be repeated.
+/// A store keeps only a few multi-page reads open for each node, and expires the oldest. Expired reads queue here for a retry.
 #[derive(Debug)]
 pub(crate) struct Rereads(Semaphore);
 

@@ -1,4 +1,4 @@
-//! The users who sign in, and the share of the server that each one gets. A new token brings no new share.
+//! Signed-in users and their quotas. A new token does not reset a quota.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -19,9 +19,9 @@ use crate::mutex::lock;
 use crate::response::failure::Failure;
 use crate::response::spool::Room;
 
-/// The most requests of one user that wait for their answers.
+/// The maximum number of in-flight requests for one user.
 const USER_REQUESTS_MAX: usize = 128;
-/// The most idempotency keys of one user in a [`PERIOD`].
+/// The maximum number of idempotency keys of one user in a [`PERIOD`].
 const USER_KEYS_MAX: usize = 16_384;
 const USER_UPLOAD_BYTES_MAX: u64 = dhlrs_blob::BLOB_BYTES_MAX;
 const PERIOD: Duration = Duration::from_secs(60);
@@ -41,7 +41,7 @@ struct Shares {
     period_began: Instant,
 }
 
-/// Each request in flight holds one reference.
+/// The quota of one user. Each in-flight request holds one reference to the quota.
 #[derive(Debug)]
 pub(crate) struct Share {
     keys: AtomicUsize,
@@ -60,14 +60,14 @@ impl Users {
                 period_began: Instant::now(),
             }),
         };
-        // A program can make its router outside of a runtime.
+        // A program can create its router outside of a runtime.
         if tokio::runtime::Handle::try_current().is_ok() {
             users.start_fetching();
         }
         users
     }
 
-    /// Verifies the JWT of a request, and adds its user and that user's share to the request.
+    /// Verifies the JWT of a request, and adds its user and that user's quota to the request.
     pub(crate) async fn admit(&self, request: &mut Parts) -> Result<Arc<Principal>, Failure> {
         let Some(token) = bearer(request).filter(|token| token.contains(&b'.')) else {
             return Err(no_token());
@@ -88,7 +88,7 @@ impl Users {
 }
 
 impl Share {
-    /// `None`: the request has no valid JWT.
+    /// Returns `None` if the request has no valid JWT.
     pub(crate) fn of(request: &Parts) -> Option<&Arc<Self>> {
         request.extensions.get()
     }
@@ -111,9 +111,11 @@ impl Shares {
             })
         });
         let message = if Arc::strong_count(share) > USER_REQUESTS_MAX {
-            format!("{USER_REQUESTS_MAX} requests of this user are in flight")
+            format!("limit reached: {USER_REQUESTS_MAX} requests of this user are in flight")
         } else if has_key && share.keys.fetch_add(1, Ordering::Relaxed) >= USER_KEYS_MAX {
-            format!("this user has sent {USER_KEYS_MAX} idempotency keys within a minute")
+            format!(
+                "limit reached: this user has sent {USER_KEYS_MAX} idempotency keys within a minute"
+            )
         } else {
             return Ok(share.clone());
         };

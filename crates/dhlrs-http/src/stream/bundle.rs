@@ -1,6 +1,7 @@
 //! `POST /v2/streams`: the events of many URLs on one connection.
 //!
-//! The node keeps nothing between requests. To follow one more URL, a client opens the stream again, with the ids that it has.
+//! The node keeps no state between requests. To follow one more URL, a client opens the stream again, with the last
+//! event ids that it received.
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use crate::state::places::reserve;
 use crate::stream::fan_out::follow;
 use crate::stream::of_events;
 
-/// The most URLs of one stream.
+/// The maximum number of URLs in one stream.
 const SUBSCRIPTIONS_MAX: usize = 1_024;
 
 #[derive(Deserialize)]
@@ -43,12 +44,12 @@ pub(crate) async fn open(
     parameters.only(&[])?;
     let wanted: Vec<Wanted> = serde_json::from_str(&body::text(body).await?).map_err(|error| {
         Failure::bad_input(error)
-            .hint(r#"the body is a list: [{"url":"/v2/stores/main/orders?whole"}]"#)
+            .hint(r#"the body must be a list: [{"url":"/v2/stores/main/orders?whole"}]"#)
     })?;
     if wanted.len() > SUBSCRIPTIONS_MAX {
         return Err(Failure::refused(
             RefusalKind::TooLarge,
-            format!("one stream follows up to {SUBSCRIPTIONS_MAX} URLs"),
+            format!("one stream can follow at most {SUBSCRIPTIONS_MAX} URLs"),
         ));
     }
     let all = wanted
@@ -62,7 +63,7 @@ pub(crate) async fn open(
                 let open = Event::new("open", None, Data::Text("null".into()));
                 Ok(stream::iter([Ok(open)]).chain(events))
             };
-            // The status of a request tells a refusal from an outage. Here the name of the event does.
+            // There is no status code for each URL, so the event name distinguishes a refusal from an outage.
             let failed = |failure: Failure| Event {
                 name: if failure.may_pass() { "away" } else { "end" },
                 ..Event::end(&failure)
@@ -89,7 +90,7 @@ fn parse(api: &Api, principal: &Principal, url: &str) -> Result<(Target, Paramet
         ["", "stores", _, ..] | ["", "nodes", _, _, "stores", _]
     ) {
         return Err(Failure::usage(
-            "a followed URL begins with /v2/stores/STORE or /v2/nodes/MACHINE/PROCESS/stores/STORE",
+            "a followed URL must begin with /v2/stores/STORE or /v2/nodes/MACHINE/PROCESS/stores/STORE",
         ));
     }
     let target = access::target(principal, path, api.node.name())?;

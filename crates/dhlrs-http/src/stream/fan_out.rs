@@ -1,8 +1,10 @@
 //! One subscription for all streams that follow the same URL, so that an event is matched and encoded once.
 //!
-//! A stream begins with a subscription of its own, for its state or its backlog. After an event, it joins the broadcast of its URL
-//! if that still has all later events; the first stream gives its subscription to the broadcast. A stream that falls too far behind
-//! resumes alone, as its client would. So a slow reader delays nobody, and misses nothing that its store still has.
+//! A stream starts with its own subscription, to read its initial state or backlog. After an event, the stream joins
+//! the broadcast for its URL, provided that the broadcast still buffers all later events. The first stream hands its
+//! subscription over to the broadcast. A stream that falls too far behind resumes with its own subscription, as a
+//! reconnecting client would. A slow reader therefore delays no other reader, and misses no change that the store still
+//! retains.
 
 use std::sync::Arc;
 
@@ -18,7 +20,7 @@ use crate::state::Api;
 use crate::state::broadcast::{Next, Receiver};
 use crate::stream::subscription::Subscription;
 
-/// `last` is the id of the last event that the reader has. The stream ends after its first failure.
+/// `last` is the id of the last event that the client has received. The stream ends after its first failure.
 pub(crate) async fn follow(
     api: &Arc<Api>,
     target: Target,
@@ -48,7 +50,7 @@ struct Followed {
     api: Arc<Api>,
     target: Target,
     parameters: Parameters,
-    /// Of the last whole state that the reader has.
+    /// The hash of the last whole state sent to the reader.
     last_hash: Option<Arc<str>>,
 }
 

@@ -1,4 +1,5 @@
-//! The heartbeats of a quiet subscription. They advance its id, so that it can resume after many other changes.
+//! Heartbeats for an idle subscription. They advance the last event id, so that the client can resume after many
+//! unrelated changes.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use dhlrs_node::{StoreHandle, Watch, WatchEvent};
 use dhlrs_wire::Revision;
 use tokio::time::timeout;
 
-/// The silence after which a stream gets an id or a comment.
+/// The idle time after which a stream sends an event id or a keep-alive comment.
 pub(super) const HEARTBEAT_PAUSE: Duration = Duration::from_secs(15);
 
 #[derive(Debug)]
@@ -27,7 +28,7 @@ impl Heartbeat {
         Self { store, last }
     }
 
-    /// `None`: the watch has ended.
+    /// Returns `None` if the watch has ended.
     pub(super) async fn next(&mut self, watch: &mut Watch) -> Option<Heard> {
         loop {
             if let Ok(event) = timeout(HEARTBEAT_PAUSE, watch.next()).await {

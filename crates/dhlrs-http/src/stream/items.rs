@@ -1,7 +1,7 @@
-//! The changes of a list as those of single items.
+//! Streams the changes of a list item by item.
 //!
-//! An entry has the whole item and its rank, and depends on no earlier entry. So a stream keeps nothing of the list, and can
-//! resume at any revision.
+//! An entry contains the whole item and its rank, and depends on no earlier entry. So a stream keeps no state about the
+//! list, and can resume at any revision.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -18,10 +18,10 @@ use crate::response::spool::Spool;
 use crate::state::Api;
 use crate::stream::translation::Incomplete;
 
-/// The most items that one event reads one by one. With more, the stream sends the state.
+/// The maximum number of items that one event reads one by one. If more items change, the stream sends the whole state.
 const CHANGED_ITEMS_MAX: usize = 1_024;
 
-/// The data of the event for one revision. `None`: no item has changed.
+/// Returns the data of the event for one revision. `None`: no item has changed.
 pub(crate) async fn entries(
     api: &Api,
     target: &Target,
@@ -70,7 +70,7 @@ fn changed_items(
             if list.starts_with(path) || !list.labels_only() {
                 return Err(Incomplete);
             }
-            // One end of a move can be outside of the list.
+            // The source or the destination of a move can be outside of the list.
             if path.starts_with(list) {
                 let item = path.head(list.depth() + 1).into_owned();
                 if !item.labels_only() {

@@ -1,4 +1,5 @@
-//! The bags of a followed document in which labels are no keys: lists, and objects with a key that cannot be a label.
+//! Tracks the list-like bags of a watched document. A bag is list-like if its labels are not its JSON keys. This
+//! applies to lists, and to objects with a key that is not a valid label.
 //!
 //! The path of a change in such a bag means nothing to a reader of JSON. So the stream sends the whole bag again.
 
@@ -15,9 +16,9 @@ pub(crate) struct Lists {
     top: Path<'static>,
     /// The revision at which the tree was read.
     revision: u64,
-    /// The paths of the bags that are or may become such. A needless one costs only bytes.
+    /// The paths of the bags that are or may become list-like. A false positive only costs bytes.
     paths: BTreeSet<String>,
-    /// The outermost of them that have changed since they were sent.
+    /// The outermost list-like bags that have changed since they were sent.
     pub(crate) changed: BTreeSet<String>,
 }
 
@@ -53,7 +54,7 @@ impl Lists {
         })
     }
 
-    /// Whether these changes may be those of a list that was gone when the tree was read.
+    /// Returns whether these changes may belong to a list that no longer existed when the tree was read.
     pub(crate) fn may_lack(&self, changes: &WatchedChanges) -> bool {
         let mut steps = changes
             .changes
@@ -63,7 +64,7 @@ impl Lists {
             && steps.any(|step| step.label().is_some_and(marks::is_item))
     }
 
-    /// Notes the bags that a revision makes or unmakes such. Call it before [`is_outside`](Self::is_outside).
+    /// Records the bags that become or cease to be list-like in a revision. Call it before [`is_outside`](Self::is_outside).
     pub(crate) fn learn(&mut self, changes: &WatchedChanges) {
         let is_list = |value: &Option<Value>| {
             value.as_ref().and_then(Value::as_text) == Some(Shape::List.name())
@@ -74,7 +75,7 @@ impl Lists {
             }) {
                 self.paths.insert(change.path.to_string());
             }
-            // The readers of a resumed stream may have a list that the present tree lacks.
+            // The readers of a resumed stream may have a list that the current tree lacks.
             if change
                 .path
                 .last()
@@ -86,7 +87,7 @@ impl Lists {
         }
     }
 
-    /// Whether the change can be sent as it is. If not, its bag is noted as changed.
+    /// Returns whether the change can be sent as it is. If not, its bag is marked as changed.
     pub(crate) fn is_outside(&mut self, change: &WatchedChange) -> bool {
         let path = &change.path;
         let around = (self.top.depth()..=path.depth())
@@ -108,13 +109,13 @@ impl Lists {
         false
     }
 
-    /// The bag was sent as removed.
+    /// Stops tracking a bag whose removal has been sent to the client.
     pub(crate) fn forget(&mut self, path: &str) {
         self.paths.remove(path);
     }
 }
 
-/// Whether a child with this label can make its bag such.
+/// Returns whether a child with this label can make its bag list-like.
 fn is_telling(label: &str) -> bool {
     label == "0" || label.starts_with(marks::KEY_LABEL)
 }

@@ -1,4 +1,4 @@
-//! The events of a followed query. Each is a state.
+//! The events of a live query. Each event contains the whole result.
 
 use std::sync::Arc;
 
@@ -20,7 +20,8 @@ struct Results {
     last: Option<Revision>,
 }
 
-/// `resumed` has the changes around the records since the reader's last state. Until it has one, nothing is searched.
+/// `resumed` watches the records for changes since the client's last state. The search is deferred until that watch
+/// reports a change.
 pub(super) async fn follow(
     api: Arc<Api>,
     search: SearchBuilder,
@@ -62,7 +63,7 @@ async fn begin(
 }
 
 impl Results {
-    /// It may repeat the last state: a stream that has joined the broadcast since then can have another one.
+    /// May repeat the last state, because a stream that has joined the broadcast since then can have a different state.
     async fn next(&mut self) -> Result<Event, Failure> {
         let hits = self.followed.next_search().await?;
         let revision = hits.revision;

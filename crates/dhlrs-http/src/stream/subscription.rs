@@ -23,9 +23,9 @@ use crate::stream::lists::Lists;
 use crate::stream::translation::{Incomplete, Translation};
 use crate::stream::{items, query};
 
-/// The changes that a stream takes ahead of its reader.
+/// Flow-control credit: the number of changes that a stream buffers ahead of its client.
 const CREDIT_CHANGES: u32 = 64;
-/// The most lists that one event reads again. With more, the state costs less.
+/// The maximum number of lists that one event reads again. If more lists change, sending the whole state is cheaper.
 const CHANGED_LISTS_MAX: usize = 64;
 
 #[derive(Debug)]
@@ -36,7 +36,7 @@ pub(crate) struct Subscription {
     manner: Manner,
     watch: Watch,
     heartbeat: Heartbeat,
-    /// The revision of the last state. The watch may still deliver changes that it contains.
+    /// The revision of the last state. The watch may still deliver changes that this state already includes.
     state_at: Option<Revision>,
 }
 
@@ -45,12 +45,12 @@ enum Manner {
     Changes {
         translation: Translation,
         sends_state: bool,
-        /// `None`: they are not read yet, or the stream is not one of a document.
+        /// `None`: the lists are not read yet, or the stream does not watch a document.
         lists: Option<Lists>,
     },
-    /// Each event is a state.
+    /// Each event contains the whole state.
     States {
-        /// After a read it pauses for as long as that took.
+        /// The earliest time of the next read. After a read, the stream pauses for as long as the read took.
         rested: Instant,
     },
 }
@@ -64,7 +64,7 @@ impl Subscription {
         Ok(parameters.flag("live")? || api.node.handle(&target.store).is_strong_here())
     }
 
-    /// `last` is the id of the last event that the reader has. The stream ends after its first failure.
+    /// `last` is the id of the last event that the client has received. The stream ends after its first failure.
     pub(crate) async fn begin(
         api: &Arc<Api>,
         target: Target,
@@ -173,7 +173,7 @@ impl Subscription {
                 ));
             }
             Some(at) if revision.number < at.number => return Ok(None),
-            // A resolved value makes no revision, so it may be newer than the state.
+            // A resolved value creates no revision, so it may be newer than the state.
             Some(at) if revision.number == at.number => changes
                 .changes
                 .retain(|change| change.kind == ChangeKind::Resolve),
@@ -269,7 +269,8 @@ impl Subscription {
                     .try_for_each(|piece| out.write_all(&piece?))?;
             } else {
                 out.write_all(br#""removed":true"#)?;
-                // After a later removal, changes in the list may still follow.
+                // If the list was removed by a later revision, changes in the list may still follow, so keep tracking
+                // it.
                 if changes
                     .changes
                     .iter()
@@ -284,7 +285,7 @@ impl Subscription {
         Ok(Ok(Some(Data::Spooled(out.into_line()))))
     }
 
-    /// The present state. A stream without states has the event `name`, after which it continues behind `at`.
+    /// Returns the current state. With `state=false`, returns the event `name` instead, and the stream continues after `at`.
     async fn restart(
         &mut self,
         name: &'static str,
@@ -322,7 +323,7 @@ impl Subscription {
 }
 
 impl Manner {
-    /// Also returns the pattern to watch.
+    /// Returns the stream's initial mode together with the pattern to watch.
     fn of(
         target: &Target,
         reader: &Reader,
@@ -346,7 +347,7 @@ impl Manner {
         }
         if reader.shows_files && !reader.shows_items {
             return Err(Failure::usage(
-                "a stream has `files` only with `whole`, `items` or a query",
+                "a stream supports `files` only with `whole`, `items` or a query",
             ));
         }
         let (pattern, is_branch, has_query) = match &target.selection {
@@ -354,8 +355,10 @@ impl Manner {
             Selection::Pattern(pattern) => (pattern.clone(), false, pattern.query().is_some()),
         };
         if has_query {
-            return Err(Failure::usage("a stream follows bag nodes, not attributes")
-                .hint("follow the bag node with ?typed: its changes have the field `attrs`"));
+            return Err(
+                Failure::usage("a stream can follow only bag nodes, not attributes")
+                    .hint("follow the bag node with ?typed: its changes have the field `attrs`"),
+            );
         }
         let translation = Translation {
             pattern: pattern.clone(),

@@ -9,22 +9,23 @@ use dhlrs_wire::{WatchedChange, WatchedChanges};
 
 use crate::read::Form;
 
-/// How a stream shows changes.
+/// The format of a stream's changes.
 #[derive(Debug)]
 pub(crate) struct Translation {
     /// The pattern that is watched.
     pub(crate) pattern: Pattern,
-    /// Whether the state is a branch. Otherwise it is the rows of the pattern, in which a bag shows only its size.
+    /// Whether the state is a branch. Otherwise the state consists of the rows that match the pattern, in which a bag
+    /// shows only its size.
     pub(crate) is_branch: bool,
     pub(crate) form: Form,
 }
 
-/// The changes do not say what the values are now.
+/// The changes are not enough to reconstruct the current values.
 #[derive(Debug)]
 pub(crate) struct Incomplete;
 
 impl Translation {
-    /// The entries of the event, each as JSON. `is_shown` can leave out a change.
+    /// Returns the entries of the event, each as JSON. Changes that `is_shown` rejects are omitted.
     pub(crate) fn entries(
         &self,
         changes: &WatchedChanges,
@@ -37,7 +38,7 @@ impl Translation {
             .collect();
         check_single_writes(&list)?;
         let mut entries = Vec::new();
-        // The newest bag node that went or became a value. The removals inside of it say nothing new.
+        // The last bag that was removed or replaced by a value. Removals inside it are redundant.
         let mut emptied: Option<&Path<'_>> = None;
         for (at, change) in list.iter().enumerate() {
             let is_of_place = matches!(
@@ -54,7 +55,7 @@ impl Translation {
             {
                 continue;
             }
-            // The store lists the content of a bag behind it, unless that is too much.
+            // The store lists a bag's content after the bag, unless the content is too large.
             let is_listed = list
                 .get(at + 1)
                 .is_some_and(|next| is_below(&next.path, &change.path));
@@ -71,7 +72,8 @@ impl Translation {
         Ok(entries)
     }
 
-    /// Whether a reader has to be told of the bag nodes below the changed one. In a branch, they go with their bag.
+    /// Returns whether the reader needs the descendants of the changed bag node. In a branch, removing a bag implies
+    /// their removal.
     fn needs_content(&self, change: &WatchedChange) -> bool {
         match self.is_branch {
             true => change.new.is_branch(),
@@ -91,7 +93,7 @@ impl Translation {
             Shown::Branch { nodes } if !self.is_branch => {
                 format!(r#","value":{{"$branch":{nodes}}}"#)
             }
-            // The differences in it follow.
+            // The changes inside the bag follow as separate entries.
             Shown::Branch { .. } if change.old.is_branch() => String::new(),
             Shown::Branch { .. } if self.form == Form::Typed => {
                 r#","value":{"$bag":[]}"#.to_owned()
@@ -118,14 +120,14 @@ impl Translation {
             return value_to_json(value);
         }
         let mut json = Vec::new();
-        // Memory takes everything.
+        // Writing to memory cannot fail.
         let _ = PlainJsonWriter::value(&mut json, value, &Attributes::new());
         String::from_utf8_lossy(json.trim_ascii_end()).into_owned()
     }
 }
 
-/// The store lists the difference between the trees before and after a revision. If a bag with content was written twice,
-/// that is not the difference to the tree that a reader has after the first write.
+/// The store lists the difference between the trees before and after a revision. If a bag with content was written
+/// twice, that difference does not apply to the tree that a client has after the first write.
 fn check_single_writes(list: &[&WatchedChange]) -> Result<(), Incomplete> {
     let of_content = list.iter().filter(|change| is_of_content(change));
     let bags: BTreeSet<&str> = of_content.map(|change| change.path.as_str()).collect();
@@ -142,7 +144,7 @@ fn check_single_writes(list: &[&WatchedChange]) -> Result<(), Incomplete> {
     }
 }
 
-/// Whether bag nodes below the changed one came or went with it.
+/// Returns whether the change also added or removed descendants.
 fn is_of_content(change: &WatchedChange) -> bool {
     let has_content = |shown: &Shown| matches!(shown, Shown::Branch { nodes } if *nodes > 0);
     change.kind != ChangeKind::Attributes && (has_content(&change.old) || has_content(&change.new))

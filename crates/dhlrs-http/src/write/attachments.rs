@@ -30,7 +30,7 @@ use crate::state::users::Share;
 use crate::write::Writer;
 
 const PIECE_BYTES_MAX: usize = 64 << 10;
-/// The most characters of a file's name, and bytes of a media type, in a header.
+/// The maximum length in a header of a file name (in characters) or a media type (in bytes).
 const HEADER_TEXT_MAX: usize = 255;
 const ANY_BYTES: &str = "application/octet-stream";
 
@@ -43,7 +43,7 @@ pub(crate) async fn upload(
     writer.refuse_conditions("attach the file to a new bag node instead")?;
     let path = writer.target.bag_node()?;
     check_size(body.size_hint().lower(), BLOB_BYTES_MAX)?;
-    // The hash comes first in the protocol, so the content is read twice.
+    // The protocol sends the hash before the content, so the content is read twice.
     let mut file = tokio::fs::File::from_std(tempfile::tempfile()?);
     let (mut pieces, mut taken, mut bytes) = (body.into_data_stream(), api.room.take(), 0);
     let mut share = Share::of(writer.request).map(|share| share.uploads.take());
@@ -60,7 +60,7 @@ pub(crate) async fn upload(
     file.rewind().await?;
     let mut attach = writer.store.attach(path, file);
     let media_type = writer.request.headers.get(header::CONTENT_TYPE);
-    // curl names this type if its user has named none.
+    // curl sends this type by default.
     let is_meant = |text: &&str| *text != "application/x-www-form-urlencoded";
     if let Some(media_type) = media_type
         .and_then(|value| value.to_str().ok())
@@ -191,10 +191,10 @@ fn is_media_type(text: &str) -> bool {
     text.len() <= HEADER_TEXT_MAX && text.contains('/') && text.bytes().all(is_plain)
 }
 
-/// A fetch that advances while its reader takes bytes.
+/// A blob fetch that makes progress only as the client reads bytes.
 struct Download {
     fetch: MaybeDone<BoxFuture<'static, Result<Fetched, Error>>>,
-    /// `None`: the last piece was taken.
+    /// `None`: the last chunk has been read.
     pipe: Option<DuplexStream>,
     /// The hash of the content that the headers describe.
     hash: String,
@@ -213,7 +213,7 @@ impl Download {
         }
     }
 
-    /// Waits for the first piece, so that a missing blob has a status code.
+    /// Waits for the first chunk, so that a missing blob can be reported with an error status.
     async fn into_body(mut self) -> Result<Body, Failure> {
         let first = self.next().await?;
         let rest = stream::try_unfold(self, |mut own| async move {
@@ -239,7 +239,7 @@ impl Download {
         if bytes > 0 && self.left_bytes > 0 {
             return Ok(Some(piece.into()));
         }
-        // The last piece waits for the check, because a reader takes a body of the announced length for whole.
+        // The last chunk waits for verification, because a reader treats a body of the announced length as complete.
         self.pipe = None;
         (&mut self.fetch).await;
         match std::pin::Pin::new(&mut self.fetch)

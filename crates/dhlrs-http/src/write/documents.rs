@@ -27,7 +27,7 @@ pub(crate) const fn documents_of(store: &StoreHandle) -> Documents<'_> {
 pub(crate) struct DocumentWriter<'a>(pub(crate) &'a Writer<'a>);
 
 impl<'a> DocumentWriter<'a> {
-    /// `None`: the body has another form.
+    /// Returns `None` if the body is not in document form.
     pub(crate) fn of(writer: &'a Writer<'a>) -> Result<Option<Self>, Failure> {
         Ok((writer.target.is_v2 && !writer.parameters.flag("typed")?).then_some(Self(writer)))
     }
@@ -52,9 +52,9 @@ impl<'a> DocumentWriter<'a> {
         ])?;
         let may_split = parameters.flag("parts")?;
         if may_split {
-            // A retry begins again, and would find the condition false.
+            // A retry would restart from the first part, when the precondition no longer holds.
             self.0
-                .refuse_conditions("a write in parts is no transaction")?;
+                .refuse_conditions("a write in parts is not a transaction")?;
             parameters.only(&["reason", "parts", "files"])?;
         }
         let path = target.path()?;
@@ -64,7 +64,7 @@ impl<'a> DocumentWriter<'a> {
         };
         match self.answer(path, action).await {
             Err(failure) if failure.is(RefusalKind::TooLarge) && !may_split => Err(failure.hint(
-                "PUT ?parts, or `set` with the option `parts`, writes a large document in several transactions; one value has at most 256 KiB",
+                "PUT ?parts, or `set` with the option `parts`, writes a large document in several transactions; one value is limited to 256 KiB",
             )),
             result => result,
         }
@@ -114,8 +114,8 @@ impl<'a> DocumentWriter<'a> {
         } = self.0;
         parameters.only(&["move", "to", "at", "before", "after", "reason", "lock"])?;
         if !body.trim().is_empty() {
-            return Err(Failure::usage("a move has no body")
-                .hint("name the place in the URL: ?move&to=LIST&at=0"));
+            return Err(Failure::usage("a move must not have a body")
+                .hint("give the destination in the URL: ?move&to=LIST&at=0"));
         }
         let action = Action::Move(
             parameters.parsed("to")?,
@@ -191,7 +191,8 @@ impl WriteTarget<Failure> for DocumentWriter<'_> {
             let Writer {
                 principal, store, ..
             } = self.0;
-            // A plan names only the files that it has read at the caller's paths, unless a path names the attribute itself.
+            // Only edits of attributes need a check. Other planned edits refer only to files that were read at the
+            // caller's paths.
             for guarded in &write.edits {
                 if guarded.edit.path().query().is_some() {
                     check_edit(principal, self.0.target, store, &guarded.edit).await?;

@@ -13,7 +13,7 @@ use crate::response::{json_answer, written};
 use crate::state::Api;
 use crate::write::Writer;
 
-/// `GET ?ttl`.
+/// Handles `GET ?ttl`.
 pub(crate) async fn time_to_live(
     api: &Api,
     target: &Target,
@@ -31,15 +31,15 @@ pub(crate) async fn time_to_live(
     ))
 }
 
-/// `POST ?expire=`.
+/// Handles `POST ?expire=`.
 pub(crate) async fn expire(writer: &Writer<'_>) -> Result<Response, Failure> {
     writer
         .parameters
         .only(&["expire", "held", "lock", "reason"])?;
     if !writer.body.is_empty() {
         return Err(
-            Failure::usage("`expire` changes only the time, and takes no body")
-                .hint("`ttl` gives a time to the value of a write"),
+            Failure::usage("`expire` changes only the TTL, and accepts no body")
+                .hint("`ttl` sets the TTL of the value that is written"),
         );
     }
     Ok(written(
@@ -49,14 +49,14 @@ pub(crate) async fn expire(writer: &Writer<'_>) -> Result<Response, Failure> {
     ))
 }
 
-/// The time that a write gives its bag node. `None`: the request names none. `Some(None)`: never.
+/// Returns the TTL of a write. `None`: the request specifies none. `Some(None)`: never expire.
 pub(crate) fn ttl_of(parameters: &Parameters) -> Result<Option<Option<Ttl>>, Failure> {
     let is_held = parameters.flag("held")?;
     let parse = |text| match dhlrs_json::duration(text) {
         Some(time) => Ok(Some(Ttl::new(time, is_held))),
         None if text == "never" => Ok(None),
-        None => Err(Failure::usage("a time to live is between 1ms and 365d")
-            .hint("write a whole number with its unit, such as 30s, or `never`")),
+        None => Err(Failure::usage("a TTL must be between 1ms and 365d")
+            .hint("write an integer with its unit, such as 30s, or `never`")),
     };
     parameters
         .text("ttl")

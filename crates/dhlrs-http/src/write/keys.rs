@@ -10,7 +10,8 @@ use crate::response::failure::Failure;
 
 const KEY_BYTES_MAX: usize = 255;
 
-/// The identity of a write. The key belongs to the caller, and the request is all that decides its effect.
+/// Returns the identity of a write: its key, scoped to the caller, and all parts of the request that determine its
+/// effect.
 pub(crate) fn once(request: &Parts, body: &str) -> Result<Option<Once>, Failure> {
     let mut keys = request.headers.get_all("idempotency-key").into_iter();
     let key = match (keys.next(), keys.next()) {
@@ -18,7 +19,7 @@ pub(crate) fn once(request: &Parts, body: &str) -> Result<Option<Once>, Failure>
         (Some(key), None) if (1..=KEY_BYTES_MAX).contains(&key.len()) => key.as_bytes(),
         _ => {
             return Err(Failure::usage(format!(
-                "`Idempotency-Key` is one text of 1 to {KEY_BYTES_MAX} bytes"
+                "`Idempotency-Key` must be one string of 1 to {KEY_BYTES_MAX} bytes"
             )));
         }
     };
@@ -28,7 +29,7 @@ pub(crate) fn once(request: &Parts, body: &str) -> Result<Option<Once>, Failure>
             .get(name)
             .map_or(&[][..], |value| value.as_bytes())
     };
-    // A proxy may encode the path in its own way.
+    // Decode the path, because a proxy may change its percent-encoding.
     let path = decoded(request.uri.path())?;
     let texts = [
         request.method.as_str(),

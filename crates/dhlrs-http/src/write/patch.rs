@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 
 use crate::response::failure::Failure;
 
-/// The edits of a patch, in document order. Each object is a `Merge` of nothing, which makes a missing bag.
+/// The edits of a patch, in document order. Each object is an empty `Merge`, which creates a missing bag.
 #[derive(Debug)]
 pub(crate) struct Patch(Vec<Edit>);
 
@@ -54,22 +54,24 @@ impl Patch {
     }
 
     fn push(&mut self, edit: Edit) -> Result<(), Failure> {
-        // One edit is left for a condition.
+        // One edit is reserved for a precondition.
         if self.0.len() + 1 >= EDITS_MAX {
-            let message =
-                format!("the patch has {EDITS_MAX} members or more, the limit of a transaction");
+            let message = format!(
+                "patch too large: it has {EDITS_MAX} members or more, the limit of a transaction"
+            );
             return Err(Failure::refused(RefusalKind::TooLarge, message));
         }
         self.0.push(edit);
         Ok(())
     }
 
-    /// The edits for a tree that has no value where the patch has an object.
+    /// Returns the edits, assuming that no object in the patch has to replace a stored value.
     pub(crate) fn edits(&self) -> Vec<GuardedEdit> {
         self.0.iter().cloned().map(GuardedEdit::from).collect()
     }
 
-    /// The edits for the present tree: they replace each value that stands where the patch has an object, if it is unchanged.
+    /// Returns the edits for the current tree. Where the patch has an object and the tree has a value, the edits
+    /// replace the value, provided that it is unchanged.
     pub(crate) async fn edits_over_values(
         &self,
         store: &StoreHandle,
@@ -90,7 +92,7 @@ impl Patch {
     }
 }
 
-/// The members of an object, in order.
+/// Returns the members of an object, in order.
 fn members(json: &str) -> Result<Vec<(String, &RawValue)>, Failure> {
     struct Members;
 

@@ -1,7 +1,7 @@
-//! Keeps the types of stored values through a plain read and write.
+//! Preserves the types of stored values when a client reads them as plain JSON and writes them back.
 //!
-//! Plain JSON has decimals, times and bytes as strings. Written back as text, they would end a counter, and bypass a policy.
-//! This concerns only `PUT`: the clients name each type in a `PATCH`, so a string there means text.
+//! Plain JSON represents decimals, times and bytes as strings. Written back as text, they would destroy a counter, and
+//! bypass a policy. This concerns only `PUT`: the clients specify each type in a `PATCH`, so a string there means text.
 
 use std::collections::BTreeMap;
 use std::slice;
@@ -14,8 +14,8 @@ use dhlrs_wire::View;
 use crate::response::failure::Failure;
 use crate::write::documents::documents_of;
 
-/// Gives the strings of a plain write the types of the stored values that they replace, where a plain read shows no
-/// difference. It costs one read, if a string could have such a type.
+/// Converts each string in a plain write to the type of the stored value that it replaces, provided that its plain JSON
+/// stays the same. Costs one read if any string could represent such a type.
 pub(crate) async fn keep_types(
     store: &StoreHandle,
     path: &Path<'static>,
@@ -27,7 +27,7 @@ pub(crate) async fn keep_types(
             .is_some_and(|value| may_be_typed(value, true))
     };
     match content {
-        // Many words look like base64, so a single one is not worth a read.
+        // Many words look like base64, so a single base64-like value does not justify a read.
         Content::Value(value) if may_be_typed(&value, false) => {
             let stored =
                 retrying(store, || store.get(path).view(View::Stored).into_future()).await?;
@@ -54,7 +54,7 @@ pub(crate) async fn keep_types(
     }
 }
 
-/// The indexes of the rows that get the type of a stored value, each with its new value.
+/// Returns the indexes of the rows that get the type of a stored value, each with its new value.
 async fn typed_rows(
     store: &StoreHandle,
     path: &Path<'static>,
@@ -65,7 +65,7 @@ async fn typed_rows(
     if stored_rows.next().await?.is_none() {
         return Ok(Vec::new());
     }
-    // The index of each written row, by that of its parent and its label.
+    // The index of each written row, keyed by its parent's index and its label.
     let (mut indexes, mut ancestors) = (BTreeMap::new(), Vec::new());
     for (index, row) in rows.iter().enumerate() {
         ancestors.truncate(row.depth.into());
@@ -91,7 +91,7 @@ async fn typed_rows(
     Ok(typed)
 }
 
-/// The write reports a wrong path or store, so only an outage is a failure here.
+/// Runs a read, and fails only on an outage. An invalid path or store is reported by the write that follows.
 async fn retrying<T: Default, F>(store: &StoreHandle, read: impl Fn() -> F) -> Result<T, Failure>
 where
     F: Future<Output = Result<T, Error>>,
@@ -102,11 +102,11 @@ where
     }
 }
 
-/// The written value with the type of the stored one. `None`: it stays as it is.
+/// Converts the written value to the type of the stored value. `None`: no conversion applies.
 fn with_type_of(stored: &Value, written: &Value) -> Option<Value> {
     let typed = match stored {
         Value::Decimal(_) => Value::Decimal(written.as_text()?.parse().ok()?),
-        // Clients parse a time and print it in their own way, as `.120Z` or `+00:00`.
+        // Clients parse a time and reformat it, for example with `.120Z` or `+00:00`.
         Value::Timestamp(_) => return written.as_text()?.parse().ok().map(Value::Timestamp),
         _ => stored.clone(),
     };
@@ -137,7 +137,8 @@ fn may_be_typed(value: &Value, with_bytes: bool) -> bool {
     };
     let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
     items.iter().filter_map(Value::as_text).any(|text| {
-        // A decimal keeps its type only in its printed form, and in a cluster the read takes a round of messages.
+        // Only a decimal in canonical form keeps its type. Skip the read for other forms, because it costs a round trip
+        // in a cluster.
         let decimal = text.parse().map(Value::Decimal);
         decimal.is_ok_and(|decimal| decimal.to_string() == text)
             || text.parse().map(Value::Timestamp).is_ok()

@@ -41,6 +41,17 @@ async fn with_tokens() -> World {
 }
 
 #[tokio::test]
+async fn no_token_keeps_rules_from_reacting() {
+    let world = with_tokens().await;
+    for (reason, status) in [("restored%20without%20reactions", 403), ("restored", 200)] {
+        let request = format!("PUT /stores/main/orders/o1?reason={reason}");
+        for token in [TILL, ALL] {
+            assert_eq!(world.ask_with(&request, &[token], "2").await.status, status);
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_router_without_options_refuses_everything() {
     let world = World::with(Options::new()).await;
     for request in [

@@ -72,7 +72,7 @@ test("the page asks for a token, keeps it for the tab, and stays within its plac
   await enterPair(page, "o2", "1");
   await shows(page, "#editor-note", /for reading only/);
   await page.getByRole("link", { name: "Node", exact: true }).click();
-  await shows(page, "#node", /needs a token without places/);
+  await shows(page, "#node", /needs a token without scopes/);
   assert.doesNotMatch(page.url(), /example-token/);
 
   await page.getByRole("button", { name: "Forget token" }).click();

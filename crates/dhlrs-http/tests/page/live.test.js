@@ -55,7 +55,7 @@ test("after 1,000 changes and SIGKILL, the page shows what `export` shows", asyn
   assert.deepEqual(page.problems, []);
 
   await node.kill();
-  await shows(page, "#away", /The node is away/);
+  await shows(page, "#away", /The node is unreachable/);
   await node.start();
   const restartedAt = Date.now();
   await store.transaction([{ op: "remove", path: "b" }, { op: "set", path: "a.k1", value: "back" }, { op: "set", path: "e", value: 1 }]);

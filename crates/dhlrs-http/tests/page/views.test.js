@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 
-import { Client, Decimal } from "../../../../clients/js/src/index.js";
+import { Client, Decimal, connect } from "../../../../clients/js/src/index.js";
 import { TestNode } from "../../../../clients/js/test/node.js";
 import { drawnRows, enterPair, eventually, launch, newTab, rowOf, shows } from "./browser.js";
 
@@ -102,7 +102,7 @@ test("markup in labels, values, attributes, reasons and file names stays text", 
   await eventually(async () => assert.deepEqual(await drawnRows(page), [[1, MARKUP, `"${MARKUP}"`]]));
   await rowOf(page, MARKUP).click();
   await shows(page, "#details", /onerror.*Attachment.*<img>\.html.*Attributes.*<img>.*History.*onerror/s);
-  await shows(page, "#details", /History.*onerror.*onerror.*anonymous:http/s);
+  await shows(page, "#details", /History.*anonymous:http.*onerror.*onerror/s);
   await shows(page, "#changes", /onerror.*onerror.*onerror/s);
   const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Download").click()]);
   assert.equal(readFileSync(await download.path(), "utf8"), "<script>alert(1)</script>");
@@ -140,7 +140,7 @@ test("concurrent values and the peer show, in a window 400 px wide", async (t) =
     ["Bag node", "#details-pane", /Concurrent values.*33.*31/s],
     ["Changes", "#changes-pane", /Pause/],
     ["Node", "#node", /test\/hill\s+connected\s+ws.*Replica field.*in sync/s],
-    ["Tree", "#tree-pane", /depth/],
+    ["Tree", "#tree-pane", /1 open conflict\s+depth.*33\s+test\/base.*31\s+test\/hill.*depth/s],
   ];
   for (const [name, selector, text] of views) {
     await page.getByRole("link", { name, exact: true }).click();
@@ -149,6 +149,35 @@ test("concurrent values and the peer show, in a window 400 px wide", async (t) =
     const { x, width } = await page.locator(selector).boundingBox();
     assert.ok(x + width <= 400 && (await page.evaluate(() => document.documentElement.scrollWidth)) <= 400, name);
   }
+
+  await peer.kill();
+  await node.run("set", "//field/depth", "33", "--confirm");
+  // After a slow read, the page waits up to 40 s before the next.
+  await page.locator("#conflicts").waitFor({ state: "hidden", timeout: 90_000 });
+  await page.getByRole("link", { name: "Node", exact: true }).click();
+  await shows(page, '[data-key="Replica field"]', /Last contact\s+Version.*test\/hill\s+was (not )?in sync\s+[\d :-]+/s);
+});
+
+test("a record shows with a short label, its picture, and one entry for each write", async (t) => {
+  const field = connect(node.url).store("field");
+  const { path } = await field.append("huts", { name: "Ridge", beds: 6 });
+  const page = await open(t, `store=field&path=${path}`);
+  const picture = await page.screenshot({ clip: { x: 0, y: 0, width: 960, height: 100 } });
+  await field.attach(`${path}.photo`, picture, { name: "roof.png", type: "image/png" });
+  await eventually(async () => {
+    const [attached, appended, ...others] = await page.locator(".write ol").allInnerTexts();
+    assert.match(attached, /^attach\s+photo\s+roof\.png [^\n]+$/);
+    assert.deepEqual([appended.split("\n"), others], [["set", "name", '"Ridge"', "set", "beds", "6"], []]);
+  });
+  assert.equal(await rowOf(page, path).locator(".label").innerText(), `…${path.slice(-8)}`);
+  assert.ok(!(await page.innerText("main")).includes(path.slice(-36)));
+
+  await page.goto(`${node.url}/#store=field&path=${path}.photo`);
+  await rowOf(page, `${path}.photo`).getByText("roof.png").waitFor();
+  assert.deepEqual(await page.getByLabel("Thumbnail").evaluate(({ width, height }) => [width, height]), [480, 50]);
+  await field.attach(`${path}.photo`, '<svg xmlns="http://www.w3.org/2000/svg" onload="alert(1)"/>', { name: "roof.png", type: "image/svg+xml" });
+  await shows(page, "#details", /No thumbnail/);
+  assert.equal(await page.locator("#details :is(canvas, svg, [src])").count(), 0);
 });
 
 test("the table filters, sorts, pages and exports text as text", async (t) => {

@@ -14,12 +14,12 @@ fn a_key_has_one_spelling() {
     let err = format!("{}g", &text[1..]).parse::<PublicKey>().unwrap_err();
     assert_eq!(
         err.to_string(),
-        "not a key: byte 63 is not a lowercase hex digit"
+        "invalid key: byte 63 is not a lowercase hex digit"
     );
     let err = text[1..].parse::<PublicKey>().unwrap_err();
     assert_eq!(
         err.to_string(),
-        "not a key: expected 64 lowercase hex digits, got 63 bytes"
+        "invalid key: expected 64 lowercase hex digits, got 63 bytes"
     );
     assert!("é".repeat(32).parse::<PublicKey>().is_err());
 }

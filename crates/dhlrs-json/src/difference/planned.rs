@@ -13,7 +13,7 @@ pub struct PlannedChange {
     pub path: Path<'static>,
     /// The changed part as it is stored. `None`: it is missing.
     pub old: Option<PlannedState>,
-    /// The changed part afterwards. `None`: it is removed.
+    /// The changed part after the change. `None`: it is removed.
     pub new: Option<PlannedState>,
 }
 
@@ -21,7 +21,7 @@ pub struct PlannedChange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PlannedChangeKind {
-    /// A value or an empty bag is new.
+    /// A value or an empty bag is inserted.
     Insert,
     /// A value or an empty bag is removed.
     Remove,
@@ -31,12 +31,12 @@ pub enum PlannedChangeKind {
     Attributes,
     /// The resolver changes.
     Resolver,
-    /// The bag node gets another index in its bag.
+    /// The bag node moves to another index in its bag.
     Move,
 }
 
 impl PlannedChangeKind {
-    /// The kind's name, as programs see it in JSON: `attrs`.
+    /// Returns the kind's name, as programs see it in JSON, such as `attrs`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -54,14 +54,14 @@ impl PlannedChangeKind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PlannedState {
-    /// Its value.
+    /// The bag node's value.
     Value(Value),
-    /// Its bag, with so many children.
+    /// A bag with this many children.
     Bag(u64),
-    /// All its attributes.
+    /// All of the bag node's attributes.
     Attributes(Attributes),
-    /// Its resolver.
+    /// The bag node's resolver.
     Resolver(ResolverRef),
-    /// Its index in its bag.
+    /// The bag node's index in its parent bag.
     Index(u64),
 }

@@ -1,4 +1,5 @@
-//! Plans a write, sends it, and plans it again if another writer came between. Every way in to a store uses this.
+//! Converts a document write into tree edits (a plan), and sends them. If a concurrent write interferes, the edits are
+//! computed again. All APIs write documents through this module.
 
 use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_path::Path;
@@ -10,7 +11,7 @@ use super::planning::Planner;
 use super::{Action, WriteOptions, WriteStep, parts};
 use crate::check_edit;
 
-/// The most plans of one write whose bag nodes other writers keep changing.
+/// The maximum number of attempts to compute and send the edits of a write under contention.
 const PLANS_MAX: usize = 64;
 
 /// Sends writes with the options of one call, such as its reason and its idempotency key.
@@ -19,12 +20,12 @@ pub trait WriteTarget<E>: Sync {
 
     /// # Errors
     ///
-    /// The caller may not write there.
+    /// The caller may not write to the path.
     fn check_place(&self, _path: &Path<'_>) -> Result<(), E> {
         Ok(())
     }
 
-    /// Whether the call has an idempotency key, so that it may be a retry.
+    /// Returns whether the call has an idempotency key, so that it may be a retry.
     fn has_key(&self) -> bool {
         false
     }
@@ -33,14 +34,14 @@ pub trait WriteTarget<E>: Sync {
 #[derive(Debug, Default)]
 pub struct PlannedWrite {
     pub edits: Vec<GuardedEdit>,
-    /// Guards and adds.
+    /// The preconditions and numeric additions of the write.
     pub extras: Vec<Extra>,
     pub is_batch: bool,
-    /// The bag node that gets the time to live of the call.
+    /// The bag node that gets the TTL of the call.
     pub subject: Path<'static>,
     /// `None`: the write is one of several parts, and must not use the idempotency key.
     pub receipt: Option<Receipt>,
-    /// Whether the call sends nothing more, whatever the answer is.
+    /// Whether this is the call's final write, regardless of the response.
     pub is_last: bool,
 }
 
@@ -55,7 +56,7 @@ pub struct WriteOutcome {
 }
 
 impl WriteOutcome {
-    /// The members of the answer beside the revision, each behind a comma.
+    /// Returns the JSON members of the response other than the revision, each preceded by a comma.
     #[must_use]
     pub fn json_members(&self) -> String {
         let text = dhlrs_bag::formats::text_to_json;
@@ -81,7 +82,7 @@ impl WriteOutcome {
     }
 }
 
-/// An error, and the index of the step that has caused it, if one has.
+/// An error, and the index of the step that caused the error, if any.
 pub type StepError<E> = (Option<usize>, E);
 
 pub struct DocumentDriver<'a, E> {
@@ -90,13 +91,13 @@ pub struct DocumentDriver<'a, E> {
     pub options: WriteOptions,
 }
 
-/// Each method fails as its reads, its plan or its write does.
+/// Each method fails if reading the old content, computing the edits or writing them fails.
 impl<E: PlanError> DocumentDriver<'_, E> {
     pub async fn write(&self, step: WriteStep) -> Result<WriteOutcome, E> {
         self.run(&[step]).await.map_err(|(_, error)| error)
     }
 
-    /// An error names its step, counted from 1.
+    /// Executes the steps as one transaction. An error includes the number of the failed step, counted from 1.
     pub async fn transaction(&self, steps: &[WriteStep]) -> Result<Written, E> {
         let outcome = self.run(steps).await.map_err(|(step, mut error)| {
             if let Some(step) = step {
@@ -153,7 +154,7 @@ impl<E: PlanError> DocumentDriver<'_, E> {
                 Ok(written) => return Ok(outcome(written, receipt, plan)),
                 Err(error) => error,
             };
-            // The caller has not seen the edits that the store counts.
+            // The store's edit numbers mean nothing to the caller.
             let message = error.message_mut();
             let mut refused = None;
             if let Some((index, why)) = refused_edit(message) {
@@ -168,7 +169,8 @@ impl<E: PlanError> DocumentDriver<'_, E> {
                 }
                 Some(OnFailure::PlanAgain) => {}
                 Some(OnFailure::Refuse(refusal)) => return Err((step, refusal.clone().into())),
-                // If the store has not changed since the last plan, a guard of the caller has failed.
+                // Retry only if the store has changed since the last attempt. Otherwise the failed precondition is the
+                // caller's, and would fail again.
                 None if plan.own_guard > failed_guard => failed_guard = plan.own_guard,
                 _ => return Err((step, error)),
             }
@@ -219,8 +221,9 @@ impl<E: PlanError> DocumentDriver<'_, E> {
         Ok(planner.plan)
     }
 
-    /// A retry may have no plan because its first attempt has succeeded: a moved item is gone. So this sends the key with a
-    /// write that cannot be applied.
+    /// Looks up the outcome of an earlier attempt, by sending the idempotency key with a write that cannot be applied.
+    /// Computing the edits for a retry can fail because the first attempt succeeded: for example, the item has already
+    /// moved.
     async fn earlier_outcome(
         &self,
         steps: &[WriteStep],
@@ -290,7 +293,7 @@ impl<E: PlanError> DocumentDriver<'_, E> {
                     }
                     .into(),
                 ],
-                // Two writers of one list would add each item twice.
+                // Without this precondition, two concurrent writers of one list would add each item twice.
                 extras: vec![Extra::Unchanged {
                     path: path.clone(),
                     revision: written.revision.into(),
@@ -331,7 +334,7 @@ fn write_of(plan: &Plan) -> PlannedWrite {
 }
 
 fn outcome(written: Written, receipt: Receipt, plan: Plan) -> WriteOutcome {
-    // A retry has planned another label than the first attempt.
+    // A retry plans a different label than the first attempt.
     let first = written
         .receipt()
         .and_then(|label| plan.subject.parent()?.child(label).ok());

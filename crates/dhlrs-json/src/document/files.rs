@@ -1,4 +1,5 @@
-//! Attachments in documents. One reads as null, or with the option `files` as `{"$file":{"name","type","size","hash"}}`.
+//! Attachments in documents. An attachment reads as null, or with the option `files` as
+//! `{"$file":{"name","type","size","hash"}}`.
 
 use dhlrs_bag::{BagNode, Value, marks};
 use dhlrs_wire::{Refusal, RefusalKind};
@@ -22,7 +23,8 @@ pub(super) fn is_description(document: &Document) -> bool {
     matches!(document, Document::Object(members) if members.len() == 1 && members[0].0.as_str() == marks::FILE)
 }
 
-/// Refuses a description unless it is that of the file at its place. A document cannot attach, copy or rename a file.
+/// Refuses a `$file` description unless it matches the file stored at that path. A document cannot attach, copy or rename a
+/// file.
 pub(super) fn check(
     label: &str,
     described: &Document,
@@ -41,7 +43,7 @@ pub(super) fn check(
     Err(Refusal::new(RefusalKind::Invalid, message))
 }
 
-/// Whether a part of a document may stand for a stored file.
+/// Returns whether a part of a document may represent a stored file.
 pub(super) fn may_be_file(document: &Document) -> bool {
     *document == Document::Scalar(Value::Null) || is_description(document)
 }

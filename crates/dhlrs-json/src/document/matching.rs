@@ -1,4 +1,4 @@
-//! Finds the old item of a list that each new one continues. JSON gives items no identity, so their content decides.
+//! Matches the new items of a list to the old ones. JSON items have no identity, so they are matched by content.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -7,12 +7,13 @@ use dhlrs_bag::{Value, longest_rising};
 
 use super::Document;
 
-/// The unmatched old items that an edited one is compared with.
+/// The maximum number of unmatched old items that an edited item is compared with.
 const CANDIDATES_MAX: usize = 32;
 
 pub(super) type Digest = [u8; 32];
 
-/// For each new item, the index of its old one: an equal item, else one with the same `id`, else a similar one.
+/// Returns the index of the matching old item for each new item. Prefers an equal item, then an item with the same
+/// `id`, then a similar item.
 #[must_use]
 pub fn sources(old: &[&Document], new: &[Document]) -> Vec<Option<usize>> {
     if old.is_empty() {
@@ -25,7 +26,7 @@ pub fn sources(old: &[&Document], new: &[Document]) -> Vec<Option<usize>> {
     };
     let [old_digests, new_digests] =
         [old, new].map(|items| Vec::from_iter(items.iter().map(|item| Some(digest(item)))));
-    // Of equal items, those at the common start and end belong together.
+    // Match the common prefix and suffix of the lists first, so that duplicate items pair up by position.
     let forwards = (0..old.len()).zip(0..new.len());
     let backwards = (0..old.len()).rev().zip((0..new.len()).rev());
     let is_equal = |(from, to): &(usize, usize)| old_digests[*from] == new_digests[*to];
@@ -69,7 +70,8 @@ impl Pairs {
         }
     }
 
-    /// An edited item stands between the same neighbours as before. It has kept half of its fields, or its place.
+    /// Matches edited items. An item matches if it lies between the same neighbours as before, and keeps either its
+    /// index or half of its fields.
     fn join_similar(&mut self, old: &[&Document], new: &[&Document]) {
         let old_fields =
             BTreeMap::from_iter(self.free.iter().map(|from| (*from, fields(old[*from]))));
@@ -106,7 +108,7 @@ impl Pairs {
     }
 }
 
-/// The members of a record, each with its weight. A text names a thing more often than a number does.
+/// Returns the members of a record, each with its weight. A string identifies a record more often than a number does.
 fn fields(item: &Document) -> BTreeSet<(Digest, usize)> {
     let Document::Object(members) = item else {
         return BTreeSet::new();
@@ -138,7 +140,7 @@ pub(super) fn id(item: &Document) -> Option<Digest> {
         .map(|(_, id)| digest(id))
 }
 
-/// It ignores the order of keys and the point of a whole float, because JavaScript loses both.
+/// Hashes an item. Ignores key order and the difference between `1.0` and `1`, because JavaScript preserves neither.
 pub(super) fn digest(item: &Document) -> Digest {
     let mut hasher = blake3::Hasher::new();
     match item {

@@ -7,26 +7,26 @@ use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Revision};
 use uuid::Uuid;
 
-/// The result of a request, which may take a while.
+/// The future result of a store request.
 pub type Pending<'a, T, E> = Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'a>>;
 
 /// The store that a plan is for.
 pub trait OldContent<E>: Sync {
-    /// A stored bag node, and its content down to so many levels. `None`: it is missing.
+    /// Returns a stored bag node, and its content down to the given depth. `None`: it is missing.
     fn read<'a>(&'a self, path: &'a Path<'_>, levels: u16) -> Pending<'a, Option<Old>, E>;
-    /// Whether the store is replicated.
+    /// Returns whether the store is replicated.
     fn is_replica(&self) -> Pending<'_, bool, E>;
-    /// A unique label that sorts behind the earlier ones.
+    /// Returns a unique label that sorts after all labels generated earlier.
     fn new_label(&self) -> Uuid;
 }
 
 /// The errors of reads, plans and writes.
 pub trait PlanError: From<Refusal> + From<ParsePathError> + Send {
-    /// Whether the store has refused with this kind.
+    /// Returns whether this error is a store refusal of the given kind.
     fn is_refusal(&self, kind: RefusalKind) -> bool;
     fn message_mut(&mut self) -> &mut String;
 
-    /// The stored content does not fit a Rust type.
+    /// Creates the error for stored content that does not match a Rust type.
     #[must_use]
     fn wrong_type(message: String) -> Self {
         invalid(message).into()
@@ -36,22 +36,23 @@ pub trait PlanError: From<Refusal> + From<ParsePathError> + Send {
 /// A copy of a bag node.
 #[derive(Clone, Debug)]
 pub struct Old {
-    /// Its path in the store, in labels.
+    /// The bag node's path in the store, with labels instead of indexes.
     pub path: Path<'static>,
     /// The revision of the read. `None`: earlier steps of the transaction have changed the copy.
     pub revision: Option<Revision>,
-    /// The number of its children, also of those that were not read.
+    /// The number of children, including children that were not read.
     pub children: u64,
-    /// Its root stands for that of the store. Any other bag node is its only child.
+    /// The copied content. A copy of the store's root is the root of this bag. A copy of any other bag node is this
+    /// bag's only child.
     pub(super) bag: Bag,
 }
 
 impl Old {
-    /// `top` is the first row of a read.
+    /// Creates a copy from the result of a read, whose first row is `top`.
     ///
     /// # Errors
     ///
-    /// No tree can hold the content.
+    /// The content is not a valid tree.
     pub fn new(top: ReadRow, content: Content, revision: Revision) -> Result<Self, Refusal> {
         let path = top.name.parse().map_err(invalid)?;
         Ok(Self {
@@ -65,7 +66,7 @@ impl Old {
     ///
     /// # Errors
     ///
-    /// Those of [`new`](Self::new).
+    /// Fails like [`new`](Self::new).
     pub fn of(node: BagNode<'_>) -> Result<Self, Refusal> {
         let resolver = node.resolver().cloned();
         Ok(Self {
@@ -81,7 +82,7 @@ impl Old {
 
     /// # Errors
     ///
-    /// Those of [`new`](Self::new).
+    /// Fails like [`new`](Self::new).
     pub fn with(
         path: Path<'static>,
         content: Content,
@@ -108,7 +109,7 @@ impl Old {
             .unwrap_or(root)
     }
 
-    /// The path in the store of a path in the copy.
+    /// Converts a path within the copy to the corresponding path in the store.
     pub(super) fn outer(&self, inner: &Path<'_>) -> Result<Path<'static>, Refusal> {
         let below = inner.tail(inner.depth() - self.node().depth());
         self.path.join(&below).map_err(too_large)
@@ -121,7 +122,7 @@ pub(super) fn content_of(node: BagNode<'_>) -> Content {
         .map_or_else(|| node.branch().into(), Content::Value)
 }
 
-/// The edit that makes the bag node at `path` equal to this one.
+/// Returns the edit that makes the bag node at `path` equal to `node`.
 pub(super) fn copy_to(path: Path<'static>, node: BagNode<'_>) -> Edit {
     put(
         path,

@@ -1,17 +1,18 @@
-//! A document that one transaction cannot hold.
+//! Splits a document that is too large for one transaction.
 
 use dhlrs_bag::{Bag, Branch, Content, Edit, GuardedEdit, Row};
 use dhlrs_path::Path;
 use dhlrs_wire::{Refusal, RefusalKind};
 
-/// The bytes after which a part ends. With one more row, it fits a message.
+/// A large write is split into parts, and each part ends once it reaches this size in bytes. A part that exceeds this
+/// size by one row still fits in a message.
 const PART_BYTES: usize = 128 << 10;
 
-/// Takes the branch out of the edits of a set, which then write an empty bag. Returns the parts that are merged into that bag.
+/// Replaces the branch in the edits of a `set` with an empty bag. Returns the parts that are merged into that bag.
 ///
 /// # Errors
 ///
-/// No tree can hold the branch. Nothing has been removed then.
+/// The branch is not a valid tree. Nothing has been removed in that case.
 pub(super) fn split(edits: &mut [GuardedEdit]) -> Result<Vec<Branch>, Refusal> {
     let too_large = |error: &dyn std::fmt::Display| Refusal::new(RefusalKind::TooLarge, error);
     let Some(Edit::Set {

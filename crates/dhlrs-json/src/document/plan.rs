@@ -1,4 +1,4 @@
-//! The edits of one attempt, and the content that the store will have after them.
+//! A plan: the edits for one attempt at a document write, and the content that the store will have after these edits.
 
 use dhlrs_bag::{Bag, Edit, GuardedEdit, Precondition, Value, marks};
 use dhlrs_path::{Path, Step};
@@ -8,22 +8,22 @@ use super::old::{Old, OldContent, PlanError, copy_to};
 use super::updating::paths_of;
 use crate::check_edit;
 
-/// The levels of a read of everything.
+/// The depth of an unlimited read.
 pub(super) const ALL: u16 = u16::MAX;
 
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     pub(super) edits: Vec<Planned>,
     pub(super) guards: Vec<(Path<'static>, RevisionFrom)>,
-    /// The revision of a guard that no caller has asked for.
+    /// The revision of a precondition that the planner has added itself.
     pub(super) own_guard: Option<u64>,
     pub(super) adds: Vec<(Path<'static>, Value)>,
     /// The bag node that the last step writes: for an insertion or a move, the item.
     pub(super) subject: Path<'static>,
     pub(super) removed_files: Vec<Path<'static>>,
-    /// Whether the plan does without the checks and marks that it can spare, because it has too many edits with them.
+    /// Whether the plan omits optional checks and marker attributes, to stay within the limit of edits.
     pub(super) is_lean: bool,
-    /// The index of the step that is being planned.
+    /// The index of the transaction step that is being converted to edits.
     pub(super) step: usize,
 }
 
@@ -38,9 +38,9 @@ pub(super) struct Planned {
 /// The consequence of a failed precondition.
 #[derive(Clone, Debug)]
 pub(super) enum OnFailure {
-    /// The caller gets the refusal of the store.
+    /// The store's refusal is returned to the caller.
     Report,
-    /// Another writer has changed the content that the plan has read.
+    /// The edits are computed again, because another writer has changed the content that they were based on.
     PlanAgain,
     Refuse(Refusal),
 }
@@ -69,7 +69,8 @@ impl Plan {
         });
     }
 
-    /// Has the write planned again if this bag node itself has changed since it was read.
+    /// Adds a precondition that this bag node itself has not changed since it was read. If the precondition fails, the
+    /// edits are computed again.
     pub(super) fn rely_on(&mut self, old: &Old) {
         if let Some(revision) = old.revision {
             self.check(
@@ -77,12 +78,14 @@ impl Plan {
                 Precondition::Revision(revision.number),
                 OnFailure::PlanAgain,
             );
-            // The check comes first, because an earlier step that adds a child changes the revision too.
+            // Move the check to the front. Otherwise an earlier step of this transaction could add a child, change the
+            // node's revision, and so make the check fail.
             self.edits.rotate_right(1);
         }
     }
 
-    /// Like [`rely_on`](Self::rely_on), for the list around an item. The check precedes the plan's own changes of that list.
+    /// Like [`rely_on`](Self::rely_on), for the list that contains an item. The check precedes the plan's own changes
+    /// of that list.
     pub(super) fn rely_on_place(&mut self, item: &Old) {
         if let Some((list, revision)) = item
             .path
@@ -107,7 +110,7 @@ impl Plan {
                 .any(|edit| matches!(edit.on_failure, OnFailure::PlanAgain))
     }
 
-    /// A bag node down to so many levels, as the edits so far will leave it.
+    /// Reads a bag node down to the given depth, as if the edits collected so far had been applied.
     pub(super) async fn read<E: PlanError>(
         &self,
         store: &dyn OldContent<E>,
@@ -125,7 +128,7 @@ impl Plan {
                 .iter()
                 .any(|(above, levels)| *levels == ALL && top.starts_with(above));
             if !is_loaded && let Some(old) = store.read(top, *levels).await? {
-                // Here and below, the store itself refuses an edit that cannot be applied.
+                // Ignore errors here and below: the store itself refuses an edit that cannot be applied.
                 let _ = bag.edit(copy_to(top.clone(), old.node()));
             }
         }
@@ -139,7 +142,8 @@ impl Plan {
             .transpose()?)
     }
 
-    /// The stored branches, with their levels, and the edits, last first, on which a read depends.
+    /// Returns the inputs that a read depends on. The first list contains stored branches, with the depth to read. The
+    /// second list contains this plan's relevant edits, in reverse order.
     fn inputs(&self, path: &Path<'_>, levels: u16) -> (Vec<(Path<'static>, u16)>, Vec<&Edit>) {
         let top = label_prefix(path).into_owned();
         let levels = levels.saturating_add((path.depth() - top.depth()) as u16);
@@ -176,7 +180,7 @@ impl Plan {
     }
 }
 
-/// Whether an edit may change a bag node, or its content down to so many levels.
+/// Returns whether an edit may change a bag node, or its content down to the given depth.
 fn changes(edit: &Edit, top: &Path<'_>, levels: u16) -> bool {
     let reaches_below = match edit {
         Edit::SetAttributes { attributes, .. } => attributes
@@ -193,7 +197,8 @@ fn changes(edit: &Edit, top: &Path<'_>, levels: u16) -> bool {
     })
 }
 
-/// Whether an edit only writes the content of an item, and the path leads to another place of that list.
+/// Returns whether `edit` only writes the content of one list item, while `path` leads to a different item of the same
+/// list.
 fn is_in_another_item(edit: &Edit, path: &Path<'_>) -> bool {
     let mut steps = edit.path().steps().zip(path.steps());
     matches!(

@@ -1,4 +1,4 @@
-//! Plans the edits that write documents. A plan reads the old content that it needs.
+//! The document planner: converts document writes into tree edits, reading the old content as needed.
 
 mod content;
 mod items;
@@ -16,14 +16,15 @@ use super::{Action, WriteOptions, WriteStep, WriteTarget};
 use paths::Reach;
 pub use paths::{by_places, check_items};
 
-/// Each method fails as its reads do, or if a document does not fit a tree.
+/// Converts a document write into tree edits. Each method fails if a read fails, or if a document does not fit in a
+/// tree.
 pub(super) struct Planner<'a, E> {
     pub(super) store: &'a dyn OldContent<E>,
     pub(super) target: &'a dyn WriteTarget<E>,
     pub(super) options: WriteOptions,
     /// The number of earlier plans of this write.
     pub(super) attempt: usize,
-    /// The bags around removed bag nodes, each of which needs one look.
+    /// The parents of removed bag nodes, so that each is examined only once.
     pub(super) examined: BTreeSet<String>,
     pub(super) plan: Plan,
 }

@@ -1,4 +1,4 @@
-//! Turns a document into the bag nodes that should replace the old ones.
+//! Converts ("plants") a document into the bag nodes that should replace the old ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,26 +15,26 @@ use super::old::{invalid, too_large};
 use super::seen::Seen;
 use super::{Document, WriteOptions, files, label_of, last_label};
 
-/// The way in which a document replaces old content.
+/// Options that control how a document replaces old content.
 #[derive(Clone, Copy)]
 pub(super) struct Style<'a> {
     pub(super) options: WriteOptions,
     pub(super) is_replica: bool,
-    /// Whether the document is an edit of the old content. Then that passes on all that the writer has not seen.
+    /// Whether the document is an edit of the old content. If so, everything that the writer has not seen is preserved.
     pub(super) is_update: bool,
     pub(super) new_label: &'a dyn Fn() -> Uuid,
 }
 
-/// A wanted bag node.
+/// A bag node converted from the document.
 pub(super) struct Planted {
     pub(super) row: Row,
-    /// The old bag node that it continues.
+    /// The old bag node that this bag node corresponds to.
     pub(super) origin: Option<NodeId>,
     pub(super) children: Vec<Self>,
 }
 
 impl Planted {
-    /// At the root, a list of scalars becomes a bag too.
+    /// Converts a document. At the root, a list of scalars becomes a bag too.
     pub(super) fn new<'a>(
         style: Style<'a>,
         path: &Path<'_>,
@@ -46,7 +46,7 @@ impl Planted {
         let label = label_of(&last_label(path));
         let mut first = Planter::new(style, seen, BTreeMap::new());
         let planted = first.node(&label, document, old, needs_bag)?;
-        // Only a whole pass tells which items have left one list and come to another.
+        // Only a complete pass reveals which items have moved between lists.
         let moved = first.moved_items();
         if moved.is_empty() {
             return first.refusal.map_or(Ok(planted), Err);
@@ -67,7 +67,7 @@ impl Planted {
         Ok(Branch::from_rows(rows).map_err(too_large)?.into())
     }
 
-    /// In pre-order, each with its depth. That of a child is 0.
+    /// Iterates over the descendants in pre-order, each with its depth. Children have depth 0.
     pub(super) fn descendants(&self) -> impl Iterator<Item = (u16, &Self)> {
         let mut left = Vec::from_iter(self.children.iter().rev().map(|child| (0, child)));
         std::iter::from_fn(move || {
@@ -77,7 +77,7 @@ impl Planted {
         })
     }
 
-    /// Null removes the mark.
+    /// Sets the marker attribute `name`. A null value removes the attribute.
     fn mark(&mut self, name: &'static str, value: impl Into<Value>) {
         self.row.attributes.merge(&marks::attribute(name, value));
     }
@@ -86,13 +86,13 @@ impl Planted {
 struct Planter<'a> {
     style: Style<'a>,
     seen: &'a Seen<'a>,
-    /// The old items that the document has in another list, by their `id`.
+    /// The old items that the document has moved to another list, keyed by their `id`.
     moved: BTreeMap<Digest, BagNode<'a>>,
-    /// The old bag nodes that a new one continues.
+    /// The old bag nodes that are matched to a new bag node.
     claimed: BTreeSet<NodeId>,
-    /// The number of items with each `id` that continue no old one.
+    /// The number of items with each `id` that match no old item.
     newcomers: BTreeMap<Digest, usize>,
-    /// Names a file that is not stored at its place.
+    /// The error for a described file that is not stored at its path.
     refusal: Option<Refusal>,
 }
 
@@ -108,7 +108,8 @@ impl<'a> Planter<'a> {
         }
     }
 
-    /// The items whose `id` has vanished at one place, and has appeared at one.
+    /// Returns the items that the new document has moved. An item has moved if its `id` has disappeared from one
+    /// position and appeared at exactly one other position.
     fn moved_items(&self) -> BTreeMap<Digest, BagNode<'a>> {
         let mut gone: BTreeMap<Digest, Vec<_>> = BTreeMap::new();
         for (node, document) in self.seen.values() {
@@ -166,7 +167,8 @@ impl<'a> Planter<'a> {
                 planted.children = self.members(members, old)?;
                 let was_object =
                     edited.filter(|_| matches!(self.seen_of(old), Some(Document::Object(_))));
-                // Without a mark, a later write or removal could leave it with the labels 0, 1, 2 …
+                // Mark the bag as an object: a later write or removal could leave it with the labels 0, 1, 2 …, which
+                // read as a list.
                 let needs_mark =
                     members.is_empty() || members.iter().any(|(key, _)| key.as_str() == "0");
                 shape = was_object
@@ -183,7 +185,8 @@ impl<'a> Planter<'a> {
         Ok(planted)
     }
 
-    /// The old bag node, if it has a file that the document stands for.
+    /// Returns the old bag node if its attached file must be kept. The file is kept if the document has a null or a
+    /// `$file` description at this position.
     fn kept_file(
         &mut self,
         label: &Label,
@@ -217,7 +220,7 @@ impl<'a> Planter<'a> {
         }
     }
 
-    /// JavaScript writes 21.0 as 21.
+    /// Converts a scalar, taking the stored type into account, because JavaScript writes 21.0 as 21.
     fn scalar(&self, value: &Value, stored: Option<&Value>) -> Value {
         match (value, stored) {
             (Value::Int(number), Some(Value::Float(_)))
@@ -230,10 +233,11 @@ impl<'a> Planter<'a> {
         }
     }
 
-    /// The list as one value. `None`: it becomes a bag.
+    /// Converts the list to a single value. `None`: the list must be stored as a bag.
     fn flat(&self, items: &[Document], old: Option<BagNode<'a>>) -> Option<Value> {
         let seen = self.seen_items(old);
-        // A value would compete with the items that other replicas add to the bag, and cannot hold a file.
+        // Keep the list as a bag. A single List value would conflict with items that other replicas add concurrently,
+        // and cannot hold an attached file.
         if let Some(bag) = old.filter(|old| old.is_bag() && seen.is_some())
             && (!self.numbers_items(old) || bag.children().any(files::is_file))
         {
@@ -297,7 +301,7 @@ impl<'a> Planter<'a> {
                 children.push(self.copy(unknown.label().clone(), unknown));
             }
         }
-        // A Rust type has an order of its own, and JavaScript puts numeric keys first.
+        // A Rust type has its own field order, and JavaScript puts numeric keys first.
         if self.style.options.is_typed
             || children
                 .iter()
@@ -363,14 +367,15 @@ impl<'a> Planter<'a> {
         Ok(children)
     }
 
-    /// Notes an item that is new in its list. Returns its old bag node in another list.
+    /// Records an item that is new in its list. Returns the item's old bag node if the item moved from another list.
     fn newcomer(&mut self, item: &Document) -> Option<BagNode<'a>> {
         let id = matching::id(item).filter(|_| !self.seen.is_empty())?;
         *self.newcomers.entry(id).or_default() += 1;
         self.moved.remove(&id)
     }
 
-    /// Whether the items of a list get the labels 0, 1, 2 …, which programs for earlier releases may name.
+    /// Returns whether the items of a list get the labels 0, 1, 2 …. Programs written for earlier releases may rely on
+    /// these labels.
     fn numbers_items(&self, old: Option<BagNode<'a>>) -> bool {
         let Style {
             is_replica,
@@ -379,7 +384,7 @@ impl<'a> Planter<'a> {
             ..
         } = self.style;
         match old.filter(|old| old.is_bag()) {
-            // Equal first writes of two replicas give one list.
+            // With numeric labels, identical first writes on two replicas merge into one list without duplicates.
             _ if is_replica => options.is_typed && !is_update && old.is_none(),
             Some(bag) if is_update => {
                 let labels = || marks::children(bag).map(|item| item.label());
@@ -390,7 +395,8 @@ impl<'a> Planter<'a> {
         }
     }
 
-    /// The attribute [`marks::NUMBERS`] of a list. A typed writer numbers the items anew, and any other only by appends.
+    /// Returns the attribute [`marks::NUMBERS`] of a list. A writer of Rust types renumbers all items. Other writers
+    /// only number appended items.
     fn numbers(&self, items: &[Planted], old: Option<BagNode<'_>>) -> Option<Value> {
         let labels = Vec::from_iter(items.iter().map(|item| &item.row.label));
         let old_labels = Vec::from_iter(
@@ -426,7 +432,7 @@ impl<'a> Planter<'a> {
     }
 }
 
-/// Whether an item can keep this label in another list.
+/// Returns whether an item can keep this label in another list.
 pub(super) fn is_unique(label: &str) -> bool {
     marks::is_item(label) && !marks::is_number(label)
 }

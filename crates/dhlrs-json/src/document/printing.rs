@@ -1,4 +1,4 @@
-//! Documents that are in memory, as JSON.
+//! Formats in-memory documents as JSON.
 
 use std::io::{self, Cursor};
 
@@ -8,7 +8,8 @@ use dhlrs_bag::{Attributes, Content, Value};
 use dhlrs_path::Path;
 use dhlrs_wire::ReadRow;
 
-/// The content of a bag node with these attributes, as one line. With `files`, it describes attachments.
+/// Returns the content of a bag node with these attributes, as one line of JSON. If `files` is true, the JSON describes
+/// attachments.
 #[must_use]
 pub fn content_json(content: &Content, attributes: &Attributes, files: bool) -> String {
     let branch = match content {
@@ -23,18 +24,19 @@ pub fn content_json(content: &Content, attributes: &Attributes, files: bool) -> 
         branch.rows().iter().try_for_each(|row| writer.row(row))?;
         Ok(writer.finish(attributes)?.0)
     };
-    // Memory takes everything.
+    // Writing to memory cannot fail.
     String::from_utf8_lossy(&write().unwrap_or_default()).replace('\n', "")
 }
 
-/// [`content_json`] of a bag node that is no bag.
+/// Like [`content_json`], for a bag node that is not a bag.
 #[must_use]
 pub fn value_json(value: &Value, attributes: &Attributes, files: bool) -> String {
     let file = files.then(|| file_to_json(value, attributes)).flatten();
     file.unwrap_or_else(|| value_to_json(value))
 }
 
-/// The members `"path","label","rank"` of an item's row. Without attributes, the item is gone, and has `"removed"` for a rank.
+/// Returns the members `"path","label","rank"` of an item's row. If `attributes` is `None`, the item was removed, and
+/// `"removed"` replaces `"rank"`.
 #[must_use]
 pub fn item_members(path: &Path<'_>, attributes: Option<&Attributes>) -> String {
     let label = last_label(path);
@@ -52,7 +54,8 @@ pub fn item_members(path: &Path<'_>, attributes: Option<&Attributes>) -> String 
     )
 }
 
-/// The items of a list that is one value, as the children that its first insertion or move makes of them.
+/// Expands a list that is stored as one value into rows. The rows equal the children that the first insertion or move
+/// will create.
 #[must_use]
 pub fn flat_items(list: &ReadRow) -> Vec<ReadRow> {
     let Some(items) = list.value.as_ref().and_then(Value::as_list) else {
@@ -70,7 +73,7 @@ pub fn flat_items(list: &ReadRow) -> Vec<ReadRow> {
     rows.collect()
 }
 
-/// The row `{"path","label","value"}` of a query.
+/// Returns the row `{"path","label","value"}` of a query.
 #[must_use]
 pub fn record_json(path: &Path<'_>, value: &str) -> String {
     format!(
@@ -80,7 +83,7 @@ pub fn record_json(path: &Path<'_>, value: &str) -> String {
     )
 }
 
-/// The last step of a path, without escapes.
+/// Returns the last step of a path, without escapes.
 #[must_use]
 pub fn last_label(path: &Path<'_>) -> String {
     path.last()

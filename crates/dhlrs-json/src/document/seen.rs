@@ -1,6 +1,7 @@
-//! Pairs the stored bag nodes with the document that the writer has seen of them.
+//! Pairs each stored bag node with the writer's view of that bag node.
 //!
-//! A Rust type sees only its own fields, in its own types, and a set sees its items in its own order.
+//! A writer that uses a Rust type sees only the fields of that type, converted to the field types. A collection such as
+//! `HashSet` also reorders the items.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +9,11 @@ use dhlrs_bag::{BagNode, NodeId, marks};
 
 use super::{Document, label_of, matching};
 
-/// A bag node without an entry is unknown to the writer.
+/// The writer's view of each bag node. A bag node without an entry is unknown to the writer.
 pub(super) type Seen<'a> = BTreeMap<NodeId, (BagNode<'a>, &'a Document)>;
 
-/// Without `with_items`, a changed list keeps nothing of its old items.
+/// Pairs bag nodes with the parts of `document`. If `with_items` is false, list items are not paired, so a changed list
+/// preserves nothing from its old items.
 pub(super) fn pair<'a>(top: BagNode<'a>, document: &'a Document, with_items: bool) -> Seen<'a> {
     let mut seen = Seen::new();
     let mut left = vec![(top, document)];
@@ -46,7 +48,7 @@ fn pair_items<'a>(list: BagNode<'a>, items: &'a [Document]) -> Vec<(BagNode<'a>,
         .collect()
 }
 
-/// Whether the scalars that both have, outside of lists, print alike.
+/// Returns whether all scalars present in both `node` and `document` print identically. Lists are ignored.
 fn agrees(node: BagNode<'_>, document: &Document) -> bool {
     match (node.value(), document) {
         (Some(stored), Document::Scalar(value)) => {

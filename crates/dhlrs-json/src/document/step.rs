@@ -1,4 +1,4 @@
-//! The writes that callers ask for.
+//! The write operations that callers can request.
 
 use std::sync::Arc;
 
@@ -33,22 +33,24 @@ impl WriteStep {
 
 #[derive(Clone, Debug)]
 pub enum Action {
-    /// Replaces the content. A null keeps the file at its place.
+    /// Replaces the content. A null keeps the file at its path.
     Set(Document, Placement),
-    /// Writes the difference to the stored document, or to the basis, which the caller guards.
+    /// Writes only the difference from the stored document. If a `Basis` is given, the difference is computed from the
+    /// basis instead, and the caller sets the precondition.
     Update(Document, Option<Arc<Basis>>),
     /// A JSON Merge Patch.
     Patch(Document),
-    /// Adds a child with this label, or a new one. With a position, the bag must be a list, or missing.
+    /// Adds a child with the given label, or with a generated label. With a position, the bag must be a list, or
+    /// missing.
     Insert(NewItem, Option<Uuid>, Placement),
-    /// Moves an item within its list, or to this one.
+    /// Moves an item within its list, or to the given list.
     Move(Option<Path<'static>>, Position),
     Remove,
     /// Adds to a number, after all other steps.
     Add(Value),
-    /// Only the conditions count.
+    /// Only checks the preconditions.
     Check,
-    /// An edit of the tree, as it is.
+    /// A raw tree edit, passed on unchanged.
     Edit(Edit),
 }
 
@@ -58,7 +60,7 @@ impl Action {
         Self::Set(document, Placement::default())
     }
 
-    /// Without a position, it is an append.
+    /// Creates an insertion. If `position` is `None`, the item is appended.
     #[must_use]
     pub fn insert(document: Document, position: Option<Position>) -> Self {
         Self::Insert(
@@ -101,12 +103,12 @@ impl Placement {
 /// The options of all steps of a write.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct WriteOptions {
-    /// Whether `{"$file":…}` describes the file at its place.
+    /// Whether `{"$file":…}` describes the file at its path.
     pub files: bool,
-    /// Whether a set that exceeds a transaction may take several.
+    /// Whether a `set` that is too large for one transaction may be split into several transactions.
     pub parts: bool,
     /// Whether an update also writes the unchanged values.
     pub confirm: bool,
-    /// Whether the documents are values of Rust types. Their writers may name items by numbers.
+    /// Whether the documents are values of Rust types. Their writers may address list items by numeric labels.
     pub is_typed: bool,
 }

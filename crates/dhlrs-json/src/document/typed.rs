@@ -1,4 +1,4 @@
-//! Values of serde types as documents.
+//! Converts values of serde types to documents.
 
 use std::collections::BTreeMap;
 use std::iter::Peekable;
@@ -13,7 +13,7 @@ use super::{Document, Old};
 impl Document {
     /// # Errors
     ///
-    /// Those of [`Content::from_type`], except that each text can be a key.
+    /// Fails like [`Content::from_type`], except that any string can be a key.
     pub fn from_type<T: Serialize + ?Sized>(value: &T) -> Result<Self, TypedError> {
         let mut rows = Content::marked_rows(value)?.into_iter().peekable();
         let top = rows.next();
@@ -41,7 +41,7 @@ impl Document {
         }
         match by_key(&members).len() == members.len() {
             true => Ok(Self::Object(members)),
-            false => Err(serde::ser::Error::custom("a key stands there twice")),
+            false => Err(serde::ser::Error::custom("a key appears twice")),
         }
     }
 }
@@ -56,11 +56,11 @@ pub struct Basis {
 }
 
 impl Basis {
-    /// `value` was read from `old`.
+    /// Creates the basis of an update. `value` must have been read from `old`.
     ///
     /// # Errors
     ///
-    /// Those of [`Document::from_type`].
+    /// Fails like [`Document::from_type`].
     pub fn new<T: Serialize + DeserializeOwned>(old: Old, value: &T) -> Result<Self, TypedError> {
         Ok(Self {
             old,
@@ -69,8 +69,8 @@ impl Basis {
         })
     }
 
-    /// Whether the type reads `new` as `wanted`. It does not if a changed field is stored under an alias: that field would be
-    /// there twice, or stay after its removal.
+    /// Returns whether deserialising `new` yields `wanted`. This is false if a changed field is stored under a serde
+    /// alias: the field would appear twice, or survive its removal.
     pub(super) fn reads(&self, new: BagNode<'_>, wanted: &Document, with_items: bool) -> bool {
         (self.see)(new).is_some_and(|read| !has_more(&read, wanted, with_items))
     }

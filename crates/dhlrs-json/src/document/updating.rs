@@ -1,4 +1,5 @@
-//! The edits that turn old bag nodes into the planted ones: first the moves, then the difference by labels.
+//! Computes the edits that turn the stored bag nodes into the new document. Moves come first. The remaining difference
+//! is found by comparing labels.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +12,11 @@ use super::old::{Old, copy_to, invalid, too_large};
 use super::planting::Planted;
 use crate::difference::{Difference, edit_bytes, in_one};
 
-/// Leaves room for the checks of a write.
+/// The maximum number of edits in a difference. Leaves room for the write's precondition checks.
 const DIFFERENCE_EDITS_MAX: usize = EDITS_MAX - 128;
 
-/// Brings each continued bag node to its new path, so that it keeps its deadline, and concurrent edits follow it.
+/// Moves each matched bag node to its new path instead of recreating it. The node then keeps its TTL, and concurrent
+/// edits still apply to it.
 pub(super) struct Mover<'a> {
     /// The old content after the edits.
     state: Old,
@@ -42,7 +44,8 @@ impl<'a> Mover<'a> {
         Ok(mover)
     }
 
-    /// The moves and the remaining difference. If they exceed a transaction, the bag around them is written whole.
+    /// Returns the moves and the remaining difference. If they do not fit in one transaction, the whole enclosing bag
+    /// is written instead.
     pub(super) fn into_difference(self, new: &Old) -> Result<Vec<GuardedEdit>, Refusal> {
         let top = (new.path.clone(), Some(self.state.node()), new.node());
         let difference = Difference::of(top, false, false).map_err(too_large)?;
@@ -70,7 +73,7 @@ impl<'a> Mover<'a> {
         Ok(vec![copy_to(new.outer(&around.path())?, around).into()])
     }
 
-    /// The paths of these methods are those of the copy.
+    /// In this and the following methods, paths refer to the in-memory copy of the old content, not to the store.
     fn arrange(&mut self, planted: &Planted, bag: &Path<'static>) -> Result<(), Refusal> {
         for child in &planted.children {
             let path = || bag.child(&child.row.label).map_err(too_large);
@@ -134,7 +137,8 @@ impl<'a> Mover<'a> {
         })
     }
 
-    /// Applies an edit to the copy, and notes it with the paths of the store.
+    /// Applies an edit to the in-memory copy of the old content, and records the edit with its paths converted to store
+    /// paths.
     fn edit<const N: usize>(
         &mut self,
         paths: [&Path<'static>; N],

@@ -1,4 +1,4 @@
-//! Three replicas change the records of two lists in different ways, and meet at random.
+//! Three replicas change the records of two lists in different ways, and sync at random.
 
 use std::collections::{BTreeMap, BTreeSet};
 

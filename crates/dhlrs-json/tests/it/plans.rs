@@ -199,7 +199,7 @@ fn typed_update<T: Serialize + DeserializeOwned>(store: &Store, value: &T) -> Ac
     Action::Update(Document::from_type(value).unwrap(), basis.map(Arc::new))
 }
 
-/// A step at some place of the present document. It may be refused.
+/// A step at some path of the current document. It may be refused.
 fn step(present: &Json, kind: u8, [place, list, at]: [Index; 3], document: Document) -> WriteStep {
     let places = places(present);
     let mut lists = places.clone();
@@ -239,7 +239,7 @@ fn pointer(path: &str) -> String {
     path["doc".len()..].replace('#', "").replace('.', "/")
 }
 
-/// The identity, place and content of each bag node. A typed writer may add the mark `_numbers` to a list that it passes.
+/// The identity, position and content of each bag node. A typed writer may add the mark `_numbers` to a list that it passes.
 fn nodes(bag: &dhlrs_bag::Bag) -> Vec<String> {
     let nodes = bag.root().walk().map(|visited| visited.node);
     let described = nodes.map(|node| {

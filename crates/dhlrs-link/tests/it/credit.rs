@@ -1,4 +1,4 @@
-//! Nobody is sent more than it granted, and no driver is handed more than it can hold.
+//! Flow control: a peer is never sent more than its credit, and a driver never gets more than it can buffer.
 
 use bytes::Bytes;
 use dhlrs_link::{

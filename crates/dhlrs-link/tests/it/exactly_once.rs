@@ -54,7 +54,7 @@ proptest! {
         let mut world = pair();
         world.random = Random::new(seed);
         world.faults = Faults { drop, double, reorder };
-        // A greeting may take more tries than its time allows; then somebody connects again.
+        // A handshake may time out before its retries succeed. In that case, connect again.
         while !world.ends.iter().all(|end| end.links.peers().any(|peer| end.links.link(peer).is_some())) {
             world.cut();
             world.connect_as(0, &datagrams(), Side::connected(), open());

@@ -1,4 +1,4 @@
-//! Who may connect, how that is proven, and how a refusal reads.
+//! The handshake: admission of peers, authentication, and the text of refusals.
 
 use std::sync::Arc;
 
@@ -176,7 +176,7 @@ fn another_version_is_refused_with_both_numbers() {
         let mut hello = hello.to_vec();
         // The byte after the kind and the four of the protocol's mark.
         hello[5] = theirs;
-        // What follows is that version's own and must not matter.
+        // The remaining bytes are specific to that version and must not matter.
         hello.truncate(9);
         let world = hears(&[hello.into()]);
         let theirs = u32::from(theirs);
@@ -330,7 +330,10 @@ fn the_limits_of_waiting_are_the_configurations() {
     world.connect();
     world.run_for(50);
     world.ended(1, EndingKind::Silent);
-    assert_eq!(world.ending(1).message.as_ref(), "no greeting within 50 ms");
+    assert_eq!(
+        world.ending(1).message.as_ref(),
+        "no greeting received within 50 ms"
+    );
 }
 
 #[test]

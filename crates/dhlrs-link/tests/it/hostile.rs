@@ -49,7 +49,7 @@ fn heard(from: usize, frames: &[Bytes]) -> (World, LinkId) {
         );
         if !answered && !world.ups(at).is_empty() {
             answered = true;
-            // What the frames to come acknowledge.
+            // Send the messages that the following frames acknowledge.
             for message in ["one", "two", "three"] {
                 world.send(at, message);
             }

@@ -1,4 +1,4 @@
-//! What travels when nothing happens, and how a dead wire is noticed.
+//! Traffic on an idle link, and detection of a dead connection.
 
 use dhlrs_link::{ACK_DELAY_MS_MAX, EndingKind, Side};
 

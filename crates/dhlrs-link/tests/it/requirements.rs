@@ -1,4 +1,4 @@
-//! What a channel must promise.
+//! The guarantees that a link requires of a channel.
 
 use dhlrs_link::{ChannelProperties, EndingKind, FRAME_BYTES_MAX, Missing, Requirements, Side};
 

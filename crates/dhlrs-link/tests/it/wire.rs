@@ -63,7 +63,7 @@ pub(crate) fn open() -> Side {
     Side::Accepted { open: true }
 }
 
-/// What the wire does to frames, each a chance in 100.
+/// The faults that the wire injects into frames, each as a chance in 100.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Faults {
     pub(crate) drop: u64,
@@ -121,7 +121,7 @@ impl World {
         }
     }
 
-    /// Opens a channel from end `from` to the other one, whoever is there.
+    /// Opens a channel from end `from` to the other end, regardless of its identity.
     pub(crate) fn connect_as(
         &mut self,
         from: usize,
@@ -242,7 +242,7 @@ impl World {
         }
     }
 
-    /// The wire goes dead: what is on it is gone, and nobody notices.
+    /// Kills the wire: frames in flight are lost, and neither end is notified.
     pub(crate) fn go_dead(&mut self) {
         self.faults.drop = 100;
         for end in &mut self.ends {

@@ -12,26 +12,31 @@ use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::{KeyLine, KeyRights};
 use dhlrs_wire::{Refusal, RefusalKind};
 
+use super::access_copy::AccessCopy;
 use super::access_text::AccessText;
 use super::file_watch::{FileChange, FileWatch};
 use super::listed_keys::ListedKeys;
 use crate::clock::Clock;
 use crate::disk::text_file;
 
-/// The author of the changes that the node finds in the file.
+/// The author that is logged for manual changes to the access file.
 const BY_HAND: &str = "an edit of the access file";
 
 #[derive(Debug)]
 pub(crate) struct AccessFile {
     source: Arc<Source>,
     pub(super) text: AccessText,
-    /// That of the rights in `text`.
+    /// The digest of the rights in `text`.
     pub(super) digest: [u8; 32],
-    /// The rights after removals of other members that the file could not take. `None`: it has all of them.
+    /// The effective rights, if removals from other members could not be written to the file.
+    /// `None`: the file is up to date.
     unwritten: Option<KeyRights>,
-    /// The keys whose last line a command has taken. A note alone may be that of an earlier, partial removal.
+    /// The keys whose last line a command has removed. A removal note alone does not prove this: the note may come from
+    /// an earlier, partial removal.
     pub(super) shut_out: BTreeSet<PublicKey>,
     pub(super) listed: ListedKeys,
+    /// `None`: the node has no data directory.
+    copy: Option<AccessCopy>,
     pub(super) watch: FileWatch,
     /// Whether the node is a member of a cluster.
     pub(super) is_member: bool,
@@ -40,7 +45,7 @@ pub(crate) struct AccessFile {
 #[derive(Debug)]
 struct Source {
     path: PathBuf,
-    /// The node's own key, and those of `--allow`.
+    /// The node's own key, and the keys passed to `--allow`.
     unlimited: BTreeSet<PublicKey>,
 }
 
@@ -54,10 +59,10 @@ impl AccessFile {
         unlimited: BTreeSet<PublicKey>,
         data_dir: Option<&Path>,
     ) -> Result<Self, String> {
-        // Reading reports a path at which no file can be.
+        // If the path is unusable, the read that follows reports the error.
         if File::create_new(&path).is_ok() {
             tracing::warn!(
-                "{} is a new access file: `dhlrs invite` and `dhlrs access add` fill it",
+                "{} is a new access file: `dhlrs invite` and `dhlrs access add` add keys to it",
                 path.display()
             );
         }
@@ -68,6 +73,7 @@ impl AccessFile {
         listed.follow(&text.rights());
         Ok(Self {
             source,
+            copy: data_dir.map(|dir| AccessCopy::open(dir, text.to_string())),
             digest: text.rights().digest(),
             shut_out: text.rights().removed().collect(),
             text,
@@ -99,12 +105,13 @@ impl AccessFile {
         self.source.unlimited.contains(&key) || self.text.of_key(key).next().is_some()
     }
 
-    /// All lines but those of expired invitations.
+    /// Returns all lines except the lines of expired invitations.
     pub(super) fn lines(&self) -> impl Iterator<Item = &KeyLine> {
         self.text.lines_at(wall_time())
     }
 
-    /// Counts no removal, and writes nothing to the file, because its writer may not have finished.
+    /// Reloads the file. Does not increment removal counts or write to the file, because another program may still be
+    /// writing it.
     pub(super) async fn reload(&mut self) -> Result<(), String> {
         let mut text = self.source.read()?;
         text.keep_notes(&self.text);
@@ -112,13 +119,14 @@ impl AccessFile {
         Ok(())
     }
 
-    /// Takes over the removals of another member. They hold even if the file cannot take them, which is the error.
+    /// Applies the removals of another member. If the file cannot be written, this returns an
+    /// error, but the removals still take effect.
     pub(super) async fn take_removals(
         &mut self,
         author: &str,
         member: &KeyRights,
     ) -> Result<(), Refusal> {
-        // Most differences need no work on the disk.
+        // Most differences require no disk write.
         let mut trial = self.text.clone();
         trial.take_removals(member);
         if trial == self.text {
@@ -136,7 +144,7 @@ impl AccessFile {
             self.take(trial, author).await;
             return Ok(());
         }
-        // The counts in `text` stay low, so that neither a reload nor a push brings the rights back.
+        // The removal counts in `text` are not raised, so that neither a reload nor a push brings the rights back.
         let before = self.text_in_force();
         let mut after = before.clone();
         after.take_removals(member);
@@ -145,7 +153,8 @@ impl AccessFile {
         Err(refusal)
     }
 
-    /// Changes whenever [`take_removals`](Self::take_removals) has an effect.
+    /// Returns the digest of the effective rights. The digest changes whenever [`take_removals`](Self::take_removals)
+    /// has an effect.
     pub(super) fn digest_in_force(&self) -> [u8; 32] {
         match self.unwritten {
             Some(_) => self.text_in_force().rights().digest(),
@@ -153,7 +162,7 @@ impl AccessFile {
         }
     }
 
-    /// Edits the present content of the file, so that no edit by hand is lost. Also returns whether that has changed it.
+    /// Edits the current content of the file, so that no manual edit is lost. Also returns whether the file changed.
     pub(super) async fn edit<T: Send + 'static>(
         &mut self,
         author: &str,
@@ -181,7 +190,10 @@ impl AccessFile {
             if after != before {
                 source.parse(&after).map_err(invalid)?;
                 text_file::replace(&source.path, &after).map_err(|error| {
-                    invalid(source.at(format_args!("cannot be written: {error}")))
+                    invalid(source.at(format_args!(
+                        "cannot be written: {error}; the node replaces this file, so keep it in \
+                         a directory that the node can write to"
+                    )))
                 })?;
             }
             Ok((found, text, (result, after != before)))
@@ -190,13 +202,13 @@ impl AccessFile {
             .await
             .map_err(|error| Refusal::new(RefusalKind::Unavailable, error))??;
         self.take(found, BY_HAND).await;
-        // `take` keeps only those that the edit has removed.
+        // `take` keeps only the keys that the edit has removed.
         self.shut_out.extend(self.text.lines().map(|line| line.key));
         self.take(edited, author).await;
         Ok(outcome)
     }
 
-    /// Makes a text the present one, and logs each changed line.
+    /// Activates a new version of the access file, and logs each changed line.
     async fn take(&mut self, text: AccessText, author: &str) {
         log_changes(&self.text, &text, author);
         let rights = text.rights();
@@ -208,6 +220,9 @@ impl AccessFile {
         }
         self.listed.follow(&rights);
         self.listed.save().await;
+        if let Some(copy) = &mut self.copy {
+            copy.save(self.text.to_string()).await;
+        }
     }
 
     fn text_in_force(&self) -> AccessText {
@@ -246,7 +261,7 @@ impl Source {
     fn parse(&self, content: &str) -> Result<AccessText, String> {
         let text = AccessText::parse(content).map_err(|why| self.at(why))?;
         if let Some(line) = text.lines().find(|line| self.unlimited.contains(&line.key)) {
-            return Err(self.at(format_args!("the key {} has all rights by --allow, or is this node's own, so it can have no line", line.key)));
+            return Err(self.at(format_args!("the key {} has all rights through --allow, or is this node's own key, so it cannot be listed in the access file", line.key)));
         }
         Ok(text)
     }

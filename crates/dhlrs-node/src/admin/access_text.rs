@@ -1,4 +1,4 @@
-//! The text of an access file, and its edits. They keep comments and all other lines as they are.
+//! The text of an access file, and its edits. An edit preserves comments and unrelated lines.
 
 mod merging;
 
@@ -15,7 +15,7 @@ use super::removals::RemovalNotes;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct AccessText {
-    /// Each line with its content. `None`: it is empty or a comment.
+    /// The text of each line, and its parsed form. `None`: the line is empty or a comment.
     lines: Vec<(String, Option<KeyLine>)>,
     pub(super) removals: RemovalNotes,
 }
@@ -49,7 +49,7 @@ impl AccessText {
         self.lines.iter().filter_map(|(_, line)| line.as_ref())
     }
 
-    /// All lines but those of expired invitations.
+    /// Returns all lines except the lines of expired invitations.
     pub(super) fn lines_at(&self, now: Timestamp) -> impl Iterator<Item = &KeyLine> {
         self.lines()
             .filter(move |line| line.invited_until.is_none_or(|until| now < until))
@@ -63,20 +63,20 @@ impl AccessText {
         self.change(|line| line.invited_until.is_none_or(|until| now < until));
     }
 
-    /// For the name of an open invitation, the lines become a part of that.
+    /// If the holder is the name of an open invitation, the lines are added to that invitation.
     pub(super) fn add(&mut self, holder: &Holder, permits: &[Permit]) -> Result<(), Refusal> {
         let key = match Vec::from_iter(self.keys(holder))[..] {
             [key] => key,
             [] => {
                 return Err(Refusal::new(
                     RefusalKind::Missing,
-                    format!("{holder} is neither a key nor the name of a listed one"),
+                    format!("{holder} is neither a key nor the name of a listed key"),
                 ));
             }
             _ => {
                 return Err(Refusal::new(
                     RefusalKind::Invalid,
-                    format!("several keys have the name {holder}: name one key"),
+                    format!("several keys have the name {holder}: specify the key itself"),
                 ));
             }
         };
@@ -91,7 +91,7 @@ impl AccessText {
         Ok(())
     }
 
-    /// Takes the places and all below them from a holder, or all its lines. Returns its keys.
+    /// Removes the scopes and everything below them from a holder, or removes all its lines. Returns the holder's keys.
     pub(super) fn remove(
         &mut self,
         holder: &Holder,
@@ -108,7 +108,7 @@ impl AccessText {
                     .iter()
                     .any(|place| place.covers(&held.store, &held.path))
             });
-            // Without its last place, a line would hold everywhere.
+            // A line that lost its last scope would apply everywhere.
             !places.is_empty() && line.permit.has_places() == had_places
         });
         for line in self.lines().filter(|line| keys.contains(&line.key)) {
@@ -117,7 +117,7 @@ impl AccessText {
                 .find(|place| line.permit.covers(&place.store, &place.path))
             {
                 let message = format!(
-                    "nothing was removed, because {place} is a part of `{}`: remove that, and add the places that stay",
+                    "nothing was removed, because {place} is a part of `{}`: remove that scope, and add the scopes that you want to keep",
                     line.permit
                 );
                 return Err(Refusal::new(RefusalKind::Invalid, message));
@@ -126,7 +126,8 @@ impl AccessText {
         Ok(keys)
     }
 
-    /// Replaces an open invitation of the same name.
+    /// Adds an invitation, replacing any open invitation of the same name. If a key already uses the name, only the
+    /// holder of that key can redeem the invitation.
     pub(super) fn invite(
         &mut self,
         key: PublicKey,
@@ -135,16 +136,33 @@ impl AccessText {
         permits: &[Permit],
     ) -> Result<(), Refusal> {
         self.change(|line| line.invited_until.is_none() || line.name.as_ref() != Some(name));
-        self.check_free(name, key)?;
         self.check_new(key)?;
         self.push(key, Some(name.clone()), Some(until), permits);
         Ok(())
     }
 
-    /// Hands the lines of an invitation over, which uses it up.
-    pub(super) fn enrol(&mut self, invitation: PublicKey, key: PublicKey) -> Result<(), Refusal> {
+    /// Transfers an invitation's lines to the key, and consumes the invitation. If one of the keys already has lines
+    /// under that name, those lines are replaced.
+    pub(super) fn enrol(
+        &mut self,
+        invitation: PublicKey,
+        key: PublicKey,
+        old_key: PublicKey,
+    ) -> Result<(), Refusal> {
         self.check_invited(invitation)?;
-        self.check_new(key)?;
+        let name = self.of_key(invitation).find_map(|line| line.name.clone());
+        for own in [key, old_key] {
+            if self
+                .of_key(own)
+                .any(|line| line.name == name && line.invited_until.is_none())
+            {
+                self.change(|line| line.key != own);
+            }
+            self.check_new(own)?;
+        }
+        if let Some(name) = &name {
+            self.check_free(name, invitation)?;
+        }
         self.change(|line| {
             if line.key == invitation && line.invited_until.is_some() {
                 (line.key, line.invited_until) = (key, None);
@@ -159,7 +177,7 @@ impl AccessText {
             true => Ok(()),
             false => Err(Refusal::new(
                 RefusalKind::Denied,
-                "the key is no open invitation",
+                "the key is not an open invitation",
             )),
         }
     }
@@ -184,7 +202,7 @@ impl AccessText {
             Some(other) => Err(Refusal::new(
                 RefusalKind::Exists,
                 format!(
-                    "the key {other} has the name {name}: choose another name, or run `dhlrs access rm` for that key"
+                    "the key {other} already has the name {name}: choose another name, or run `dhlrs access rm` for that key"
                 ),
             )),
             None => Ok(()),
@@ -196,7 +214,7 @@ impl AccessText {
             Some(_) => Err(Refusal::new(
                 RefusalKind::Exists,
                 format!(
-                    "an invitation is for a new key, and {key} is listed: `dhlrs access add` gives it more rights"
+                    "an invitation needs a new key, or a key that is listed under the invited name, but {key} is listed under another name"
                 ),
             )),
             None => Ok(()),
@@ -223,7 +241,7 @@ impl AccessText {
         }
     }
 
-    /// `edit` returns whether its line stays.
+    /// Calls `edit` on each key line, and keeps the line only if `edit` returns `true`.
     fn change(&mut self, mut edit: impl FnMut(&mut KeyLine) -> bool) {
         self.lines.retain_mut(|(text, line)| {
             let Some(line) = line else { return true };

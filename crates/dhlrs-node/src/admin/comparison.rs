@@ -1,5 +1,5 @@
-//! Compares the access file with those of the other members of a cluster. Removals are taken over, and other differences are
-//! reported.
+//! Compares this member's access file with the files of the other cluster members. Applies their removals, and reports
+//! all other differences.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,36 +19,39 @@ use super::members::{self, MEMBER_TIMEOUT};
 use crate::api::node_handle::NodeHandle;
 use crate::mailbox::neighbours::Neighbours;
 
-/// The pause between two rounds. A new link ends it early.
+/// The pause between two comparison rounds. A new link ends the pause early.
 const ROUND_PAUSE: Duration = Duration::from_secs(1);
-/// A further pause, in which a newly linked member tells its name. It also limits the rounds that links cause.
+/// A further pause, in which a newly linked member announces its name. It also limits how often new links can trigger a
+/// round.
 const LINK_PAUSE: Duration = Duration::from_millis(100);
-/// A younger difference may be an edit that is on its way to the other members.
+/// How long a difference must last to be reported. A more recent difference may be an edit that is still propagating to
+/// the other members.
 const SETTLING_TIME: Duration = Duration::from_secs(2);
 
 pub(super) struct Comparison {
     node: NodeHandle,
     links: watch::Receiver<Neighbours>,
-    /// The one round in flight. It runs beside the task of admins, which answers the rounds of other members.
+    /// The round in flight. It runs separately from the admin task, which answers other members'
+    /// rounds.
     round: JoinSet<Answers>,
-    /// The digest that the round has sent. A member with that digest is not among its answers.
+    /// The digest sent in this round. Members whose digest matches are omitted from the round's answers.
     digest: [u8; 32],
     /// For each member, the keys whose rights differ, and since when.
     differing: BTreeMap<NodeName, BTreeMap<PublicKey, Instant>>,
 }
 
-/// The linked members that have another digest.
+/// The answers of the linked members whose digest differs from ours.
 pub(super) type Answers = Vec<(NodeName, Answer)>;
 
 pub(super) enum Answer {
     Rights(KeyRights),
-    /// The member has protocol level 5, so it notes no removals, and asks for none.
+    /// The member uses protocol level 5, so it neither records nor requests removals.
     Released(KeyRights),
     NoFile,
 }
 
 impl Comparison {
-    /// Only a member with an access file makes rounds.
+    /// Only a member with an access file runs comparison rounds.
     pub(super) fn start(node: NodeHandle, file: Option<&AccessFile>) -> Self {
         let mut comparison = Self {
             links: node.shared.neighbours.clone(),
@@ -63,7 +66,8 @@ impl Comparison {
         comparison
     }
 
-    /// Dropping the future loses nothing. `None`: there are no rounds.
+    /// Waits for the answers of the current round. Returns `None` if this node runs no rounds. This method is cancel
+    /// safe.
     pub(super) async fn answers(&mut self) -> Option<Answers> {
         self.round.join_next().await?.ok()
     }
@@ -79,8 +83,8 @@ impl Comparison {
                 Answer::Rights(theirs) | Answer::Released(theirs) => {
                     let author = format!("the member {member}");
                     let refusal = file.take_removals(&author, &theirs).await.err();
-                    let why =
-                        refusal.map(|why| format!("its removals hold here, but in the file {why}"));
+                    let why = refusal
+                        .map(|why| format!("its removals apply here, but in the file {why}"));
                     (why, theirs)
                 }
                 Answer::NoFile => (
@@ -118,7 +122,7 @@ impl Comparison {
         self.begin_round(file.digest, missed);
     }
 
-    /// Remembers the keys that differ at a member. Returns those that have differed for [`SETTLING_TIME`].
+    /// Records the keys whose rights differ at a member. Returns the keys that have differed for [`SETTLING_TIME`].
     fn settled(
         &mut self,
         member: &NodeName,
@@ -140,7 +144,7 @@ impl Comparison {
             .await;
     }
 
-    /// `missed` has the removed keys that members of a release still list.
+    /// `missed` contains the removed keys that members of an earlier release still list.
     fn begin_round(&mut self, digest: [u8; 32], missed: Vec<(NodeName, PublicKey)>) {
         let (node, mut links) = (self.node.clone(), self.links.clone());
         self.links.mark_unchanged();
@@ -167,7 +171,7 @@ impl Comparison {
     }
 }
 
-/// `None`: the member has this digest, or does not tell its rights.
+/// Requests a member's rights. Returns `None` if the member's digest matches, or if it does not report its rights.
 async fn ask(node: &NodeHandle, member: NodeName, digest: [u8; 32]) -> Option<(NodeName, Answer)> {
     let request = AdminRequest::Rights {
         unless: Some(digest),

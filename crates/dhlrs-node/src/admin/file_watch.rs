@@ -1,6 +1,6 @@
-//! Notices when files have changed, and their writer has finished.
+//! Detects that files have changed and are no longer being written.
 //!
-//! It polls, because the events of a file system miss replaced symbolic links and network drives.
+//! The watcher polls, because file system notifications miss replaced symbolic links and changes on network drives.
 
 use std::convert::Infallible;
 use std::fs;
@@ -13,7 +13,8 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::api::node_handle::NodeHandle;
 
-/// A change counts when two looks in a row have seen the same. So it takes one or two pauses.
+/// The polling interval. A change is reported once two consecutive polls agree, so after one or two
+/// intervals.
 const LOOK_PAUSE: Duration = Duration::from_millis(500);
 
 #[doc(hidden)]
@@ -22,7 +23,7 @@ pub struct FileWatch {
     paths: Vec<PathBuf>,
     /// The states that were last reported.
     taken: Vec<Option<FileState>>,
-    /// The states at the last look.
+    /// The file states at the last poll.
     seen: Vec<Option<FileState>>,
     next_look: Instant,
 }
@@ -31,7 +32,8 @@ pub struct FileWatch {
 struct FileState {
     bytes: u64,
     modified: Option<SystemTime>,
-    /// The inode, and the time of its last change. They show a new mode, and a copy that has kept its date.
+    /// The inode and its ctime. They reveal a changed mode, and a copied file with a preserved
+    /// modification time.
     #[cfg(unix)]
     inode: (u64, i64, i64),
 }
@@ -41,14 +43,15 @@ struct FileState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileChange {
     Seen,
-    /// The operator has asked for it, and so vouches that the files are complete.
+    /// The operator has requested a reload, and so vouches that the files are complete.
     Announced,
 }
 
 impl FileChange {
     /// # Errors
     ///
-    /// The last line may be cut off. Without its places, a line would give more rights.
+    /// Checks that the last line is not truncated. A line that has lost its scopes would grant more rights than
+    /// intended.
     pub fn check_complete(self, text: &str) -> Result<(), &'static str> {
         match self == Self::Announced || text.is_empty() || text.ends_with('\n') {
             true => Ok(()),
@@ -58,7 +61,8 @@ impl FileChange {
 }
 
 impl FileWatch {
-    /// Call it before the files are first read. A pipe can be read only once, so with one among them no change is reported.
+    /// Create the watcher before the files are first read. A pipe can be read only once, so no change is reported if
+    /// any path is a pipe.
     #[must_use]
     pub fn new(mut paths: Vec<PathBuf>) -> Self {
         if !paths.iter().all(|path| path.is_file()) {
@@ -68,7 +72,7 @@ impl FileWatch {
                 .filter(|_| paths.iter().all(|path| path.exists()))
             {
                 tracing::warn!(
-                    "{} is read only at the start, because it belongs to a pipe",
+                    "{} is read only at the start, because a file that is loaded with it is a pipe",
                     file.display()
                 );
             }
@@ -83,7 +87,7 @@ impl FileWatch {
         }
     }
 
-    /// Calls `read` after each change. Its error is a problem in the status of the node.
+    /// Calls `read` after each change. An error from `read` is reported as a problem in the node's status.
     pub async fn follow(
         mut self,
         node: NodeHandle,
@@ -118,7 +122,7 @@ impl FileWatch {
     pub(super) async fn report(&self, node: &NodeHandle, outcome: Result<(), String>) {
         let message = outcome
             .err()
-            .map(|why| format!("a changed file is not used: {why}"));
+            .map(|why| format!("a changed file was not loaded: {why}"));
         node.shared
             .report_problem(
                 ProblemKind::FileRefused,

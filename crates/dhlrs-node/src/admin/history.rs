@@ -1,4 +1,4 @@
-//! Deletes the history that is too old, and shows the size of the rest in the status.
+//! Deletes expired history, and reports the size of the remaining history in the status.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use crate::disk::Cause;
 use crate::mailbox::shared::Shared;
 
 const PAUSE_MIN: Duration = Duration::from_secs(2);
-/// The pause in units of the last round's time, if this is longer.
+/// The pause is at least this multiple of the last round's duration.
 const PAUSE_FACTOR: u32 = 200;
 
-/// Without `keep`, it deletes nothing: one start without the option must not cost the history.
+/// Deletes nothing if `keep` is `None`, so that starting once without the option does not destroy the history.
 pub(crate) async fn tend_history(shared: Arc<Shared>, dirs: Vec<PathBuf>, keep: Option<Duration>) {
     loop {
         let (dirs, began) = (dirs.clone(), Instant::now());
@@ -28,9 +28,9 @@ pub(crate) async fn tend_history(shared: Arc<Shared>, dirs: Vec<PathBuf>, keep: 
         let Ok(round) = round.await else { return };
         let (bytes, problem) = match (round, keep) {
 (Ok(0) | Err(_), None) => (None, None),
-(Ok(bytes), None) => (Some(bytes), Some("the stores have a history, which is neither continued nor deleted without --keep-history".to_owned())),
+(Ok(bytes), None) => (Some(bytes), Some("the stores have a history, which is neither extended nor deleted without --keep-history".to_owned())),
 (Ok(bytes), Some(_)) => (Some(bytes), None),
-(Err(error), Some(_)) => (None, Some(format!("old history is not deleted: {}", Cause(&error)))),
+(Err(error), Some(_)) => (None, Some(format!("cannot delete old history: {}", Cause(&error)))),
 };
         let pause = PAUSE_MIN.max(began.elapsed() * PAUSE_FACTOR);
         shared
@@ -48,7 +48,7 @@ pub(crate) async fn tend_history(shared: Arc<Shared>, dirs: Vec<PathBuf>, keep: 
     }
 }
 
-/// Returns the bytes that are left.
+/// Returns the size of the remaining history in bytes.
 fn trim(dir: &Path, keep: Option<Duration>) -> Result<u64, StorageError> {
     let dir = DataDir::beside(OsVfs::new(), dir)?;
     let written_ms = |file: &Path| {

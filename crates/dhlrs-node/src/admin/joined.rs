@@ -1,6 +1,6 @@
-//! The file `joined` of a data directory: what a node has got by its invitation.
+//! The file `joined` of a data directory: the settings that a node received with its invitation.
 //!
-//! Its lines are `invitation KEY`, `url URL`, `name NAME`, and `read|write STORE [ROOT]` for each copy.
+//! Its lines are `invitation KEY`, `url URL`, `name NAME`, and `read|write STORE [ROOT]` for each replica.
 
 mod following;
 
@@ -8,7 +8,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use dhlrs_identity::PublicKey;
-use dhlrs_path::NodeName;
+use dhlrs_path::{NodeName, StoreName};
 use dhlrs_storage::file_names::JOINED;
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::access::{JoinedStore, Right, words_of_lines};
@@ -24,7 +24,7 @@ pub(crate) struct Joined {
     pub(crate) dir: PathBuf,
     /// The public key of the used invitation.
     pub(crate) invitation: PublicKey,
-    /// It has the key of the inviter.
+    /// The inviter's URL, including the inviter's key.
     pub(crate) url: TransportUrl,
     pub(crate) name: NodeName,
     pub(crate) stores: Vec<JoinedStore>,
@@ -34,7 +34,7 @@ impl Joined {
     /// `None`: the node was not invited.
     pub(crate) fn load(dir: &Path) -> Result<Option<Self>, NodeError> {
         let path = dir.join(JOINED);
-        // The opening of the directory reports why it cannot be searched.
+        // If the directory is inaccessible, the error is reported when the directory is opened.
         if !path.exists() {
             return Ok(None);
         }
@@ -65,7 +65,8 @@ impl Joined {
         })
     }
 
-    /// Takes the present stores of the inviter. The other copies stay, and take no writes, which would reach no peer.
+    /// Adopts the inviter's current list of stores. Other replicas remain but become read-only,
+    /// because their writes would reach no peer.
     pub(crate) fn take_stores(&mut self, mut stores: Vec<JoinedStore>) {
         self.stores
             .retain(|old| stores.iter().all(|new| new.name != old.name));
@@ -76,7 +77,12 @@ impl Joined {
         self.stores = stores;
     }
 
-    /// Warns if the own access file keeps the inviter out.
+    /// Returns the root key of a store. `None`: the node has not received this store, or the store has no root key.
+    pub(crate) fn root_of(&self, store: &StoreName) -> Option<PublicKey> {
+        self.stores.iter().find(|own| own.name == *store)?.root
+    }
+
+    /// Warns if this node's access file does not admit the inviter.
     pub(crate) fn check_admitted(&self, file: &AccessFile) {
         if let Some(key) = self.url.key().filter(|key| !file.admits(*key)) {
             let places: String = self
@@ -85,12 +91,13 @@ impl Joined {
                 .map(|store| format!(" {}", store.name))
                 .collect();
             tracing::warn!(
-                "the access file does not list the inviting node, so the two do not link. Run here: dhlrs access add {key}=ITS-NAME write{places}"
+                "the access file does not list the inviting node, so the two nodes cannot connect. Run here: dhlrs access add {key}=ITS-NAME write{places}"
             );
         }
     }
 
-    /// Adds the link and the stores to those of a builder. A store that it names keeps its further options.
+    /// Adds the inviter's URL and the received stores to a builder's configuration. A store that is already configured
+    /// keeps its other options.
     pub(crate) fn extend(
         &self,
         connects: &mut Vec<String>,
@@ -115,7 +122,7 @@ impl Joined {
                 || options.root.is_some() && options.root != *root
             {
                 let message = format!(
-                    "store {name} is a copy from {}, and the options give it another kind or root key",
+                    "store {name} is a replica from {}, but the options give it another kind or root key",
                     self.url.clone().without_key()
                 );
                 return Err(NodeError::new(NodeErrorKind::Config, message));

@@ -12,7 +12,7 @@ use tracing::warn;
 use crate::api::node_handle::NodeHandle;
 use crate::disk::text_file;
 
-/// Compares each key that answers with the known one, until the node stops.
+/// Compares the key of each dialled peer with the known key for its URL. Runs until the node stops.
 pub(crate) async fn follow_keys(node: NodeHandle, dir: PathBuf, urls: Vec<TransportUrl>) {
     let (path, mut neighbours) = (dir.join(KNOWN_KEYS), node.shared.neighbours.clone());
     let text = text_file::read(&path).inspect_err(|error| warn!("{}: {error}", path.display()));
@@ -46,7 +46,7 @@ pub(crate) async fn follow_keys(node: NodeHandle, dir: PathBuf, urls: Vec<Transp
         if known != before {
             let text = String::from_iter(known.iter().map(|(url, key)| format!("{key} {url}\n")));
             if let Err(error) = text_file::save(path.clone(), text).await {
-                warn!("{} was not saved: {error}", path.display());
+                warn!("{} could not be saved: {error}", path.display());
             }
         }
     }

@@ -36,7 +36,7 @@ impl<'a> LinesByKey<'a> {
             .any(|line| other.share_of(line).as_ref() != Some(&line.permit))
     }
 
-    /// The keys that have other rights or names in `other`.
+    /// Returns the keys whose rights or names differ in `other`.
     pub(super) fn differences(&self, other: &LinesByKey<'_>) -> BTreeSet<PublicKey> {
         let differs = |&key: &PublicKey| {
             self.exceeds(other, key)
@@ -46,7 +46,8 @@ impl<'a> LinesByKey<'a> {
         self.keys().chain(other.keys()).filter(differs).collect()
     }
 
-    /// The permit of a line, less the places at which these lines give its key less. `None`: nothing is left.
+    /// Returns the permit of a line, without the scopes in which these lines give its key fewer rights. `None`: no
+    /// scope is left.
     pub(super) fn share_of(&self, line: &KeyLine) -> Option<Permit> {
         let wanted = &line.permit;
         let held = self.of(line.key).iter().map(|own| &own.permit);

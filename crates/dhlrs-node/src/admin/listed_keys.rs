@@ -1,6 +1,7 @@
 //! The file `listed-keys` of a data directory: a line `KEY[=NAME]` for each key that has, or has had, a line in the access file.
 //!
-//! A deletion by hand cannot be noted in the access file itself: its writer may still have it open, or may replace it again.
+//! A manual deletion cannot be recorded in the access file itself: the program that wrote the file may still have it
+//! open, or may replace it again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -20,7 +21,7 @@ type NamedKey = (PublicKey, Option<NodeName>);
 pub(super) struct ListedKeys {
     /// `None`: the node has no data directory.
     path: Option<PathBuf>,
-    /// The keys without a line, in the order of their removal.
+    /// The keys that no longer have a line in the access file, in the order of their removal.
     former: Vec<NamedKey>,
     present: Vec<NamedKey>,
     /// The content of the file.
@@ -43,7 +44,7 @@ impl ListedKeys {
         })
     }
 
-    /// Takes the keys that have lines now.
+    /// Records which keys currently have lines in the access file.
     pub(super) fn follow(&mut self, rights: &KeyRights) {
         let lines = LinesByKey::new(rights);
         let noted = BTreeSet::from_iter(rights.removed());
@@ -60,7 +61,8 @@ impl ListedKeys {
         self.present = lines.keys().map(|key| (key, lines.name(key))).collect();
     }
 
-    /// Adds the former keys to the notes. A key without a note gets the count 0, which no other member takes over.
+    /// Adds the former keys to the notes. A key without a note gets the count 0, so that the
+    /// removal does not propagate to other members.
     pub(super) fn add_to(&self, notes: &mut Vec<Removals>) {
         let mut counts = BTreeMap::from_iter(notes.iter().map(|noted| (noted.key, noted.count)));
         let former = Vec::from_iter(self.former.iter().map(|(key, name)| Removals {
@@ -72,7 +74,7 @@ impl ListedKeys {
         notes.extend(former);
     }
 
-    /// A failure is a warning.
+    /// Saves the file. A failure is only logged as a warning.
     pub(super) async fn save(&mut self) {
         let Some(path) = &self.path else { return };
         let line = |(key, name): &NamedKey| format!("{}\n", Holder::Key(*key, name.clone()));
@@ -82,7 +84,7 @@ impl ListedKeys {
         }
         match text_file::save(path.clone(), text.clone()).await {
             Ok(()) => self.saved = text,
-            Err(error) => tracing::warn!("{} was not saved: {error}", path.display()),
+            Err(error) => tracing::warn!("{} could not be saved: {error}", path.display()),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Changes the access files of the other members of a cluster. Their shared key is an admin at each of them.
+//! Changes the access files of the other members of a cluster. The cluster's shared key is an admin at every member.
 
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ use super::refusal_of;
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
 
-/// Shorter than the default timeout of a command, so that its answer can name a silent member.
+/// The timeout for each member. It is shorter than a command's default timeout, so that the answer can report which
+/// member did not respond.
 pub(super) const MEMBER_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) enum Update {
@@ -40,7 +41,7 @@ pub(super) async fn update(node: &NodeHandle, update: Update, change: &mut Acces
     }
 }
 
-/// A node without a cluster has none.
+/// Returns the other members of the cluster. Empty if the node is not in a cluster.
 pub(super) async fn others(node: &NodeHandle) -> Vec<RosterRow> {
     let stores = node
         .report_of(None, false)
@@ -56,7 +57,7 @@ pub(super) async fn others(node: &NodeHandle) -> Vec<RosterRow> {
     roster
 }
 
-/// `None`: the member is away.
+/// `None`: the member is unreachable.
 pub(super) fn linked_name<'a>(node: &NodeHandle, member: &'a RosterRow) -> Option<&'a NodeName> {
     member
         .name
@@ -79,7 +80,7 @@ pub(super) async fn remove(
 /// Returns whether the member's file has changed.
 async fn update_one(node: &NodeHandle, member: &RosterRow, update: &Update) -> Result<bool, Error> {
     let member = linked_name(node, member)
-        .ok_or_else(|| Refusal::new(RefusalKind::NoRoute, "it is away"))?;
+        .ok_or_else(|| Refusal::new(RefusalKind::NoRoute, "it is unreachable"))?;
     let rights = match update {
         Update::Edit(asked) => return edit(node, member, asked.clone()).await,
         Update::Replace(rights) => rights,
@@ -92,7 +93,7 @@ async fn update_one(node: &NodeHandle, member: &RosterRow, update: &Update) -> R
     }
 }
 
-/// For a member of protocol level 5.
+/// Replaces a member's rights through individual edits. Used for members of protocol level 5.
 async fn replace_by_edits(
     node: &NodeHandle,
     member: &NodeName,

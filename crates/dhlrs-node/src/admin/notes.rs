@@ -1,4 +1,4 @@
-//! The effects of an edit of the access file that its admin may not expect.
+//! Warnings about side effects of an access file edit that the admin may not expect.
 
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::{AccessEdit, KeyLine, Right};
@@ -8,7 +8,7 @@ use super::stores::RunningStores;
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
 
-/// `text` has the edit. Each note is a message and its remedy.
+/// Returns the notes for an edit that is already applied to `text`. Each note is a message and a remedy.
 pub(super) async fn of_edit(
     stores: &RunningStores,
     text: &AccessText,
@@ -21,7 +21,7 @@ pub(super) async fn of_edit(
         for store in stores.node.lacking_stores(permits) {
             note(
                 format!("{} has no store {store}", shared.node),
-                "check the name; an invited node gets its copy within a minute of `dhlrs store add`",
+                "check the name; an invited node gets its replica within a minute of `dhlrs store add`",
             );
         }
         for place in permits.iter().flat_map(|permit| &permit.places) {
@@ -32,8 +32,10 @@ pub(super) async fn of_edit(
                 .any(|step| step.label().is_some_and(is_claim))
             {
                 note(
-                    format!("a key has no claims, so {place} names a label with braces"),
-                    "remove that place, and name the label itself; claims belong in the file of --http-jwt",
+                    format!(
+                        "a key has no claims, so {place} is interpreted as a label with braces"
+                    ),
+                    "remove that scope, and name the label itself; claims belong in the --http-jwt file",
                 );
             }
         }
@@ -41,8 +43,8 @@ pub(super) async fn of_edit(
             let lines = Vec::from_iter(text.of_key(key).cloned());
             if let Some(store) = stores.revoked_in(key, &lines).await? {
                 note(
-                    format!("the key is revoked for good in {store}"),
-                    "its node needs a new data directory to write there",
+                    format!("the key is revoked permanently in {store}"),
+                    "to write there, its node needs `dhlrs invite NAME`, and `--join` with the same data directory",
                 );
             }
             for store in stores.grants_below(key, &lines).await? {
@@ -51,8 +53,10 @@ pub(super) async fn of_edit(
                     .any(|permit| permit.writes() && permit.enters(store.as_str()))
                 {
                     note(
-                        format!("the grant of the key in {store} covers less than its lines"),
-                        "widen it with `dhlrs grant`",
+                        format!(
+                            "the grant of the key in {store} covers less than its lines in the access file"
+                        ),
+                        "widen the grant with `dhlrs grant`",
                     );
                 }
             }
@@ -63,8 +67,8 @@ pub(super) async fn of_edit(
         right < Right::Admin
     }) {
         note(
-            "your own key is no admin any more".to_owned(),
-            "to undo that, give it a line with `admin` in the access file",
+            "your own key is no longer an admin".to_owned(),
+            "to undo that, give your key a line with `admin` in the access file",
         );
     }
     Ok(notes)
@@ -76,7 +80,7 @@ pub(super) fn warn_of_lacking_stores<'a>(
 ) {
     for store in node.lacking_stores(lines.map(|line| &line.permit)) {
         tracing::warn!(
-            "the access file names the store {store}, which this node lacks: correct the name, or add the store"
+            "the access file refers to the store {store}, which does not exist on this node: correct the name, or add the store"
         );
     }
 }

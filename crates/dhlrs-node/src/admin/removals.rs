@@ -1,4 +1,5 @@
-//! The notes `# removals KEY[=NAME] COUNT` of an access file. Releases take them for comments.
+//! The notes `# removals KEY[=NAME] COUNT` of an access file. Earlier releases treat them as
+//! comments.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,19 +7,19 @@ use std::fmt;
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::{Holder, Removals};
 
-/// The most keys with a note. A further one replaces the oldest.
+/// The maximum number of keys with a note. At the limit, a new note evicts the oldest.
 pub(super) const NOTED_KEYS_MAX: usize = 4_096;
 const PREFIX: &str = "# removals ";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct RemovalNotes {
-    /// The notes by a rising number, so the oldest is first.
+    /// The notes, keyed by an increasing sequence number, so the oldest is first.
     notes: BTreeMap<u64, Removals>,
     numbers: BTreeMap<PublicKey, u64>,
 }
 
 impl RemovalNotes {
-    /// `None`: the line is no note.
+    /// `None`: the line is not a note.
     pub(super) fn parse_line(line: &str) -> Option<Removals> {
         let (holder, count) = line.trim().strip_prefix(PREFIX)?.split_once(' ')?;
         let Holder::Key(key, name) = holder.parse().ok()? else {
@@ -44,12 +45,12 @@ impl RemovalNotes {
         self.count(noted.key) < noted.count
     }
 
-    /// Whether a note about this key would displace none.
+    /// Whether a note about this key fits without evicting another.
     pub(super) fn has_room_for(&self, key: PublicKey) -> bool {
         self.notes.len() < NOTED_KEYS_MAX || self.numbers.contains_key(&key)
     }
 
-    /// A count never falls.
+    /// Raises the removal count of a key. A count never decreases.
     pub(super) fn raise(&mut self, noted: Removals) {
         if !self.lacks(&noted) {
             return;

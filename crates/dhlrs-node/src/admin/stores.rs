@@ -1,7 +1,8 @@
-//! Adds stores to a running node, and finds the copies and grants that belong to the lines of a key.
+//! Adds stores to a running node, and finds the replicas and grants that correspond to a key's lines in the access
+//! file.
 
 use dhlrs_bag::Label;
-use dhlrs_feed::{Capability, Operations};
+use dhlrs_feed::{Capability, EventId, Operations};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{Path, Step, StoreAddress, StoreName};
 use dhlrs_store::{Authority, Store};
@@ -12,7 +13,7 @@ use tokio::sync::oneshot;
 use crate::api::node_handle::NodeHandle;
 use crate::api::store_handle::StoreHandle;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
-use crate::error::{Error, NodeError};
+use crate::error::{Error, NodeError, NodeErrorKind};
 use crate::mailbox::command::Command;
 
 #[derive(Clone)]
@@ -21,18 +22,21 @@ pub(crate) struct RunningStores {
     pub(crate) defaults: StoreDefaults,
 }
 
-/// A replicated store as it stands to one key.
+/// A replicated store, and the status of one key in it.
 struct Replica {
     name: StoreName,
     root: Option<PublicKey>,
-    /// The topmost paths that the lines of the key let it write.
+    /// The topmost paths that the access file lets the key write.
     writable: Vec<Path<'static>>,
     was_granted: bool,
-    /// Whether its grant covers nothing outside of `writable`.
+    /// Whether the key's grant covers nothing outside of `writable`.
     is_granted_within: bool,
-    /// The path of its grant. `None`: it has no open feed.
+    /// The path of the key's grant. `None`: the key has no open feed.
     open_prefix: Option<Path<'static>>,
     is_revoked: bool,
+    /// The newest control record. Set when a fork is the only thing that prevents this node from continuing the control
+    /// log.
+    stopped_at: Option<(u64, EventId)>,
 }
 
 impl Replica {
@@ -53,12 +57,17 @@ impl Replica {
                 Path::from_labels(grant.capability.prefix.iter().map(Label::as_str)).ok()
             }),
             is_revoked: store.is_revoked(&key),
+            stopped_at: store
+                .control_log()
+                .filter(|log| log.is_stopped_by_fork())
+                .map(|log| log.head()),
         }
     }
 }
 
 impl RunningStores {
-    /// Returns whether the store is new. One that exists must be as asked. Without a `root`, any one fits.
+    /// Returns whether the store is new. An existing store must match the request. If `root` is not
+    /// given, any root key matches.
     pub(super) async fn add(
         &self,
         name: &StoreName,
@@ -66,29 +75,52 @@ impl RunningStores {
         root: Option<PublicKey>,
         is_read_only: bool,
     ) -> Result<bool, Error> {
+        let options = match is_replicated {
+            true => StoreOptions::replicated(name.as_str()),
+            false => StoreOptions::owned(name.as_str()),
+        };
+        self.add_with(
+            name,
+            StoreOptions {
+                root,
+                is_read_only,
+                ..options
+            },
+        )
+        .await
+    }
+
+    /// Like [`add`](Self::add), with additional options that apply only if the store is new.
+    pub(super) async fn add_with(
+        &self,
+        name: &StoreName,
+        options: StoreOptions,
+    ) -> Result<bool, Error> {
+        let StoreOptions {
+            root, is_read_only, ..
+        } = options;
         let shared = &self.node.shared;
         if root.is_some() && shared.any.is_some() {
             return Err(Refusal::new(RefusalKind::Invalid, "the members of a cluster share one key, so a member cannot hold a store with a root key").into());
         }
-        let (options, kind) = match is_replicated {
-            true => (StoreOptions::replicated(name.as_str()), "replicated"),
-            false => (StoreOptions::owned(name.as_str()), "owned"),
+        let kind = match options.kind.authority() {
+            Some(Authority::Replicated) => "replicated",
+            _ => "owned",
         };
-        let options = (self.defaults)(StoreOptions {
-            root,
-            is_read_only,
-            ..options
-        });
+        let options = (self.defaults)(options);
         let (is_new, (sender, answer)) = (!shared.published.contains_key(name), oneshot::channel());
         shared
             .commands
             .send(Command::AddStore(Box::new(options), sender))
             .await
             .map_err(|_| Error::closed())?;
-        let failed = |error: NodeError| Refusal::new(RefusalKind::Unavailable, error);
+        let failed = |error: NodeError| match error.kind() {
+            NodeErrorKind::Config => Refusal::new(RefusalKind::Invalid, error),
+            _ => Refusal::new(RefusalKind::Unavailable, error),
+        };
         if let Some(opening) = answer.await.map_err(|_| Error::closed())?.map_err(failed)? {
             opening.wait().await.map_err(failed)?;
-            // The next start learns the kind from the disk.
+            // Write a checkpoint, because the next start reads the store's kind from disk.
             self.handle(name).checkpoint().await?;
         }
         let wanted = name.clone();
@@ -121,7 +153,8 @@ impl RunningStores {
         .into())
     }
 
-    /// Grants a key the store, or the one path of it, that it may write. A key that has had a grant keeps that, also a restricted or revoked one.
+    /// Grants a key write access to the store, or to the single path that its access lines allow. An existing grant is
+    /// left unchanged, even if it is restricted or revoked.
     pub(super) async fn welcome(
         &self,
         key: PublicKey,
@@ -144,7 +177,8 @@ impl RunningStores {
                 // Only the node with the root key can grant.
                 let granted = self.handle(&replica.name).grant(key, capability).await;
                 is_writable |= granted.is_ok();
-                welcome.lacks_grant |= granted.is_err_and(|error| error.is_outage());
+                welcome.lacks_grant |=
+                    granted.is_err_and(|error| error.is_outage() || replica.stopped_at.is_some());
             }
             welcome.stores.push(JoinedStore {
                 name: replica.name,
@@ -155,7 +189,59 @@ impl RunningStores {
         Ok(welcome)
     }
 
-    /// The stores in which a key has a grant for more than its lines let it write.
+    /// Ends the feeds of a key that its replica no longer uses, so that compaction does not wait
+    /// for them. The old replica still has the secret, so any new feed of the key gets no rights.
+    /// Revoking the key instead would turn all writes of the old replica into drafts.
+    pub(super) async fn retire(&self, key: PublicKey) -> Result<(), Error> {
+        let nothing = Capability {
+            operations: Operations::NONE,
+            ..Capability::default()
+        };
+        for replica in self.replicas(key, &[]).await? {
+            if !replica.was_granted || replica.is_revoked {
+                continue;
+            }
+            self.pass_fork(&replica).await;
+            let store = self.handle(&replica.name);
+            let retiring = async {
+                store.evict(key).await?;
+                store.grant(key, nothing.clone()).await
+            };
+            // Only the root-key node can write control records. It refuses temporarily while it
+            // awaits `control adopt`.
+            if let Err(error) = retiring.await
+                && error.is_outage()
+            {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    /// Continues the forked control logs of the stores that an invitation may write.
+    pub(super) async fn pass_forks(&self, key: PublicKey, lines: &[KeyLine]) -> Result<(), Error> {
+        for replica in self.replicas(key, lines).await? {
+            if !replica.writable.is_empty() {
+                self.pass_fork(&replica).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// By inviting a replica to this node, an admin chooses this node's branch of a forked control log.
+    async fn pass_fork(&self, replica: &Replica) {
+        if let Some((number, id)) = replica.stopped_at
+            && self
+                .handle(&replica.name)
+                .adopt_control(number, id)
+                .await
+                .is_ok()
+        {
+            tracing::warn!(store = %replica.name, "the forked control log continues with the records of this node");
+        }
+    }
+
+    /// Returns the stores in which a key's grant covers more than the access file lets the key write.
     pub(super) async fn grants_beyond(
         &self,
         key: PublicKey,
@@ -170,7 +256,7 @@ impl RunningStores {
             .collect())
     }
 
-    /// A store that these lines let the key write, and whose root has revoked it.
+    /// Returns a store that these lines let the key write, but in which the root key has revoked the key.
     pub(super) async fn revoked_in(
         &self,
         key: PublicKey,
@@ -182,7 +268,7 @@ impl RunningStores {
             .map(|replica| replica.name))
     }
 
-    /// The stores in which a key has a grant for less than its lines let it write.
+    /// Returns the stores in which a key's grant covers less than the access file lets the key write.
     pub(super) async fn grants_below(
         &self,
         key: PublicKey,
@@ -222,13 +308,13 @@ impl RunningStores {
     }
 }
 
-/// The grant that equals the right to write a path. `None`: no grant can name the path.
+/// Returns the grant that corresponds to the right to write a path. `None`: a grant cannot express the path.
 fn capability_for(path: &Path<'_>) -> Option<Capability> {
     let labels = path.steps().map(|step| match step {
         Step::Label(label) => Label::new(&label).ok(),
         _ => None,
     });
-    // `emit` has no path, so it needs the whole store.
+    // `emit` has no path, so it needs a grant for the whole store.
     let operations = Operations::NAMED
         .into_iter()
         .map(|(_, operation)| operation)
@@ -240,7 +326,7 @@ fn capability_for(path: &Path<'_>) -> Option<Capability> {
     })
 }
 
-/// The greatest right to the whole store.
+/// Returns the highest right that the lines give for the whole store.
 fn right_to(lines: &[KeyLine], store: &StoreName) -> Option<Right> {
     lines
         .iter()

@@ -1,4 +1,5 @@
-//! Requests to the members of a cluster. Reads and new watches go to another member when theirs is lost.
+//! Requests to the members of a cluster. Reads and new watches fail over to another member when the current member
+//! becomes unreachable.
 
 use std::time::Duration;
 
@@ -13,14 +14,14 @@ use crate::error::Error;
 const RETRY_TIME: Duration = Duration::from_millis(50);
 
 impl StoreHandle {
-    /// Whether this process is a member of the cluster that has the store.
+    /// Whether this process is a member of the cluster that hosts the store.
     #[doc(hidden)]
     #[must_use]
     pub fn is_strong_here(&self) -> bool {
         self.acknowledged_revision().is_some()
     }
 
-    /// Asks the member with this store to give up its lead and its vote, or to stop that.
+    /// Asks the member with this store to hand over its leadership and its vote, or cancels that request.
     ///
     /// # Errors
     ///
@@ -32,13 +33,14 @@ impl StoreHandle {
             .map(drop)
     }
 
-    /// Whether the handle is for whichever member of a cluster this process reaches.
+    /// Whether the handle addresses any reachable member of a cluster, instead of a specific member.
     pub(crate) fn is_of_any_member(&self) -> bool {
         self.address.node().process() == ANY && !self.is_local()
     }
 }
 
-/// Repeats an attempt while no member is reached, until the time is over. Each attempt gets the time that is left.
+/// Retries while no member is reachable, until the timeout expires. Each attempt uses the remaining time as its
+/// timeout.
 pub(crate) async fn at_any_member<T, F>(
     timeout: Duration,
     mut attempt: impl FnMut(Duration) -> F,

@@ -11,21 +11,23 @@ use crate::error::Error;
 
 impl StoreHandle {
     /// Reports the changes that wait in each forward and publication of the store. Each member of a cluster reports its
-    /// own. A process of an earlier release refuses this request, and the two following ones, as `Unsupported`.
+    /// own backlogs. A process of an earlier release refuses this request, `repair_gaps` and `dismiss_gaps` as
+    /// `Unsupported`.
     pub fn backlogs(&self) -> BacklogsBuilder {
         BacklogsBuilder::new(self, BacklogAction::Show)
     }
 
-    /// Sends the present values through each forward and publication with a gap, or through the store's only one.
+    /// Resends the current values through each forward and publication that has a gap. If the store has only one
+    /// forward or publication, uses it even without a gap.
     ///
-    /// It returns their reports when the repair has begun, and [`backlogs`](Self::backlogs) shows its end. Another process
-    /// needs the right of an admin.
+    /// Returns the backlog reports once the repair has begun. Use [`backlogs`](Self::backlogs) to see when the repair
+    /// is complete. A remote caller needs admin rights.
     pub fn repair_gaps(&self) -> BacklogsBuilder {
         BacklogsBuilder::new(self, BacklogAction::Repair)
     }
 
-    /// Accepts the gaps of the store's forwards and publications, and sends nothing. Another process needs the right of an
-    /// admin.
+    /// Dismisses the gaps of the store's forwards and publications, without resending anything. A remote caller needs
+    /// admin rights.
     pub fn dismiss_gaps(&self) -> BacklogsBuilder {
         BacklogsBuilder::new(self, BacklogAction::Dismiss)
     }
@@ -68,7 +70,7 @@ impl BacklogsBuilder {
 }
 
 impl NodeHandle {
-    /// Adds the backlogs to the report of a node. A store that refuses the request is left out, as at a release.
+    /// Adds the backlogs to the report of a node. A store that refuses the request is omitted; earlier releases refuse it.
     #[doc(hidden)]
     pub async fn with_backlogs(&self, mut report: NodeReport) -> NodeReport {
         let sending = report.stores().filter(|(store, details)| {

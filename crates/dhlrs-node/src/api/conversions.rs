@@ -4,13 +4,13 @@ use dhlrs_path::{ParsePathError, ParsePathErrorKind, Path, Pattern};
 use dhlrs_trigger::{Subscription, Target};
 use dhlrs_wire::Selection;
 
-/// A path, a text that should be one, or its labels: `["users", email, "name"]`. Labels need no escapes.
+/// A path, a string to parse as a path, or a list of labels such as `["users", email, "name"]`. Labels need no escaping.
 pub trait IntoPath {
-    /// The path.
+    /// Converts the value to a path.
     ///
     /// # Errors
     ///
-    /// If the text is invalid. The error gives the cause and its position.
+    /// Fails if the text is invalid. The error gives the cause and its position.
     fn into_path(self) -> Result<Path<'static>, ParsePathError>;
 }
 
@@ -44,13 +44,13 @@ impl IntoPath for &String {
     }
 }
 
-/// A path, a pattern, the labels of a path, or a text: that is a pattern if it has a wildcard.
+/// A path, a pattern, the labels of a path, or a string. A string is a pattern if it contains a wildcard.
 pub trait IntoSelection {
-    /// The selection.
+    /// Converts the value to a selection.
     ///
     /// # Errors
     ///
-    /// If the text is invalid. The error gives the cause and its position.
+    /// Fails if the text is invalid. The error gives the cause and its position.
     fn into_selection(self) -> Result<Selection, ParsePathError>;
 }
 
@@ -131,13 +131,13 @@ from_labels! {
     () &Vec<L>;
 }
 
-/// A value that converts to a subscription. A text is a pattern over the whole tree.
+/// A value that converts to a subscription. A string is a pattern over the whole tree.
 pub trait IntoSubscription {
-    /// The subscription.
+    /// Converts the value to a subscription.
     ///
     /// # Errors
     ///
-    /// If the text is invalid. The error gives the cause and its position.
+    /// Fails if the text is invalid. The error gives the cause and its position.
     fn into_subscription(self) -> Result<Subscription, ParsePathError>;
 }
 

@@ -1,4 +1,4 @@
-//! The reads of the plans that write documents.
+//! The reads needed to plan the write of a document.
 
 #![expect(
     clippy::missing_errors_doc,
@@ -30,7 +30,7 @@ impl StoreHandle {
     }
 }
 
-/// Each method fails as its requests do.
+/// Each method returns the errors of its requests.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Documents<'a> {
@@ -39,7 +39,7 @@ pub struct Documents<'a> {
 }
 
 impl Documents<'_> {
-    /// Repeats the read of a plan through a short outage, as the write after it would be repeated.
+    /// Retries a planning read during a short outage, just as the subsequent write would be retried.
     pub async fn retrying<T, F: IntoFuture<Output = Result<T, Error>>>(
         self,
         read: impl Fn() -> F,
@@ -67,7 +67,8 @@ impl<E: From<Error>> OldContent<E> for Documents<'_> {
                     .timeout(self.timeout)
             };
             match self.retrying(read).await {
-                // A key may have rights to an item, and none to its list. The store checks those of the write.
+                // A key may have rights to an item but not to its list. The store still authorises
+                // the write.
                 Err(error) if error.refusal() == Some(RefusalKind::Denied) => Ok(None),
                 rows => Ok(old_of(rows?).await?),
             }

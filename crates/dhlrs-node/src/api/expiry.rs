@@ -1,8 +1,7 @@
-//! The time to live of bag nodes.
+//! The TTL of bag nodes.
 
 use std::time::Duration;
 
-use dhlrs_bag::{NodeId, Timestamp};
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{AnyReply, AnyRequest};
 
@@ -13,14 +12,15 @@ use crate::api::write::WriteBuilder;
 use crate::error::Error;
 
 impl StoreHandle {
-    /// Lets an owned or a strong store remove a bag node after `ttl`, or with `None` never. This takes no revision.
+    /// Sets the TTL of a bag node in an owned or a strong store. `None` removes the TTL. This creates no revision, unless it
+    /// replaces the attribute `expires` of a key in a cluster's map.
     ///
-    /// A later `set` of the bag node ends its deadline, unless it has a condition on a revision, as `update` has.
+    /// A later `set` of the bag node clears its TTL, unless the write has a revision precondition, as `update` does.
     pub fn expire(&self, path: impl IntoPath, ttl: impl Into<Option<Duration>>) -> WriteBuilder {
         self.transaction(Vec::new()).expire(path, ttl)
     }
 
-    /// The time until a bag node expires. `None`: it has no deadline. A missing bag node is refused.
+    /// Returns the time until a bag node expires, or `None` if it has no TTL. Fails if the bag node is missing.
     pub fn time_to_live(&self, path: impl IntoPath) -> TimeToLiveBuilder {
         TimeToLiveBuilder {
             options: RequestOptions::of(self),
@@ -28,7 +28,8 @@ impl StoreHandle {
         }
     }
 
-    /// The bag nodes with a deadline at, below and around a path, or only the locks and kept entries.
+    /// Returns the bag nodes with a deadline at, below and above a path. With `only_held`, returns only the locks and
+    /// kept entries.
     #[doc(hidden)]
     pub async fn expiring_paths(
         &self,
@@ -43,19 +44,6 @@ impl StoreHandle {
             AnyReply::ExpiringPaths(lines) => lines.lines().map(|line| Ok(line.parse()?)).collect(),
             _ => Err(Error::unexpected()),
         }
-    }
-
-    /// Up to `count` keys of maps in the local copy of a strong store whose time has come.
-    #[doc(hidden)]
-    pub async fn expired_map_keys(&self, now: Timestamp, count: usize) -> Vec<NodeId> {
-        let (name, wall_ms) = (
-            self.address.store().clone(),
-            u64::try_from(now.as_ns() / 1_000_000).unwrap_or(0),
-        );
-        let keys = self.shared.with_engine(move |engine| {
-            Some(engine.store_mut(&name)?.expired_map_keys(wall_ms, count))
-        });
-        keys.await.ok().flatten().unwrap_or_default()
     }
 }
 

@@ -1,15 +1,17 @@
-//! A lock is a bag with a time to live. Its one child has a label that only the holder has, and each later write tests it.
+//! A lock is a bag with a TTL. The label of its only child identifies the holder, and the child's existence is a
+//! precondition of each later write.
+
+mod claim;
 
 use std::time::Duration;
 
-use dhlrs_bag::{Branch, Edit, GuardedEdit, Precondition};
-use dhlrs_clock::RetryDelay;
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_wire::{Refusal, RefusalKind, Ttl};
+use dhlrs_wire::{AnyReply, AnyRequest, LockRequest, Revision, Ttl};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::Instant;
 
+use self::claim::Claim;
 use crate::api::conversions::IntoPath;
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
@@ -17,40 +19,57 @@ use crate::api::write::append::new_label;
 use crate::error::{Error, ErrorKind};
 
 const DEFAULT_TTL: Duration = Duration::from_secs(15);
-/// A shorter time would not cover the writes that take the lock and renew it.
-const TTL_MIN: Duration = Duration::from_secs(1);
-/// The pause between two attempts begins here, and doubles up to [`PAUSE_MS_MAX`].
-const PAUSE_MS_MIN: u64 = 20;
-const PAUSE_MS_MAX: u64 = 500;
 
 impl StoreHandle {
-    /// Takes the lock at a path of an owned or a strong store. It waits while another holder has it, in no order. `dhlrs lock`
-    /// and the clients for Python and JavaScript take the same lock.
+    /// Acquires the lock at a path of an owned or a strong store. Waiters are served in FIFO order, and keep waiting through
+    /// an outage. Dropping the future leaves the queue. `dhlrs lock` and the Python and JavaScript clients use the same lock.
     pub fn lock(&self, path: impl IntoPath) -> LockBuilder {
         LockBuilder {
             options: RequestOptions::of(self),
             path: path.into_path(),
             ttl: DEFAULT_TTL,
-            waits: true,
+            wait: Duration::MAX,
+        }
+    }
+
+    /// Sends one request for a lock. Returns the revision that is the fencing token.
+    #[doc(hidden)]
+    pub async fn ask_for_lock(
+        &self,
+        request: LockRequest,
+        timeout: Duration,
+    ) -> Result<Revision, Error> {
+        let held = Duration::from_millis(request.wait_ms.min(LockRequest::HOLD_MS_MAX));
+        let request = AnyRequest::Lock(Box::new(request));
+        match self.ask(request, timeout.saturating_add(held)).await? {
+            AnyReply::Written(written) => Ok(written.revision),
+            _ => Err(Error::unexpected()),
         }
     }
 }
 
 request_builder! {
-    /// The request of [`StoreHandle::lock`]. Its timeout holds for each request, and not for the wait.
-    LockBuilder { path: Result<Path<'static>, ParsePathError>, ttl: Duration, waits: bool } -> StoreLock
+    /// The request of [`StoreHandle::lock`]. Its timeout applies to each request, not to the wait
+    /// for the lock.
+    LockBuilder { path: Result<Path<'static>, ParsePathError>, ttl: Duration, wait: Duration } -> StoreLock
 }
 
 impl LockBuilder {
-    /// The time for which the lock outlives a holder that has died: at least 1 s, and by default 15 s.
+    /// Sets how long the lock stays held after its holder has died. The minimum is 1 s, and the default is 15 s.
     pub const fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = ttl;
         self
     }
 
-    /// Fails with [`PreconditionFailed`](RefusalKind::PreconditionFailed) if another holder has the lock.
-    pub const fn no_wait(mut self) -> Self {
-        self.waits = false;
+    /// Fails with [`PreconditionFailed`](dhlrs_wire::RefusalKind::PreconditionFailed) if another holder has the lock.
+    pub const fn no_wait(self) -> Self {
+        self.wait_at_most(Duration::ZERO)
+    }
+
+    /// Like [`no_wait`](Self::no_wait), but waits this long first. If the wait expires during an outage, returns the error of
+    /// the outage.
+    pub const fn wait_at_most(mut self, wait: Duration) -> Self {
+        self.wait = wait;
         self
     }
 
@@ -62,37 +81,26 @@ impl LockBuilder {
                 "a lock needs a path of labels, such as `locks.report`",
             ));
         }
-        if self.ttl < TTL_MIN {
-            return Err(Refusal::new(RefusalKind::Invalid, "a lock lives for at least 1s").into());
-        }
-        let claim = Claim {
-            holder: path.child(&format!("holder-{}", new_label()))?,
-            options: self.options,
+        let request = LockRequest {
             path,
-            ttl: self.ttl,
+            label: format!("{}{}", LockRequest::LABEL_PREFIX, new_label()),
+            name: self.options.handle.shared.node.to_string(),
+            ttl_ms: Ttl::new(self.ttl, true).ms,
+            wait_ms: 0,
         };
-        let mut has_waited = false;
-        loop {
-            match claim.take().await {
-                Ok((token, renewed)) => return Ok(StoreLock::new(claim, token, renewed)),
-                Err(error)
-                    if error.refusal() == Some(RefusalKind::PreconditionFailed)
-                        || has_waited && may_pass(&error) => {}
-                Err(error) => return Err(error),
-            }
-            claim.until_free(self.waits).await?;
-            has_waited = self.waits;
-        }
+        let mut claim = Claim::new(self.options, request)?;
+        let (token, renewed) = claim.take(self.wait).await?;
+        Ok(StoreLock::new(claim, token, renewed))
     }
 }
 
-/// A lock that is held, and renewed in the background. Dropping it releases it.
+/// A held lock that is renewed in the background. Dropping this value releases the lock.
 #[derive(Debug)]
 #[must_use = "the lock is released when this is dropped"]
 pub struct StoreLock {
     holder: Path<'static>,
     token: u64,
-    /// Why the lock is lost. `None`: it is held. The task releases the lock when this is dropped.
+    /// Why the lock was lost. `None`: the lock is still held. The task releases the lock when this receiver is dropped.
     loss: watch::Receiver<Option<Error>>,
     task: JoinHandle<Result<(), Error>>,
 }
@@ -106,7 +114,7 @@ impl StoreLock {
                 () = report.closed() => {}
             }
             report.closed().await;
-            claim.release().await
+            claim.release().await.map(drop)
         });
         Self {
             holder,
@@ -116,19 +124,20 @@ impl StoreLock {
         }
     }
 
-    /// A number that rises from holder to holder: the revision that has taken the lock.
+    /// The fencing token: the revision at which the lock was acquired. It increases with each holder.
     #[must_use]
     pub const fn token(&self) -> u64 {
         self.token
     }
 
-    /// The child of the lock that stands for this holder, for `if_locked` of a write.
+    /// The child of the lock that identifies this holder. Pass it to `if_locked` of a write.
     #[must_use]
     pub const fn holder(&self) -> &Path<'static> {
         &self.holder
     }
 
-    /// Waits until the lock is gone, or has not been renewed for four fifths of its time. Stop the work then.
+    /// Waits until the lock is lost, or has not been renewed for four fifths of its TTL. Stop the protected work when this
+    /// returns.
     pub async fn lost(&self) -> Error {
         let mut loss = self.loss.clone();
         let error = loss.wait_for(Option::is_some).await;
@@ -142,116 +151,10 @@ impl StoreLock {
     ///
     /// # Errors
     ///
-    /// [`PreconditionFailed`](RefusalKind::PreconditionFailed) if it was lost before. After another error, it expires.
+    /// [`PreconditionFailed`](dhlrs_wire::RefusalKind::PreconditionFailed) if the lock was already lost. After any
+    /// other error, the lock is left to expire.
     pub async fn release(self) -> Result<(), Error> {
         drop(self.loss);
         self.task.await.map_err(|_| Error::closed())?
     }
-}
-
-/// The requests of one holder.
-struct Claim {
-    options: RequestOptions,
-    path: Path<'static>,
-    holder: Path<'static>,
-    ttl: Duration,
-}
-
-impl Claim {
-    /// Returns the token, and a time before the store has set the deadline.
-    async fn take(&self) -> Result<(u64, Instant), Error> {
-        let handle = &self.options.handle;
-        let timeout = self.options.timeout();
-        let bag = GuardedEdit {
-            edit: Edit::set(self.path.clone(), Branch::new()),
-            precondition: Some(Precondition::Missing),
-        };
-        let holder = Edit::set(self.holder.clone(), handle.shared.node.as_str());
-        let write = handle
-            .transaction(vec![bag, holder.into()])
-            .with_ttl(&self.path, Some(Ttl::new(self.ttl, true)));
-        let began = Instant::now();
-        let token = write.timeout(timeout).await?.revision.number;
-        match began.elapsed() < self.ttl / 3 {
-            true => Ok((token, began)),
-            false => Ok((token, self.renew().await?)),
-        }
-    }
-
-    /// Waits by reads, because a refused write costs the store a record.
-    async fn until_free(&self, waits: bool) -> Result<(), Error> {
-        let (path, mut pause) = (&self.path, RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX));
-        loop {
-            match self
-                .options
-                .handle
-                .time_to_live(path)
-                .timeout(self.options.timeout())
-                .await
-            {
-                Err(error) if error.refusal() == Some(RefusalKind::Missing) => return Ok(()),
-                Err(error) if !(waits && may_pass(&error)) => return Err(error),
-                Ok(None) => {
-                    return Err(Refusal::new(
-                        RefusalKind::Exists,
-                        format!(
-                            "{path} is data that never expires: a lock needs a path of its own"
-                        ),
-                    )
-                    .into());
-                }
-                Ok(Some(_)) if !waits => {
-                    return Err(Refusal::new(
-                        RefusalKind::PreconditionFailed,
-                        format!("another holder has the lock {path}"),
-                    )
-                    .into());
-                }
-                _ => sleep(pause.advance()).await,
-            }
-        }
-    }
-
-    /// Renews until that fails for good.
-    async fn keep(&self, mut renewed: Instant) -> Error {
-        loop {
-            sleep_until(renewed + self.ttl / 4).await;
-            match timeout_at(renewed + self.ttl * 4 / 5, self.renew()).await {
-                Ok(Ok(began)) => renewed = began,
-                Ok(Err(error)) if may_pass(&error) => {
-                    sleep(Duration::from_millis(PAUSE_MS_MIN)).await
-                }
-                Ok(Err(error)) => return error,
-                Err(_) => {
-                    return Refusal::new(
-                        RefusalKind::Timeout,
-                        format!("the lock {} could not be renewed in time", self.path),
-                    )
-                    .into();
-                }
-            }
-        }
-    }
-
-    async fn renew(&self) -> Result<Instant, Error> {
-        let (write, began) = (self.options.handle.transaction(Vec::new()), Instant::now());
-        let write = write
-            .with_ttl(&self.path, Some(Ttl::new(self.ttl, true)))
-            .if_locked(&self.holder);
-        write.timeout(self.options.timeout()).await.map(|_| began)
-    }
-
-    async fn release(&self) -> Result<(), Error> {
-        self.options
-            .handle
-            .remove(&self.path)
-            .if_locked(&self.holder)
-            .timeout(self.options.timeout())
-            .await
-            .map(drop)
-    }
-}
-
-fn may_pass(error: &Error) -> bool {
-    error.is_outage() || error.refusal().is_some() && error.outcome_unknown()
 }

@@ -20,11 +20,11 @@ use crate::error::Error;
 use crate::mailbox::command::Command;
 use crate::mailbox::shared::Shared;
 
-/// The wait for a peer to name its root.
+/// How long to wait for a peer to report its root key.
 const ROOT_MS_MAX: u64 = 1_000;
 
-/// The requests of a [`Node`](crate::Node), without its ownership. Cheap to clone. After the node has ended, each request fails as
-/// [`Closed`](crate::ErrorKind::Closed).
+/// A non-owning handle for requests to a [`Node`](crate::Node). Cheap to clone. After the node has stopped, each request
+/// fails as [`Closed`](crate::ErrorKind::Closed).
 #[derive(Clone, Debug)]
 pub struct NodeHandle {
     pub(crate) shared: Arc<Shared>,
@@ -60,7 +60,7 @@ impl NodeHandle {
         StoreHandle::new(self.shared.clone(), store.clone())
     }
 
-    /// The neighbours that have a link now, each with the scheme of its transport, such as `tcp`.
+    /// Returns the currently linked neighbours, each with the scheme of its transport, such as `tcp`.
     #[must_use]
     pub fn links(&self) -> BTreeMap<NodeName, String> {
         self.shared.neighbours.borrow().linked.clone()
@@ -78,7 +78,8 @@ impl NodeHandle {
         }
     }
 
-    /// The status of a node with the phases of its parts, and their problems if those are wanted. `None` asks this node.
+    /// Returns the status of a node with the phases of its components, and optionally their problems. Pass `None` for
+    /// this node.
     ///
     /// # Errors
     ///
@@ -105,7 +106,7 @@ impl NodeHandle {
         }
     }
 
-    /// Adds the indexes to the report of a node. A release has none.
+    /// Adds the indexes to the report of a node. Earlier releases report no indexes.
     #[doc(hidden)]
     pub async fn with_indexes(&self, mut report: NodeReport) -> NodeReport {
         let node = Some(&report.status.node);
@@ -115,7 +116,8 @@ impl NodeHandle {
         report
     }
 
-    /// The lines of a node, by neighbour. There are none if it is a release, or does not answer in time.
+    /// Returns the link details of a node, keyed by neighbour. Empty if the node runs an earlier release, or does not
+    /// answer in time.
     #[doc(hidden)]
     pub async fn lines_of(
         &self,
@@ -156,8 +158,8 @@ impl NodeHandle {
         }
     }
 
-    /// The peers of a replica whose store of this name has another root key, each with that key. `None`: it has none. Peers that
-    /// do not answer soon are left out.
+    /// Returns the peers whose store of this name has a different root key, each with that root key (`None` if the
+    /// store has no root key). Peers that do not answer in time are omitted.
     pub async fn other_roots(
         &self,
         store: &StoreName,
@@ -180,7 +182,7 @@ impl NodeHandle {
         join_all(asked).await.into_iter().flatten().collect()
     }
 
-    /// The names that a node remembers for the first [`NAMES_MAX`] of these keys.
+    /// Returns the names that a node remembers for the first [`NAMES_MAX`] of these keys.
     ///
     /// # Errors
     ///
@@ -202,7 +204,7 @@ impl NodeHandle {
     ///
     /// # Errors
     ///
-    /// `Denied` without the right, and the refusals of the request.
+    /// `Denied` if the caller is not an admin, and any refusal that is specific to the request.
     #[doc(hidden)]
     pub async fn administer(
         &self,
@@ -223,7 +225,7 @@ impl NodeHandle {
         }
     }
 
-    /// The rights in the access file of a neighbour. A release has no notes of removals.
+    /// Returns the rights in the access file of a neighbour. Earlier releases do not record removals.
     ///
     /// # Errors
     ///
@@ -244,7 +246,7 @@ impl NodeHandle {
         }
     }
 
-    /// Lets the node read its [access file](crate::NodeBuilder::access_file) now, also if the last line has no line break.
+    /// Makes the node reread its [access file](crate::NodeBuilder::access_file) now, even if the last line has no line break.
     pub fn reload(&self) {
         self.shared.reloads.send_replace(());
     }
@@ -255,7 +257,7 @@ impl NodeHandle {
         self.shared.published.contains_key(store)
     }
 
-    /// The stores that these permits name at this node, and that it lacks.
+    /// Returns the stores that these permits refer to at this node, but that do not exist.
     #[doc(hidden)]
     pub fn lacking_stores<'a>(
         &self,
@@ -268,14 +270,15 @@ impl NodeHandle {
         stores.filter(|store| !self.has_store(store)).collect()
     }
 
-    /// The longest time of the last minute in which the node answered nobody.
+    /// The longest time during the last minute for which the node could not answer any request.
     #[doc(hidden)]
     #[must_use]
     pub fn longest_turn(&self) -> Duration {
         self.shared.turn_times.longest()
     }
 
-    /// The status of a local replica without rows, and with zeros for the state hash. `None`: it is not an open replica.
+    /// Returns the status of a local replica without rows, and with zeros for the state hash. `None`: the store is not
+    /// an open replica.
     #[doc(hidden)]
     pub async fn replica_totals(&self, store: StoreName) -> Option<FeedsStatus> {
         let totals = self
@@ -284,7 +287,26 @@ impl NodeHandle {
         totals.await.ok()?
     }
 
-    /// Shows the limit of an HTTP server in the status and makes room for so many more watches, unless the node has stopped.
+    /// Returns the number of callers of `lock` that wait at a store of this node. `None`: the node has no such store.
+    #[doc(hidden)]
+    pub async fn lock_waiters(&self, store: StoreName) -> Option<u64> {
+        let waiters = self
+            .shared
+            .with_engine(move |engine| Some(engine.store(&store)?.lock_waiters()));
+        waiters.await.ok()?
+    }
+
+    /// Returns the bytes used by the data directory, and the free bytes of its disk if the system reports them. `None`:
+    /// the node has no data directory.
+    #[doc(hidden)]
+    pub async fn disk_bytes(&self) -> Option<(u64, Option<u64>)> {
+        let usage = self.shared.disk_usage.clone()?;
+        let measure = move || (usage.used_bytes(), usage.free_bytes());
+        tokio::task::spawn_blocking(measure).await.ok()
+    }
+
+    /// Reports an HTTP server's stream limit in the status, and allows that many additional
+    /// watches. Does nothing if the node has stopped.
     #[doc(hidden)]
     pub async fn report_streams_max(&self, streams: u64) {
         let _ = self
@@ -293,14 +315,14 @@ impl NodeHandle {
             .await;
     }
 
-    /// Shows the one problem of this kind in the status, and a new one in the log. `None` ends it.
+    /// Sets the problem of this kind in the status, and logs it if it is new. `None` clears the problem.
     #[doc(hidden)]
     pub async fn report_problem(&self, kind: dhlrs_wire::ProblemKind, message: Option<String>) {
         let subject = kind.name().to_owned();
         self.shared.report_problem(kind, subject, message).await;
     }
 
-    /// Shows the commit of the program in the status, unless the node has stopped.
+    /// Reports the program's Git commit in the status. Does nothing if the node has stopped.
     #[doc(hidden)]
     pub async fn report_commit(&self, commit: Option<&'static str>) {
         let _ = self
@@ -309,7 +331,8 @@ impl NodeHandle {
             .await;
     }
 
-    /// Links over a channel of an HTTP server, if the access file has the key of its peer. A stopped node drops it.
+    /// Opens a link over a channel that an HTTP server accepted, if the access file lists the peer's key. A stopped
+    /// node drops the channel.
     #[doc(hidden)]
     pub async fn accept_listed(&self, channel: Box<dyn Channel>) {
         let _ = self.shared.commands.send(Command::Upgraded(channel)).await;

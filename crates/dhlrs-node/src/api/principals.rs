@@ -23,7 +23,8 @@ impl NodeHandle {
         self.shared.principals.add_server(server);
     }
 
-    /// The principals that have rights without a line. Empty: the node has no access file, and requires no authentication.
+    /// The principals that have rights without a line in the access file. Empty: the node has no access file, and requires no
+    /// authentication.
     #[doc(hidden)]
     #[must_use]
     pub fn trusted(&self) -> Vec<Principal> {
@@ -33,7 +34,7 @@ impl NodeHandle {
         }
     }
 
-    /// Adds [`trusted`](Self::trusted) to the report of a neighbour, if this node is an admin there.
+    /// Adds [`trusted`](Self::trusted) to the report of a neighbour, if this node is an admin at that neighbour.
     #[doc(hidden)]
     pub async fn with_trusted(&self, mut report: NodeReport, timeout: Duration) -> NodeReport {
         let request = AdminRequest::Principals { name: None };
@@ -47,7 +48,7 @@ impl NodeHandle {
         report
     }
 
-    /// The principals of a key, of a name, or of a kind that has no lines.
+    /// Returns the principals that match a key, a name, or a kind of principal that has no lines in the access file.
     pub(crate) async fn principals_named(&self, name: &str) -> Result<Vec<Principal>, Error> {
         use PrincipalKind::{Admin, Dialled, Key, Loopback};
 
@@ -94,7 +95,8 @@ impl NodeHandle {
         }
     }
 
-    /// Why the node has no principal of a kind, as a sentence without its subject. `None`: the name is no kind.
+    /// Why the node has no principal of a kind, as a sentence without its subject. `None`: the name
+    /// is not a kind.
     fn why_absent(&self, name: &str) -> Option<&'static str> {
         Some(match name {
             "loopback" | "dialled" if self.requires_auth() => {

@@ -1,4 +1,4 @@
-//! Reads: one node, or many row by row.
+//! Reads of one bag node, or of many bag nodes row by row.
 
 pub(crate) mod follow;
 pub(crate) mod rows;
@@ -16,7 +16,7 @@ use crate::api::read::rows::RowStream;
 use crate::api::store_handle::{DEFAULT_TIMEOUT, StoreHandle};
 use crate::error::Error;
 
-/// A read of one node that is about to be made.
+/// A pending read of one bag node.
 #[derive(Debug)]
 #[must_use = "nothing is read until this is awaited"]
 pub struct GetBuilder {
@@ -25,7 +25,7 @@ pub struct GetBuilder {
     view: View,
     arguments: Attributes,
     tree: ReadTree,
-    /// `None`: the default.
+    /// `None`: the default timeout.
     timeout: Option<Duration>,
 }
 
@@ -41,27 +41,27 @@ impl GetBuilder {
         }
     }
 
-    /// Chooses the value that is shown: the resolved one (the default), the cached one, or the stored one.
+    /// Selects whether the read returns the resolved value (the default), the cached value or the stored value.
     pub fn view(mut self, view: View) -> Self {
         self.view = view;
         self
     }
 
-    /// Arguments for the node's resolver; they override its attributes for this read alone.
+    /// Sets arguments for the bag node's resolver. They override the bag node's attributes for this read only.
     pub fn arguments(mut self, arguments: Attributes) -> Self {
         self.arguments = arguments;
         self
     }
 
-    /// Reads a replicated store as all events up to this stamp left it, of those that have come so far. Nothing is
-    /// resolved.
+    /// Reads a replicated store as of this timestamp, based on the events received so far. Resolvers do not run.
     pub fn at(mut self, stamp: Stamp) -> Self {
         self.tree = ReadTree::Past(stamp);
         self
     }
 
-    /// Reads the tree that the named reducer builds from a replicated store's events of other kinds. The name is `records`,
-    /// or one that [`StoreOptions::reducer`](crate::StoreOptions::reducer) has registered in the asked process.
+    /// Reads the tree that the named reducer builds from a replicated store's custom events. The name is `records`, or
+    /// one that [`StoreOptions::reducer`](crate::StoreOptions::reducer) has registered in the process that serves the
+    /// read.
     pub fn reduced_by(mut self, name: &str) -> Self {
         match Name::new(name) {
             Ok(name) => self.tree = ReadTree::Reduced(name),
@@ -70,7 +70,7 @@ impl GetBuilder {
         self
     }
 
-    /// How long to wait, resolvers included.
+    /// Sets how long to wait for the answer, including the time that resolvers take.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
         self
@@ -101,17 +101,17 @@ impl IntoFuture for GetBuilder {
     }
 }
 
-/// One node as it was at one revision.
+/// One bag node as it was at one revision.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reading {
-    /// The node.
+    /// The bag node that was read.
     pub row: ReadRow,
-    /// The store's revision when it was read.
+    /// The store's revision at the time of the read.
     pub revision: Revision,
 }
 
 impl Reading {
-    /// The value; `None` is a bag.
+    /// Returns the value, or `None` if the bag node contains a bag.
     #[must_use]
     pub fn value(&self) -> Option<&Value> {
         self.row.value.as_ref()
@@ -124,7 +124,7 @@ impl Reading {
     }
 }
 
-/// A read of many nodes that is about to be made.
+/// A pending read of many bag nodes.
 #[derive(Debug)]
 #[must_use = "nothing is read until this is awaited"]
 pub struct ReadBuilder {
@@ -134,7 +134,7 @@ pub struct ReadBuilder {
     view: View,
     arguments: Attributes,
     tree: ReadTree,
-    /// `None`: the default.
+    /// `None`: the default timeout.
     timeout: Option<Duration>,
 }
 
@@ -151,22 +151,21 @@ impl ReadBuilder {
         }
     }
 
-    /// Levels below a path: 0 is the node alone, 1 its children too; all of them by default. Means
-    /// nothing for a pattern.
+    /// Sets how many levels below the path are read: 0 reads only the bag node, and 1 also its children. The default is
+    /// all levels. Ignored for a pattern.
     pub fn depth(mut self, levels: u16) -> Self {
         self.depth = levels;
         self
     }
 
-    /// Chooses the values that are shown: the cached ones (the default), the stored ones, or the cached ones below a
+    /// Selects whether the read returns cached values (the default), stored values, or the cached values below a
     /// resolved bag node.
     pub fn view(mut self, view: View) -> Self {
         self.view = view;
         self
     }
 
-    /// Reads a replicated store as all events up to this stamp left it, of those that have come so far. Nothing is
-    /// resolved.
+    /// Reads a replicated store as of this timestamp, based on the events received so far. Resolvers do not run.
     pub fn at(mut self, stamp: Stamp) -> Self {
         self.tree = ReadTree::Past(stamp);
         self
@@ -178,12 +177,13 @@ impl ReadBuilder {
         self
     }
 
-    /// Reads the tree that the named reducer builds from a replicated store's events of other kinds. The name is `records`,
-    /// or one that [`StoreOptions::reducer`](crate::StoreOptions::reducer) has registered in the asked process.
+    /// Reads the tree that the named reducer builds from a replicated store's custom events. The name is `records`, or
+    /// one that [`StoreOptions::reducer`](crate::StoreOptions::reducer) has registered in the process that serves the
+    /// read.
     ///
-    /// A store that [`rules`](crate::StoreOptions::rules) make answers `status`, and of the path `why`. `why_not` wants the
-    /// argument `rule`, and may have others as `w.well`; `trial` wants a `text`, and reports the changes that this text
-    /// would cause.
+    /// A store of [`rules`](crate::StoreOptions::rules) supports further names: `status`, and `why`, which explains the path.
+    /// `why_not` requires the argument `rule`, and accepts others such as `w.well`. `trial` requires a rule set as `text`,
+    /// and reports the changes that it would cause.
     pub fn reduced_by(mut self, name: &str) -> Self {
         match Name::new(name) {
             Ok(name) => self.tree = ReadTree::Reduced(name),

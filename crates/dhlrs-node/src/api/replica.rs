@@ -3,16 +3,20 @@
 pub(crate) mod attributions;
 pub(crate) mod control;
 pub(crate) mod policies;
+pub(crate) mod roster;
 pub(crate) mod sync;
 pub(crate) mod tokens;
 
 use std::time::Duration;
 
+use dhlrs_bag::Attributes;
 use dhlrs_clock::Stamp;
+use dhlrs_json::Listing;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{
     AnyReply, AnyRequest, Draft, Drafts, DraftsApplied, DraftsRequest, EventRow, FeedsStatus,
-    HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest, OtherEvent, OtherEventError, Written,
+    HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest, OtherEvent, OtherEventError, RefusalKind,
+    Written,
 };
 use futures_util::future::BoxFuture;
 
@@ -25,15 +29,17 @@ use crate::error::{Error, ErrorKind};
 impl StoreHandle {
     /// Reads the state of the replica: its events of each feed, the progress of its peers, and a hash of its tree.
     ///
-    /// Fails as `Unsupported` for a store that is not replicated, like all that follows here.
+    /// Fails as `Unsupported` for a store that is not replicated, like the methods below.
     pub fn feeds(&self) -> FeedsBuilder {
         FeedsBuilder {
             options: RequestOptions::of(self),
         }
     }
 
-    /// Reads the history of a bag node and of its descendants, the newest event first. The bag node may have been removed.
-    /// The history of the root has all events.
+    /// Reads the history of a bag node and of its descendants, the newest event first. The bag node may have been
+    /// removed. The history of the root contains all events. Compacted events are listed only with
+    /// [`NodeBuilder::keep_history`](crate::NodeBuilder::keep_history): [`HistoryBuilder::listing`] tells whether some
+    /// are missing.
     pub fn history(&self, path: impl IntoPath) -> HistoryBuilder {
         HistoryBuilder {
             options: RequestOptions::of(self),
@@ -44,7 +50,8 @@ impl StoreHandle {
         }
     }
 
-    /// Own writes that were acknowledged and are void now, in the order in which they were written.
+    /// Lists the drafts: this replica's writes that were acknowledged and later voided, in the order in which they were
+    /// written.
     pub fn drafts(&self) -> DraftsBuilder {
         DraftsBuilder {
             options: RequestOptions::of(self),
@@ -59,7 +66,7 @@ impl StoreHandle {
         }
     }
 
-    /// Forgets the drafts; how many there were.
+    /// Discards the drafts, and returns their number.
     pub fn drop_drafts(&self) -> DropDraftsBuilder {
         DropDraftsBuilder {
             options: RequestOptions::of(self),
@@ -73,7 +80,7 @@ impl StoreHandle {
         }
     }
 
-    /// Writes an event of a kind of your own, once, and passes it on to all replicas. The tree takes no notice of it.
+    /// Writes one event of a custom kind, and replicates it to all replicas. It does not affect the tree.
     pub fn emit(&self, kind: &str, payload: impl Into<Vec<u8>>) -> EmitBuilder {
         EmitBuilder {
             envelope: Envelope::new(self.clone()),
@@ -83,7 +90,7 @@ impl StoreHandle {
 }
 
 request_builder! {
-    /// A look at a replica's feeds that is about to be taken: all of them on one page.
+    /// A pending read of a replica's feeds. All pages are combined into one result.
     FeedsBuilder {} -> FeedsStatus
 }
 
@@ -96,7 +103,7 @@ impl FeedsBuilder {
                 AnyReply::Feeds(page) => *page,
                 _ => return Err(Error::unexpected()),
             };
-            // A page that does not get any further would be asked for without end.
+            // Stop if the cursor does not advance, to avoid an endless loop.
             let is_last = page.next.is_none() || page.next == after;
             match &mut whole {
                 None => whole = Some(page),
@@ -115,7 +122,7 @@ impl FeedsBuilder {
 }
 
 request_builder! {
-    /// A history that is about to be read.
+    /// A pending read of a history.
     HistoryBuilder {
         path: Result<Path<'static>, ParsePathError>,
         siblings: bool,
@@ -125,27 +132,42 @@ request_builder! {
 }
 
 impl HistoryBuilder {
-    /// Only so many events; all of them by default.
+    /// Limits the result to this many events. By default there is no limit.
     pub fn limit(mut self, events: usize) -> Self {
         self.limit = events;
         self
     }
 
-    /// Lists only the writes that no causally later write has replaced, of the bag node's value or of the attribute that the
-    /// path names. If there are several, they are concurrent, and the first one shows.
+    /// Lists only the writes that no causally later write has replaced. This applies to the bag node's value, or to the
+    /// attribute in the path. If there are several such writes, they are concurrent, and the first in the list wins.
     pub fn siblings(mut self) -> Self {
         self.siblings = true;
         self
     }
 
-    /// Only events with smaller stamps.
+    /// Lists only events with a timestamp before `stamp`.
     pub fn before(mut self, stamp: Stamp) -> Self {
         self.before = Some(stamp);
         self
     }
 
+    /// Reads the events, and reports whether some are missing because of compaction or a gap.
+    ///
+    /// # Errors
+    ///
+    /// The same errors as when the builder is awaited directly.
+    pub async fn listing(self) -> Result<Listing<EventRow>, Error> {
+        let rows = self.rows().await?;
+        let (view, arguments) = Listing::cut_view(&rows, self.limit, self.siblings);
+        with_cut(&self.options, rows, view, arguments).await
+    }
+
     async fn ask(self) -> Result<Vec<EventRow>, Error> {
-        let path = self.path?;
+        self.rows().await
+    }
+
+    async fn rows(&self) -> Result<Vec<EventRow>, Error> {
+        let path = self.path.clone()?;
         let mut rows: Vec<EventRow> = Vec::new();
         let mut before = self.before.map(|stamp| HistoryCursor {
             stamp,
@@ -174,7 +196,21 @@ impl HistoryBuilder {
     }
 }
 
-/// The name that stands before all others.
+async fn with_cut<T>(
+    options: &RequestOptions,
+    rows: Vec<T>,
+    view: &str,
+    arguments: Attributes,
+) -> Result<Listing<T>, Error> {
+    let cut = match options.view(view, Path::ROOT, arguments).await {
+        // Earlier releases do not report missing events.
+        Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => Vec::new(),
+        cut => cut?,
+    };
+    Ok(Listing::new(rows, &cut))
+}
+
+/// The event name that sorts before all others.
 const FIRST_OF_ALL: dhlrs_feed::EventDot = dhlrs_feed::EventDot {
     feed: dhlrs_feed::FeedId {
         author: dhlrs_identity::PublicKey::from_bytes([0; 32]),
@@ -184,7 +220,7 @@ const FIRST_OF_ALL: dhlrs_feed::EventDot = dhlrs_feed::EventDot {
 };
 
 request_builder! {
-    /// A list of drafts that is about to be asked for.
+    /// A pending request to list drafts.
     DraftsBuilder {} -> Vec<Draft>
 }
 
@@ -210,15 +246,15 @@ impl DraftsBuilder {
 }
 
 request_builder! {
-    /// Drafts that are about to be written again.
+    /// A pending request to apply drafts.
     ApplyDraftsBuilder { newer: bool } -> DraftsApplied
 }
 
 impl ApplyDraftsBuilder {
     /// Applies only the drafts that undo no later write:
     ///
-    /// - a set, move, rename or reorder that is newer than the present state
-    /// - a remove or clear whose author had seen everything that it takes away
+    /// - a set, move, rename or reorder that is newer than the current state
+    /// - a remove or clear whose author had seen everything that the operation deletes
     ///
     /// A transaction is applied whole or not at all.
     pub fn newer(mut self) -> Self {
@@ -240,7 +276,7 @@ impl ApplyDraftsBuilder {
 }
 
 request_builder! {
-    /// Drafts that are about to be forgotten.
+    /// A pending request to discard drafts.
     DropDraftsBuilder {} -> u64
 }
 
@@ -258,7 +294,7 @@ impl DropDraftsBuilder {
 }
 
 request_builder! {
-    /// A checkpoint that is about to be asked for.
+    /// A pending request for a checkpoint.
     CheckpointBuilder {} -> ()
 }
 
@@ -271,7 +307,7 @@ impl CheckpointBuilder {
     }
 }
 
-/// Events of kinds of your own that are about to be written, all or none.
+/// A pending atomic write of events of custom kinds.
 #[derive(Debug)]
 #[must_use = "nothing is written until this is awaited"]
 pub struct EmitBuilder {
@@ -280,7 +316,7 @@ pub struct EmitBuilder {
 }
 
 impl EmitBuilder {
-    /// One more event of the same transaction.
+    /// Adds another event to the same transaction.
     pub fn and(mut self, kind: &str, payload: impl Into<Vec<u8>>) -> Self {
         self.events.push(OtherEvent::new(kind, payload.into()));
         self

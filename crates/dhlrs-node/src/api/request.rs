@@ -14,7 +14,7 @@ use crate::error::Error;
 #[derive(Debug)]
 pub(crate) struct RequestOptions {
     pub(crate) handle: StoreHandle,
-    /// `None`: the caller has named none.
+    /// `None`: the caller has not set a timeout.
     pub(crate) named_timeout: Option<Duration>,
 }
 
@@ -30,7 +30,7 @@ impl RequestOptions {
         self.named_timeout.unwrap_or(DEFAULT_TIMEOUT)
     }
 
-    /// Passes a named timeout on to another builder.
+    /// Passes the caller's timeout, if any, to another builder.
     pub(crate) fn timed<B>(&self, builder: B, set_timeout: fn(B, Duration) -> B) -> B {
         self.named_timeout.into_iter().fold(builder, set_timeout)
     }
@@ -39,7 +39,7 @@ impl RequestOptions {
         self.handle.ask_within(request, self.named_timeout).await
     }
 
-    /// The children of one of the trees that each replica offers by name.
+    /// Reads the top-level children of one of a replica's named views.
     pub(crate) async fn view(
         &self,
         name: &str,
@@ -52,7 +52,7 @@ impl RequestOptions {
             .await
             .map_err(|error| {
                 let subject = views::subject(name).unwrap_or(name);
-                // Releases take the name for that of a program's reducer.
+                // Earlier releases mistake the name for a custom reducer.
                 match error.refusal_cause() {
                     Some(RefusalCause::NoReducer) => {
                         let node = self.handle.address.node();
@@ -68,7 +68,7 @@ impl RequestOptions {
     }
 }
 
-/// A builder whose future is what its method `ask` does.
+/// Defines a builder that calls its method `ask` when it is awaited.
 macro_rules! request_builder {
     ($(#[$docs:meta])* $name:ident { $($field:ident: $type:ty),* $(,)? } -> $output:ty) => {
         $(#[$docs])*

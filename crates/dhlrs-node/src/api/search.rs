@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Name, Value};
 use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more};
+use dhlrs_path::Pattern;
+use dhlrs_store::cluster_layout::MAPS;
 use dhlrs_wire::{
     AnyReply, AnyRequest, LiveSearch, Refusal, RefusalKind, SEARCH_FIELDS_MAX, Search, Searched,
     Selection,
@@ -25,8 +27,8 @@ use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::error::{Error, ErrorKind};
 
 impl StoreHandle {
-    /// Finds the records at a pattern such as `orders.*`, all at one revision. Without an
-    /// [index](crate::StoreOptions::index), the store's process examines them one by one, and goes on serving meanwhile.
+    /// Finds the records that match a pattern such as `orders.*`, all at one revision. Without an
+    /// [index](crate::StoreOptions::index), the store's process examines them one by one, and keeps serving meanwhile.
     /// A store of an earlier release refuses as `Unsupported`.
     pub fn search(&self, pattern: impl IntoSelection) -> SearchBuilder {
         let search = match pattern.into_selection() {
@@ -44,7 +46,7 @@ impl StoreHandle {
             }),
             Ok(_) => Err(Error::new(
                 ErrorKind::BadPath,
-                "a query needs a pattern: `orders.*` are the records in the bag `orders`",
+                "a query needs a pattern: `orders.*` matches the records in the bag `orders`",
             )),
             Err(error) => Err(error.into()),
         };
@@ -56,28 +58,37 @@ impl StoreHandle {
             is_default_timeout: true,
         }
     }
+
+    /// Returns the note that this store is only one shard, for a [`query`](Self::query) below `maps`. The answer to a
+    /// query cannot carry that note. `None`: a search of the pattern has no note, or fails.
+    #[doc(hidden)]
+    pub async fn shard_note(&self, pattern: &Pattern) -> Option<String> {
+        pattern.step_texts().next().filter(|bag| *bag == MAPS)?;
+        let search = self.search(pattern.without_query()).shallow().limit(1);
+        search.ask().await.ok()?.notes.pop()
+    }
 }
 
-/// A search that is about to be made.
+/// A pending search.
 #[derive(Clone, Debug)]
 #[must_use = "nothing is searched until this is awaited"]
 pub struct SearchBuilder {
     handle: StoreHandle,
     search: Result<Search, Error>,
-    /// The limit that the caller has named.
+    /// The limit that the caller has set.
     limit: Option<usize>,
     timeout: Duration,
     is_default_timeout: bool,
 }
 
 impl SearchBuilder {
-    /// Keeps the records for which this expression of the rule language is true, such as `total > $least`. After several calls,
-    /// all must be true.
+    /// Keeps the records for which this expression of the rule language is true, such as `total > $least`. If called
+    /// several times, all expressions must be true.
     pub fn filter(self, expression: &str) -> Self {
         self.with(|search| add_expression(&mut search.filter, expression))
     }
 
-    /// Gives `$name` its value. Pass the input of users this way, so that it never becomes syntax.
+    /// Binds a value to `$name`. Pass user input this way to prevent injection.
     pub fn argument(mut self, name: &str, value: impl Into<Value>) -> Self {
         self.search = self.search.and_then(|mut search| {
             search.arguments.insert(Name::new(name)?, value.into());
@@ -86,8 +97,8 @@ impl SearchBuilder {
         self
     }
 
-    /// Sorts by a field or an expression, and downwards if it begins with `-`. A further call breaks the ties.
-    /// Without it, the order is that of the tree.
+    /// Sorts by a field or an expression, in descending order if it begins with `-`. Further calls break ties. By default,
+    /// records are in tree order.
     pub fn sort(self, expression: &str) -> Self {
         self.with(|search| add_expression(&mut search.sort, expression))
     }
@@ -102,20 +113,20 @@ impl SearchBuilder {
         self.with(|search| search.fields.extend(paths.into_iter().map(Into::into)))
     }
 
-    /// Returns the records without the bag nodes in them.
+    /// Returns the records without their descendants.
     #[doc(hidden)]
     pub fn shallow(self) -> Self {
         self.with(|search| search.is_shallow = true)
     }
 
-    /// Returns at most so many records: up to 10,000. If the default of 1,000 cuts a result, a warning is logged.
+    /// Returns at most this many records: up to 10,000. If the default of 1,000 truncates a result, a warning is logged.
     /// [`all`](Self::all) has neither bound.
     pub fn limit(mut self, records: usize) -> Self {
         self.limit = Some(records);
         self.with(|search| search.limit = records.try_into().unwrap_or(u32::MAX))
     }
 
-    /// Goes on behind an earlier result, with its [`Hits::after`].
+    /// Continues after an earlier page, given its cursor [`Hits::after`].
     pub fn after(self, cursor: impl Into<String>) -> Self {
         self.with(|search| search.after = Some(cursor.into()))
     }
@@ -139,13 +150,13 @@ impl SearchBuilder {
         self
     }
 
-    /// Like `await`, without the warning. For callers that pass [`Hits::more`] on.
+    /// Like `await`, but logs no warning about a truncated result. For callers that pass [`Hits::more`] on.
     #[doc(hidden)]
     pub async fn ask(self) -> Result<Hits, Error> {
         self.ask_as(None).await
     }
 
-    /// With a token, it is the search of that live query.
+    /// Runs the search. `token` identifies the live query that the search belongs to, if any.
     async fn ask_as(self, token: Option<u64>) -> Result<Hits, Error> {
         let mut search = self.search.clone()?;
         let has_more = ask_for_more(&mut search);
@@ -187,14 +198,14 @@ fn check_size(search: &Search) -> Result<(), Error> {
     if search.fields.len().max(search.arguments.len()) > SEARCH_FIELDS_MAX {
         return Err(Refusal::new(
             RefusalKind::TooLarge,
-            format!("a query has up to {SEARCH_FIELDS_MAX} fields and arguments"),
+            format!("a query can have at most {SEARCH_FIELDS_MAX} fields and arguments"),
         )
         .into());
     }
     Ok(())
 }
 
-/// The line end closes a comment.
+/// A line break terminates any trailing comment in the expression.
 fn add_expression(list: &mut Option<String>, expression: &str) {
     *list = Some(
         list.take()

@@ -1,4 +1,4 @@
-//! A handle to one store, here or anywhere.
+//! A handle to one local or remote store.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use futures_util::future::BoxFuture;
 
 use crate::api::any_member::at_any_member;
 use crate::api::conversions::{IntoPath, IntoSelection, IntoSubscription};
+use crate::api::node_handle::NodeHandle;
 use crate::api::read::watch::WatchBuilder;
 use crate::api::read::{GetBuilder, ReadBuilder};
 use crate::api::write::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
@@ -30,17 +31,18 @@ use crate::mailbox::shared::{Call, Shared};
 pub const DEFAULT_TIMEOUT_MS: u64 = 5_000;
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_millis(DEFAULT_TIMEOUT_MS);
 
-/// A store, here or in another process, reached through its node. Cheap to clone.
+/// A handle to a local or remote store, accessed through a node. Cheap to clone.
 ///
-/// Every operation is a builder that does nothing until it is awaited. Dropping the future of a read
-/// or a watch cancels it. Dropping that of a write, once it was polled, abandons the answer, not the
-/// write. Writes through one node to one store are applied in the order in which their futures were
-/// first polled, each once; a write that fails on its way is sent again until its time is over.
+/// Every operation is a builder that does nothing until it is awaited. Dropping the future of a read or a watch cancels it.
+/// Dropping the future of a write after its first poll does not cancel the write; it only discards the answer.
+///
+/// Writes through one node to one store are applied in the order in which their futures were first polled. A write that fails
+/// in transit is retried until its timeout, and is never applied twice.
 #[derive(Clone)]
 pub struct StoreHandle {
     pub(crate) shared: Arc<Shared>,
     pub(crate) address: StoreAddress,
-    /// The caller for whom it writes. `None`: the program itself.
+    /// The caller on whose behalf the handle writes. `None`: the program itself.
     pub(crate) principal: Option<Arc<Principal>>,
 }
 
@@ -59,7 +61,16 @@ impl StoreHandle {
         &self.address
     }
 
-    /// Whether the store is one of this process.
+    /// The process that holds this handle.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn own_node(&self) -> NodeHandle {
+        NodeHandle {
+            shared: self.shared.clone(),
+        }
+    }
+
+    /// Whether the store is in this process.
     #[must_use]
     pub fn is_local(&self) -> bool {
         let node = self.address.node();
@@ -67,7 +78,7 @@ impl StoreHandle {
             && (*node == self.shared.node || Some(node) == self.shared.any.as_ref())
     }
 
-    /// One node: `None` if it is missing. It is resolved, and so is every node on the way to it.
+    /// Reads one bag node; `None` if it is missing. Resolvers run for the bag node and for its ancestors.
     pub fn get(&self, path: impl IntoPath) -> GetBuilder {
         GetBuilder::new(self.clone(), path.into_path())
     }
@@ -78,9 +89,9 @@ impl StoreHandle {
         ReadBuilder::new(self.clone(), selection)
     }
 
-    /// Every node that matches, row by row, all at one revision.
+    /// Reads every bag node that matches a pattern, row by row, all at one revision.
     pub fn query(&self, pattern: impl IntoSelection) -> ReadBuilder {
-        // Where there is no wildcard, the pattern is the one node.
+        // A pattern without a wildcard selects a single bag node.
         let selection = pattern
             .into_selection()
             .and_then(|selection| match selection {
@@ -107,17 +118,18 @@ impl StoreHandle {
         self.transaction(Vec::new()).add(path, amount)
     }
 
-    /// Makes a node that is missing, and otherwise keeps its value: for its attributes or its place.
+    /// Creates a bag node if it is missing, and otherwise keeps its value. Use it to give a bag node attributes or a
+    /// position.
     pub fn touch(&self, path: impl IntoPath) -> SetBuilder {
         SetBuilder::new(self.clone(), path.into_path().map_err(Error::from), None)
     }
 
-    /// Writes some attributes; Null removes one. A missing node is made and holds Null.
+    /// Sets the given attributes; Null removes an attribute. A missing bag node is created with the value Null.
     pub fn set_attributes(&self, path: impl IntoPath, attributes: Attributes) -> WriteBuilder {
         self.edit(path, |path| Edit::SetAttributes { path, attributes })
     }
 
-    /// Puts a resolver on a node, or takes it away.
+    /// Sets or removes the resolver of a bag node.
     pub fn set_resolver(
         &self,
         path: impl IntoPath,
@@ -126,14 +138,13 @@ impl StoreHandle {
         ResolverBuilder::new(self.clone(), path.into_path(), resolver)
     }
 
-    /// Takes a node away with everything in it; with `path?a` an attribute. A missing one is no
-    /// error.
+    /// Removes a bag node and its descendants, or an attribute with `path?a`. It is not an error if the target is missing.
     pub fn remove(&self, path: impl IntoPath) -> WriteBuilder {
         self.edit(path, |path| Edit::Remove { path })
             .keeping_lists()
     }
 
-    /// Gives a node another label.
+    /// Changes the label of a bag node.
     pub fn rename(&self, path: impl IntoPath, label: &str) -> WriteBuilder {
         let label = Label::new(label).map_err(|error| Error::caused_by(ErrorKind::BadPath, error));
         let edit = path.into_path().map_err(Error::from).and_then(|path| {
@@ -145,8 +156,8 @@ impl StoreHandle {
         WriteBuilder::new(self.clone(), edit.map(|edit| vec![edit.into()]), true)
     }
 
-    /// Moves a node with everything in it; `to` is its full new path. With `list.#2`, it becomes that item of a list, and with
-    /// `list.#-1` the last one.
+    /// Moves a bag node with its descendants. `to` is the full new path. For example, `list.#2` moves the bag node to
+    /// that index of a list, and `list.#-1` to the end.
     pub fn move_to(&self, path: impl IntoPath, to: impl IntoPath) -> MoveBuilder {
         MoveBuilder::new(self.clone(), path.into_path(), to.into_path())
     }
@@ -157,12 +168,12 @@ impl StoreHandle {
         self.edit(path, |path| Edit::Sort { path, by })
     }
 
-    /// Takes away everything in a bag.
+    /// Removes all children of a bag.
     pub fn clear(&self, path: impl IntoPath) -> WriteBuilder {
         self.edit(path, |path| Edit::Clear { path })
     }
 
-    /// Puts other content in the place of everything in a bag.
+    /// Replaces all children of a bag.
     pub fn replace(&self, path: impl IntoPath, branch: Branch) -> WriteBuilder {
         self.edit(path, |path| Edit::Replace { path, branch })
     }
@@ -182,18 +193,17 @@ impl StoreHandle {
         self.edit(path, |path| Edit::Materialise { path })
     }
 
-    /// Several edits, all or nothing, each validated on the state that the previous ones left.
+    /// Applies several edits atomically. Each edit is validated against the result of the previous ones.
     pub fn transaction(&self, edits: Vec<GuardedEdit>) -> WriteBuilder {
         WriteBuilder::new(self.clone(), Ok(edits), true)
     }
 
-    /// Several edits, as many as can be: those that are refused are skipped, and counted in the
-    /// answer.
+    /// Applies several edits without atomicity. Refused edits are skipped, and counted in the answer.
     pub fn batch(&self, edits: Vec<GuardedEdit>) -> WriteBuilder {
         WriteBuilder::new(self.clone(), Ok(edits), false)
     }
 
-    /// Invalidates a node's resolver and runs it again, at the process that has the store.
+    /// Invalidates a bag node's resolver and runs it again, at the process that hosts the store.
     pub fn refresh(&self, path: impl IntoPath) -> RefreshBuilder {
         RefreshBuilder {
             handle: self.clone(),
@@ -202,13 +212,13 @@ impl StoreHandle {
         }
     }
 
-    /// A stream of changes; of a node and everything below it, or of all that match a pattern. It
-    /// goes on by itself after a lost link.
+    /// Streams the changes of a bag node and its descendants, or of all bag nodes that match a pattern. The stream resumes
+    /// automatically after a lost link.
     pub fn watch(&self, what: impl IntoSelection) -> WatchBuilder {
         WatchBuilder::new(self.clone(), what.into_selection())
     }
 
-    /// The tree that readers see: immutable, shared, and read without waiting. `O(1)`.
+    /// Returns an immutable, shared snapshot of the tree that readers see, without waiting. `O(1)`.
     ///
     /// # Errors
     ///
@@ -217,7 +227,7 @@ impl StoreHandle {
         self.published().map(|(tree, _)| tree)
     }
 
-    /// The published tree, with its revision.
+    /// Returns the published tree, with its revision.
     ///
     /// # Errors
     ///
@@ -231,7 +241,8 @@ impl StoreHandle {
         Ok((published.tree.clone(), published.revision))
     }
 
-    /// The newest revision that a write of this process was answered with. `None`: this is no strong store of the process.
+    /// The newest revision at which a write of this process was acknowledged. `None`: this is not a strong store of the
+    /// process.
     #[doc(hidden)]
     #[must_use]
     pub fn acknowledged_revision(&self) -> Option<&AtomicU64> {
@@ -239,8 +250,8 @@ impl StoreHandle {
         newest.filter(|_| self.is_local())
     }
 
-    /// Waits until `look` finds something in the published tree of a store of this process. It is called again after each
-    /// change, and may skip revisions.
+    /// Waits until `look` returns `Some` for the published tree of a store of this process. `look` is called again
+    /// after each change, and may skip revisions.
     ///
     /// # Errors
     ///
@@ -254,7 +265,7 @@ impl StoreHandle {
         let published = published.filter(|_| self.is_local());
         let mut published = published.ok_or_else(|| self.not_local("snapshot"))?;
         loop {
-            // A copy, because the driver cannot publish while the channel is borrowed.
+            // Clone the value, because the driver cannot publish while the channel is borrowed.
             let now = published.borrow_and_update().clone();
             if let Some(found) = look(&now.tree, now.revision) {
                 return Ok(found);
@@ -264,14 +275,14 @@ impl StoreHandle {
         }
     }
 
-    /// Subscribes a callback of this process. It runs inside the node, which does nothing else meanwhile, so it must not
-    /// block. A panic in it is reported, and has no other effect. A text is a pattern; see [`place`](Self::place) for a node
-    /// or a bag.
+    /// Subscribes a callback of this process. The callback runs inside the node, which does nothing else meanwhile, so
+    /// the callback must not block. A panic in the callback is reported, and has no other effect. A string is a
+    /// pattern; see [`place`](Self::place) to subscribe to a specific bag node or bag.
     ///
     /// # Errors
     ///
     /// [`NotLocal`](ErrorKind::NotLocal) for a store of another process (watch it instead),
-    /// [`BadPath`](ErrorKind::BadPath), [`Subscribe`](ErrorKind::Subscribe) if there are too many.
+    /// [`BadPath`](ErrorKind::BadPath), [`Subscribe`](ErrorKind::Subscribe) if there are too many subscriptions.
     pub async fn on(
         &self,
         subscription: impl IntoSubscription,
@@ -294,7 +305,7 @@ impl StoreHandle {
         }
     }
 
-    /// Unsubscribes a callback; whether it was there.
+    /// Unsubscribes a callback. Returns whether it was subscribed.
     ///
     /// # Errors
     ///
@@ -312,14 +323,15 @@ impl StoreHandle {
         unsubscribe.await
     }
 
-    /// Defines a derived value, which shows at `path` and is never stored. This process computes it from the bag nodes that
-    /// match the patterns `from`, and again in each revision that changes one of them. See [`Derived`] for the rules of the
-    /// function, and [`StoreOptions::derived`](crate::StoreOptions::derived) for values that are there from the beginning.
+    /// Defines a derived value, which appears at `path` and is never stored. This process computes it from the bag
+    /// nodes that match the patterns `from`, and again in each revision that changes one of them. See [`Derived`] for
+    /// the rules of the function, and [`StoreOptions::derived`](crate::StoreOptions::derived) for values that are
+    /// defined at startup.
     ///
     /// # Errors
     ///
-    /// [`Define`](ErrorKind::Define) for a cycle, which the message names, and for a path that names no place or is taken;
-    /// [`NotLocal`](ErrorKind::NotLocal) for a store of another process.
+    /// [`Define`](ErrorKind::Define) for a cycle, which the message names, and for a path that is
+    /// invalid or already in use; [`NotLocal`](ErrorKind::NotLocal) for a store of another process.
     pub async fn derive<C: Into<Content>>(
         &self,
         path: &str,
@@ -341,7 +353,7 @@ impl StoreHandle {
         }
     }
 
-    /// Takes a derived value away; whether there was one.
+    /// Removes a derived value. Returns whether it existed.
     ///
     /// # Errors
     ///
@@ -360,8 +372,8 @@ impl StoreHandle {
         undefined.await
     }
 
-    /// The present place of a bag node, for a subscription that follows it when its path changes: `Target::Node`,
-    /// `Target::Bag` or `Target::Branch`.
+    /// Returns the `Place` that identifies a bag node, for a subscription that follows the bag node when its path
+    /// changes: `Target::Node`, `Target::Bag` or `Target::Branch`.
     ///
     /// # Errors
     ///
@@ -403,7 +415,7 @@ impl fmt::Debug for StoreHandle {
     }
 }
 
-/// A refresh that is about to be asked for.
+/// A pending refresh of a resolver.
 #[derive(Debug)]
 #[must_use = "nothing is asked until this is awaited"]
 pub struct RefreshBuilder {
@@ -445,6 +457,7 @@ impl StoreHandle {
             AnyRequest::Read(_)
             | AnyRequest::Search(_)
             | AnyRequest::SearchAgain(_)
+            | AnyRequest::IsResolved { .. }
             | AnyRequest::TimeToLive { .. }
             | AnyRequest::ExpiringPaths { .. }
                 if self.is_of_any_member() =>
@@ -455,7 +468,8 @@ impl StoreHandle {
         }
     }
 
-    /// Like [`ask`](Self::ask). `None` is the default timeout, which a long read of a local store outlasts.
+    /// Like [`ask`](Self::ask). `None` is the default timeout, which does not apply to a long read
+    /// of a local store.
     pub(crate) async fn ask_within(
         &self,
         request: AnyRequest,

@@ -1,4 +1,4 @@
-//! Reads and writes with the types of a program.
+//! Reads and writes with the application's Rust types.
 
 pub(crate) mod structs;
 pub(crate) mod update;

@@ -1,4 +1,4 @@
-//! Writes that are about to be made.
+//! Builders for writes.
 
 pub(crate) mod append;
 mod envelope;
@@ -35,20 +35,21 @@ macro_rules! write_builder {
         }
 
         impl $name {
-            /// Only if the node is missing.
+            /// Writes only if the bag node is missing.
             pub fn if_missing(mut self) -> Self {
                 self.envelope.precondition = Some(Precondition::Missing);
                 self
             }
 
-            /// Only if the node exists.
+            /// Writes only if the bag node exists.
             pub fn if_present(mut self) -> Self {
                 self.envelope.precondition = Some(Precondition::Present);
                 self
             }
 
-            /// Only if the bag node exists and has not changed since this revision, such as that of a read. A new value of
-            /// a child is no change of a bag; [`if_unchanged_since`](Self::if_unchanged_since) sees that too.
+            /// Compare-and-swap: writes only if the bag node exists and has not changed since this revision, typically from
+            /// an earlier read. A child's new value does not count as a change of its bag; use
+            /// [`if_unchanged_since`](Self::if_unchanged_since) to detect that too.
             pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
                 let RevisionFrom { incarnation, number } = revision.into();
                 self.envelope.precondition = Some(Precondition::Revision(number));
@@ -56,8 +57,9 @@ macro_rules! write_builder {
                 self
             }
 
-            /// Only if the bag node exists, and nothing at or below it has changed since this revision, such as that of a
-            /// read. A store of a release without guards refuses the write as `Unsupported`.
+            /// Compare-and-swap on a branch: writes only if the bag node exists, and nothing at or below it has changed since
+            /// this revision, typically from an earlier read. Releases without this precondition refuse the write as
+            /// `Unsupported`.
             pub fn if_unchanged_since(mut self, revision: impl Into<RevisionFrom>) -> Self {
                 self.envelope.unchanged_since = Some(revision.into());
                 self
@@ -69,7 +71,7 @@ macro_rules! write_builder {
                 self
             }
 
-            /// A note that travels with the change, for people and filters; at most 256 bytes.
+            /// Attaches a note of at most 256 bytes to the change. People can read the note, and filters can match it.
             pub fn reason(mut self, reason: impl Into<String>) -> Self {
                 self.envelope.write.reason = Some(reason.into());
                 self
@@ -94,7 +96,7 @@ macro_rules! write_builder {
 }
 
 write_builder! {
-    /// A write of one node.
+    /// A write of one bag node.
     SetBuilder {
         path: Result<Path<'static>, Error>,
         content: Option<Content>,
@@ -124,19 +126,19 @@ impl SetBuilder {
         }
     }
 
-    /// All its attributes from now on.
+    /// Replaces all attributes of the bag node.
     pub fn attributes(mut self, attributes: Attributes) -> Self {
         self.attributes = Some(attributes);
         self
     }
 
-    /// Where a new node goes; one that exists stays where it is.
+    /// Sets the position of a new bag node. An existing bag node keeps its position.
     pub fn position(mut self, position: Position) -> Self {
         self.position = Some(position);
         self
     }
 
-    /// Writes through scalars on the way: they become bags.
+    /// Replaces scalar values along the path with bags.
     pub fn overwrite(mut self) -> Self {
         self.overwrite = true;
         self
@@ -158,22 +160,22 @@ impl SetBuilder {
         self
     }
 
-    /// In a replicated store, writes the value also if this replica shows it already, so that it wins over an earlier
-    /// concurrent write. Without this, such a set writes nothing. A store of an earlier release refuses the write as
-    /// `Unsupported`.
+    /// In a replicated store, writes the value even if this replica already has it, so that the write wins over an
+    /// earlier concurrent write. Without this option, setting an unchanged value writes nothing. A store of an earlier
+    /// release refuses the write as `Unsupported`.
     pub fn confirm(mut self) -> Self {
         self.envelope.extras.push(Extra::Confirm);
         self
     }
 
-    /// Has the write planned. The options of this builder go into the action.
+    /// Makes this a planned write. The builder's options are applied to the action.
     pub(crate) fn planned(mut self, action: Action, options: WriteOptions) -> Self {
         self.action = Some(action);
         self.envelope.options = options;
         self
     }
 
-    /// Refuses, as a precondition that failed, to write over a bag with nodes in it.
+    /// Makes the write fail with a precondition error if it would overwrite a non-empty bag.
     pub fn keep_branch(mut self) -> Self {
         self.keep_branch = true;
         self
@@ -216,9 +218,9 @@ impl SetBuilder {
     }
 }
 
-/// Changes nothing, and is refused if the node at the path has a child. Nodes of every version validate it in one step with
-/// the write behind it. `None` where there is nothing to keep: the root takes no value, an attribute has no children, and
-/// neither has a node at the limits of paths.
+/// A no-op edit that is refused if the bag node has a child. Every version validates it atomically
+/// with the write that follows. `None` if no check is needed: the root accepts no value, and
+/// neither an attribute nor a bag node at the path limits can have children.
 fn no_child(path: &Path<'static>) -> Result<Option<GuardedEdit>, ParsePathError> {
     if path.is_root() || path.query().is_some() || path.depth() >= DEPTH_MAX {
         return Ok(None);
@@ -235,7 +237,7 @@ fn no_child(path: &Path<'static>) -> Result<Option<GuardedEdit>, ParsePathError>
     }))
 }
 
-/// Tells a refusal of the write as if it had been sent alone, and one of the guard by its meaning.
+/// Reports a refused write as if it had been sent alone, and translates a failure of the added precondition.
 fn without_guard(error: Error, path: &Path<'_>) -> Error {
     let Some(kind) = error.refusal().filter(|_| !error.outcome_unknown()) else {
         return error;
@@ -250,7 +252,7 @@ fn without_guard(error: Error, path: &Path<'_>) -> Error {
 }
 
 write_builder! {
-    /// A move of one node.
+    /// A move of one bag node.
     MoveBuilder {
         path: Result<Path<'static>, ParsePathError>,
         to: Result<Path<'static>, ParsePathError>,
@@ -272,7 +274,7 @@ impl MoveBuilder {
         }
     }
 
-    /// Where it goes among its new siblings.
+    /// Sets the position of the bag node among its new siblings.
     pub fn position(mut self, position: Position) -> Self {
         self.position = Some(position);
         self
@@ -305,7 +307,7 @@ impl MoveBuilder {
     }
 }
 
-/// Whether the path may name an item of a list that only its labels 0, 1, 2 … make one.
+/// Whether the path may refer to an item of a bag that is a list only by its labels 0, 1, 2 …
 fn may_be_numbered(path: &Path<'_>) -> bool {
     path.query().is_none()
         && path
@@ -314,7 +316,7 @@ fn may_be_numbered(path: &Path<'_>) -> bool {
 }
 
 write_builder! {
-    /// A resolver that is put on a node, or taken away.
+    /// A write that sets or removes the resolver of a bag node.
     ResolverBuilder {
         path: Result<Path<'static>, ParsePathError>,
         resolver: Option<ResolverRef>,
@@ -346,13 +348,13 @@ impl ResolverBuilder {
         self
     }
 
-    /// All its attributes from now on.
+    /// Replaces all attributes of the bag node.
     pub fn attributes(mut self, attributes: Attributes) -> Self {
         self.attributes = Some(attributes);
         self
     }
 
-    /// Where a new node goes.
+    /// Sets the position of a new bag node.
     pub fn position(mut self, position: Position) -> Self {
         self.position = Some(position);
         self
@@ -379,7 +381,7 @@ impl ResolverBuilder {
 }
 
 write_builder! {
-    /// Any other write. A precondition holds for each of its edits.
+    /// A write that has no specialised builder. A precondition applies to each of its edits.
     WriteBuilder {
         edits: Result<Vec<GuardedEdit>, Error>,
         atomic: bool,
@@ -387,7 +389,7 @@ write_builder! {
 }
 
 impl StoreHandle {
-    /// The write of a plan, for a caller that has a driver of its own.
+    /// Builds the write of a plan, for a caller that has a driver of its own.
     #[doc(hidden)]
     pub fn write_planned(&self, write: PlannedWrite) -> WriteBuilder {
         let mut builder = WriteBuilder::new(self.clone(), Ok(write.edits), !write.is_batch);
@@ -409,8 +411,8 @@ impl WriteBuilder {
         }
     }
 
-    /// Refuses the whole write unless this bag node exists, and nothing at or below it has changed since the revision. No
-    /// edit needs to touch the bag node. A write has up to [`EXTRAS_MAX`](dhlrs_wire::EXTRAS_MAX) guards.
+    /// Refuses the whole write unless this bag node exists, and nothing at or below it has changed since the revision.
+    /// No edit needs to touch the bag node. A write can have up to [`EXTRAS_MAX`](dhlrs_wire::EXTRAS_MAX) guards.
     pub fn guard(mut self, path: impl IntoPath, revision: impl Into<RevisionFrom>) -> Self {
         let revision = revision.into();
         match path.into_path() {
@@ -444,11 +446,11 @@ impl WriteBuilder {
         self
     }
 
-    /// Adds an amount to a number, after the edits; see [`StoreHandle::add`]. The adds of a write count toward the limit of
-    /// its guards.
+    /// Adds an amount to a number, after the edits; see [`StoreHandle::add`]. The adds of a write count toward the same
+    /// limit as its guards.
     pub fn add(mut self, path: impl IntoPath, amount: impl Into<Value>) -> Self {
         let amount = amount.into();
-        // The store would refuse it too, but an amount may be too large to reach the store.
+        // The store would also refuse an invalid amount, but an amount may be too large to reach the store.
         let checked = dhlrs_policy::added(None, &amount);
         let checked =
             checked.map_err(|error| Error::from(Refusal::new(RefusalKind::Invalid, error)));
@@ -459,19 +461,20 @@ impl WriteBuilder {
         self
     }
 
-    /// Sends the write, and returns the number that its last add has left: an int or a decimal. A replica returns the sum
-    /// of the adds that it has seen. Each call uses one of the store's idempotency keys.
+    /// Sends the write, and returns the result of its last add: an int or a decimal. A replica returns the sum of the adds
+    /// that it has seen. Each call uses one of the store's idempotency keys.
     ///
     /// # Errors
     ///
-    /// Those of the write; `Invalid` for a batch, and for a write without an add; `Unsupported` from a store of version 0.1.0.
+    /// The errors of the write; `Invalid` for a batch, and for a write without an add; `Unsupported` from a store of version
+    /// 0.1.0.
     pub async fn sum(mut self) -> Result<Value, Error> {
         let edits = self.edits?;
         if !self.atomic || Extra::adds(&self.envelope.extras).next().is_none() {
             let message = "only an add, or a transaction with an add, has a sum";
             return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }
-        // Only the answer to a write with a key has a receipt.
+        // Only the answer to a write with an idempotency key contains a receipt.
         let key = append::new_label().into_bytes();
         self.envelope.extras.push(Extra::Once(Once {
             key,
@@ -485,7 +488,7 @@ impl WriteBuilder {
         sum.ok_or_else(|| Error::unexpected().with_unknown_outcome())
     }
 
-    /// Sets the time to live of a bag node after the edits; see [`StoreHandle::expire`]. A batch refuses it.
+    /// Sets the TTL of a bag node after the edits; see [`StoreHandle::expire`]. A batch refuses it.
     pub fn expire(self, path: impl IntoPath, ttl: impl Into<Option<Duration>>) -> Self {
         self.with_ttl(path, ttl.into().map(|ttl| Ttl::new(ttl, false)))
     }
@@ -505,20 +508,21 @@ impl WriteBuilder {
         self
     }
 
-    /// Lets the store apply the write once for this key. A store of a release refuses the write as `Unsupported`.
+    /// Sets an idempotency key, so that the store applies the write at most once. Earlier releases refuse the write as
+    /// `Unsupported`.
     #[doc(hidden)]
     pub fn once(mut self, once: Option<Once>) -> Self {
         self.envelope.extras.extend(once.map(Extra::Once));
         self
     }
 
-    /// Has the first edit planned as this action.
+    /// Marks the first edit to be planned as this action.
     pub(crate) fn planned(mut self, action: Action) -> Self {
         self.envelope.actions.insert(0, action);
         self
     }
 
-    /// Has the removals planned that could turn a list into an object.
+    /// Marks removals for planning if they could turn a list into an object.
     pub(crate) fn keeping_lists(mut self) -> Self {
         for (index, guarded) in self.edits.iter().flatten().enumerate() {
             if matches!(&guarded.edit, Edit::Remove { path } if may_be_numbered(path)) {
@@ -528,19 +532,20 @@ impl WriteBuilder {
         self
     }
 
-    /// The subscribers that have led to the write.
+    /// Sets the subscribers that caused the write.
     pub(crate) fn cause(mut self, cause: Vec<SubscriberId>) -> Self {
         self.envelope.cause = cause;
         self
     }
 
-    /// Lets a strong store refuse the write once this lead has ended. `None`: the store is not strong.
+    /// Makes a strong store refuse the write once this leadership term has ended. `None`: the store
+    /// is not strong.
     pub(crate) fn under_lead(mut self, lead: Option<u64>) -> Self {
         self.envelope.extras.extend(lead.map(Extra::Lead));
         self
     }
 
-    /// The life of the store that revisions in the edits count in.
+    /// Sets the incarnation of the store that the revisions in the edits refer to.
     #[doc(hidden)]
     pub fn incarnation(mut self, incarnation: Option<Incarnation>) -> Self {
         self.envelope.write.incarnation = incarnation;

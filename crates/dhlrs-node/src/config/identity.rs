@@ -1,4 +1,4 @@
-//! The key that a node goes by, and the file that keeps it.
+//! The identity key of a node, and its file.
 
 use std::fs;
 use std::io;
@@ -13,21 +13,20 @@ use tracing::warn;
 use crate::entropy::random_bytes;
 use crate::error::{NodeError, NodeErrorKind};
 
-/// How long to wait for another process that is making the same file, and how often.
+/// The retry interval, and the number of retries, while another process is creating the file.
 const MAKING_MS: u64 = 10;
 const MAKING_ATTEMPTS_MAX: u32 = 500;
 
-/// The key that a node proves to its neighbours.
+/// The key pair with which a node authenticates to its neighbours.
 ///
-/// A file of it holds the secret as 64 lowercase hex digits and a newline, readable by its owner
-/// alone.
+/// An identity file contains the secret as 64 lowercase hex digits and a newline, readable only by its owner.
 #[derive(Clone, Debug)]
 pub struct Identity {
     secret: SecretKey,
 }
 
 impl Identity {
-    /// The identity of these 32 secret bytes, which must come from a good random source.
+    /// Creates an identity from these 32 secret bytes, which must come from a good random source.
     #[must_use]
     pub fn from_seed(seed: [u8; 32]) -> Self {
         Self {
@@ -35,7 +34,7 @@ impl Identity {
         }
     }
 
-    /// A new one that is kept nowhere.
+    /// Generates an identity that is not stored.
     ///
     /// # Errors
     ///
@@ -47,11 +46,13 @@ impl Identity {
     /// Reads an identity file. If it is missing, creates it and the directories above it. Processes that create it
     /// concurrently all get the same key.
     ///
-    /// If the file system has no modes, every user who reaches the file can read it, and a warning is logged.
+    /// If the file system has no permission bits, every user who can access the file can read it, and a warning is
+    /// logged.
     ///
     /// # Errors
     ///
-    /// [`Identity`](NodeErrorKind::Identity), naming the file: it holds no key, or others may read it.
+    /// [`Identity`](NodeErrorKind::Identity) if the file contains no key, or if other users can read it. The message
+    /// includes the path.
     pub fn load_or_create(path: impl AsRef<Path>) -> Result<Self, NodeError> {
         let path = path.as_ref();
         if let Some(identity) = load(path, false)? {
@@ -64,13 +65,14 @@ impl Identity {
         load(path, true)?.ok_or_else(|| unreadable(path, io::ErrorKind::NotFound.into()))
     }
 
-    /// The key that others know the node by.
+    /// Returns the public key that identifies the node to other nodes.
     #[must_use]
     pub fn key(&self) -> PublicKey {
         self.signer().public_key()
     }
 
-    /// The transport for `rns://` of a node with this identity. Its address lasts as long as the key.
+    /// Returns the `rns://` transport for a node with this identity. The transport's address stays the same as long as
+    /// the key does.
     #[cfg(feature = "reticulum")]
     #[must_use]
     pub fn reticulum(&self) -> dhlrs_transport_reticulum::ReticulumTransport {
@@ -90,7 +92,7 @@ fn load(path: &Path, is_new: bool) -> Result<Option<Identity>, NodeError> {
         // An access list may protect the file, so a warning at each start could be wrong.
         Readers::Unknown if cfg!(windows) && !is_new => {}
         Readers::Unknown if cfg!(windows) => warn!(
-            "the identity file {} is outside of the user's profile: close its folder to other users with `icacls`",
+            "the identity file {} is outside of the user's profile: deny other users access to its directory with `icacls`",
             path.display()
         ),
         Readers::Unknown => warn!(
@@ -110,8 +112,8 @@ fn unreadable(path: &Path, error: io::Error) -> NodeError {
 fn others_may_read(path: &Path, mode: u32) -> NodeError {
     let file = path.display();
     let what = format!(
-        "others may read the identity file {file} (mode {mode:o}): chmod 600 {file}, and if somebody has read it, \
-         remove it for a new key"
+        "other users can read the identity file {file} (mode {mode:o}): chmod 600 {file}, and if somebody has \
+         read it, remove it for a new key"
     );
     NodeError::new(NodeErrorKind::Identity, what)
 }
@@ -139,7 +141,7 @@ fn create(path: &Path) -> io::Result<()> {
 }
 
 fn parse(path: &Path, bytes: &[u8]) -> Result<Identity, NodeError> {
-    // A public key has the same spelling as a secret one.
+    // A secret key has the same text format as a public key.
     let bytes = String::from_utf8_lossy(bytes)
         .trim_end_matches(['\r', '\n'])
         .parse::<PublicKey>()

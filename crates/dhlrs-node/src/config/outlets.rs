@@ -9,16 +9,17 @@ use dhlrs_transport::TransportUrl;
 use crate::config::store_options::StoreOptions;
 use crate::error::{NodeError, NodeErrorKind};
 
-/// The least bound of a backlog.
+/// The smallest allowed size limit for a backlog.
 const BACKLOG_BYTES_MIN: u64 = 64 << 10;
 
 impl StoreOptions {
-    /// Bounds the backlog of each forward and publication, to at least 64 KiB. The default is 4 GiB. Beyond the bound, or on a
-    /// nearly full disk, the oldest changes are given up, and [`backlogs`](crate::StoreHandle::backlogs) shows a gap.
+    /// Limits the backlog of each forward and publication. The limit must be at least 64 KiB. The default is 4 GiB.
+    /// Beyond the limit, or on a nearly full disk, the oldest changes are dropped, and
+    /// [`backlogs`](crate::StoreHandle::backlogs) reports a gap.
     #[must_use]
     pub fn backlog_bytes_max(mut self, bytes: u64) -> Self {
         if bytes < BACKLOG_BYTES_MIN {
-            let message = format!("the bound of a backlog is at least 64KiB, not {bytes} bytes");
+            let message = format!("the backlog limit must be at least 64KiB, not {bytes} bytes");
             self.mistake
                 .get_or_insert(NodeError::new(NodeErrorKind::Config, message));
         }
@@ -31,7 +32,8 @@ impl StoreOptions {
         self.forwards.iter().zip(&self.outlets.modes)
     }
 
-    /// A line for each outlet, and for each mode of a forward. Options with equal lines share their cursors.
+    /// Returns a line of text for each outlet, and for each mode of a forward. Options with equal lines share their
+    /// cursors.
     #[doc(hidden)]
     #[must_use]
     pub fn outlets(&self) -> BTreeSet<String> {
@@ -54,7 +56,7 @@ impl StoreOptions {
             .collect()
     }
 
-    /// The patterns whose changes leave the store.
+    /// The patterns whose changes are forwarded or published.
     #[doc(hidden)]
     pub fn sent_patterns(&self) -> impl Iterator<Item = &Pattern> {
         let forwarded = self.forwards.iter().map(|forward| &forward.pattern);
@@ -62,7 +64,7 @@ impl StoreOptions {
     }
 }
 
-/// The facts about a published topic that its store needs. The node has checked the URL.
+/// Returns the options that a store needs to publish to a topic. The node has checked the URL.
 pub(crate) fn topic_options(url: &str) -> TopicOptions {
     let url = url.parse::<TransportUrl>().ok();
     TopicOptions {
@@ -71,7 +73,8 @@ pub(crate) fn topic_options(url: &str) -> TopicOptions {
     }
 }
 
-/// The name under which a store keeps the cursor of a topic. Further servers and `?history` do not make it another topic.
+/// Returns the name under which a store keeps the cursor of a topic. Additional servers and `?history` in the URL do
+/// not change the name.
 pub(crate) fn topic_name(url: &str) -> String {
     // Printing the parsed URL would reorder the other options, and so rename a stored cursor.
     let (topic, options) = url.split_once('?').unwrap_or((url, ""));

@@ -6,7 +6,7 @@ use dhlrs_store::{Authority, Mirroring, Ruling};
 
 #[derive(Debug)]
 pub(crate) enum StoreKind {
-    /// The kind that the store's log names.
+    /// The kind that is recorded in the store's log.
     Stored,
     Owned,
     Replicated,

@@ -47,11 +47,11 @@ pub struct StoreOptions {
     pub(crate) forwards: Vec<Forward>,
     /// The modes of the forwards, the bound of a backlog, and the spool of a strong store.
     pub(crate) outlets: OutletOptions,
-    /// Patterns and the URLs of topics that their changes go to.
+    /// Each published pattern, with the URL of the topic that receives its changes.
     pub(crate) publications: Vec<(Pattern, String)>,
-    /// Patterns and the URLs of topics whose commands may write there.
+    /// The URL of each consumed topic, with the pattern of the paths that its commands may write.
     pub(crate) consumed: Vec<(Pattern, String)>,
-    /// The URLs of topics in which replicas meet.
+    /// The URLs of topics through which replicas exchange events.
     pub(crate) topics: Vec<String>,
     pub(crate) derived: Vec<Derived>,
     pub(crate) indexes: Vec<IndexedField>,
@@ -60,32 +60,32 @@ pub struct StoreOptions {
     pub(crate) limits: Limits,
     pub(crate) blob_bytes_max: Option<u64>,
     pub(crate) all_blob_bytes_max: Option<u64>,
-    /// The first mistake.
+    /// The first configuration error.
     pub(crate) mistake: Option<NodeError>,
 }
 
 impl StoreOptions {
-    /// A store that this process alone has, and that others reach by messages. It is durable if the
-    /// node has a data directory.
+    /// A store that this process owns, and that other processes access remotely. It is durable if the node has a data
+    /// directory.
     #[must_use]
     pub fn owned(name: &str) -> Self {
         Self::of(name, StoreKind::Owned)
     }
 
-    /// A store with a copy in every process that opens it under this name. Each copy takes writes with or without a
-    /// connection. Copies pass on each other's writes, and all end equal. The store is durable if the node has a data
-    /// directory.
+    /// An eventually consistent store (a CRDT), with a replica in every process that opens it under this name. Each replica
+    /// accepts writes, even offline. Replicas relay each other's writes and converge to the same state. The store is durable
+    /// if the node has a data directory.
     ///
-    /// Without a [`root`](Self::root), every process that is linked with a copy may write, none can be shut out, and the
-    /// whole history is kept.
+    /// Without a [`root`](Self::root), every process that is linked with a replica may write, no writer can be revoked,
+    /// and the whole history is kept.
     #[must_use]
     pub fn replicated(name: &str) -> Self {
         Self::of(name, StoreKind::Replicated)
     }
 
-    /// A store whose bag nodes are made by rules, from the other stores of this process. Its bag node `rules` has the text
-    /// of the rules. If `text` differs from the `text` of the last start, it replaces that bag node; otherwise a text that
-    /// was written there since stays in force.
+    /// A store whose bag nodes are derived by rules from the other stores of this process. Its bag node `rules` contains the
+    /// rule set. If `text` has changed since the last start, it replaces that bag node. Otherwise, any rule set that was
+    /// written there since stays in effect.
     ///
     /// ```
     /// # use dhlrs_node as dhlrs;
@@ -114,8 +114,8 @@ impl StoreOptions {
         )
     }
 
-    /// Names the process that executes the reactions of the [`rules`](Self::rules). Copies of a replicated store lead to the
-    /// same matches everywhere, so rules over such a store need a named process. For other rules, the default is this
+    /// Sets the process that executes the reactions of the [`rules`](Self::rules). Every replica of a replicated store
+    /// produces the same matches, so rules over such a store need a named process. For other rules, the default is this
     /// process.
     ///
     /// With `//STORE`, all members of that strong store run the rules, and its leader reacts.
@@ -123,18 +123,18 @@ impl StoreOptions {
     pub fn reacts(self, process: &str) -> Self {
         self.change_rules(|ruling, leader_of| {
             if let Some(store) = process.strip_prefix("//") {
-                let what = format!("{store:?} is not a store name");
+                let what = format!("{store:?} is not a valid store name");
                 *leader_of = Some(store.parse().map_err(mistake(what))?);
                 return Ok(());
             }
             *leader_of = None;
-            let what = format!("{process:?} is not a process name");
+            let what = format!("{process:?} is not a valid process name");
             ruling.reacts = Some(process.parse().map_err(mistake(what))?);
             Ok(())
         })
     }
 
-    /// Sets the brake: a rule stops reacting once this many of its matches are due, or have reacted within a minute. The
+    /// Sets the rate limit: a rule stops reacting once this many of its matches are due, or have reacted within a minute. The
     /// default is 1,000.
     #[must_use]
     pub fn brake(self, reactions_max: u64) -> Self {
@@ -144,8 +144,8 @@ impl StoreOptions {
         })
     }
 
-    /// Adds a function that the [`rules`](Self::rules) can use in their conditions. It must give equal results for equal
-    /// arguments.
+    /// Adds a function that the [`rules`](Self::rules) can use in their conditions. The function must return equal
+    /// results for equal arguments.
     #[must_use]
     pub fn pure(
         self,
@@ -158,7 +158,7 @@ impl StoreOptions {
         })
     }
 
-    /// A store of the kind that the data directory has under this name. A new one is owned.
+    /// Opens the store with this name in the data directory, whatever its kind. If there is none, creates an owned store.
     #[doc(hidden)]
     #[must_use]
     pub fn found(name: &str) -> Self {
@@ -184,30 +184,32 @@ impl StoreOptions {
             .is_ok_and(|parsed| parsed.as_str() == name)
     }
 
-    /// A read-only copy of `MACHINE/PROCESS/STORE[/PATH]`. It follows its original, and answers while that is away.
+    /// A read-only mirror of `MACHINE/PROCESS/STORE[/PATH]`. It follows that source store, and keeps answering reads while
+    /// the source is unreachable.
     ///
-    /// It has the stored values and attributes at and below PATH, under the same paths. Until it has its first copy, it
-    /// refuses reads as `Unavailable`, and its [`snapshot`](crate::StoreHandle::snapshot) is empty.
+    /// The mirror contains the stored values and attributes at and below PATH, under the same paths. Until the initial
+    /// copy is complete, the mirror refuses reads as `Unavailable`, and its [`snapshot`](crate::StoreHandle::snapshot)
+    /// is empty.
     #[must_use]
     pub fn mirror(name: &str, original: &str) -> Self {
         Self::of(name, StoreKind::Stored).change(|options| {
-            let what = format!("{original:?} is not an address to mirror");
+            let what = format!("invalid mirror source address {original:?}");
             options.kind =
                 StoreKind::Mirror(Mirroring::of(&original.parse().map_err(mistake(what))?));
             Ok(())
         })
     }
 
-    /// Adds `MACHINE/PROCESS/STORE` to the stores that a mirror asks in turn when a request fails.
+    /// Adds `MACHINE/PROCESS/STORE` as a fallback source. When a request fails, the mirror tries its sources in turn.
     #[must_use]
     pub fn or(self, store: &str) -> Self {
         self.change_mirror(|mirroring| {
-            let what = format!("{store:?} is not the address of a store");
+            let what = format!("invalid store address {store:?}");
             Ok(mirroring.or(store.parse().map_err(mistake(what))?))
         })
     }
 
-    /// Lets a mirror wait so long after each answer. By default it asks again at once.
+    /// Makes a mirror pause this long after each answer. By default it polls again immediately.
     #[must_use]
     pub fn every_ms(self, pause_ms: u64) -> Self {
         self.change_mirror(|mirroring| Ok(mirroring.every_ms(pause_ms)))
@@ -218,7 +220,7 @@ impl StoreOptions {
             let no_mirror = || {
                 NodeError::new(
                     NodeErrorKind::Config,
-                    "only a mirror has `or` and `every_ms`",
+                    "only a mirror supports `or` and `every_ms`",
                 )
             };
             options.kind = StoreKind::Mirror(change(
@@ -231,7 +233,7 @@ impl StoreOptions {
     fn of(name: &str, kind: StoreKind) -> Self {
         let name = name
             .parse()
-            .map_err(mistake(format!("{name:?} is not a store name")));
+            .map_err(mistake(format!("{name:?} is not a valid store name")));
         Self {
             name,
             kind,
@@ -269,24 +271,24 @@ impl StoreOptions {
         }
     }
 
-    /// Keeps the store in memory, though the node has a data directory.
+    /// Keeps the store in memory, even if the node has a data directory.
     #[must_use]
     pub fn in_memory(mut self) -> Self {
         self.in_memory = true;
         self
     }
 
-    /// Lets an owned store acknowledge a write before it is synced, which happens within this time. That spares flash
-    /// memory. With 0, the default, the sync comes first.
+    /// Lets an owned store acknowledge a write before it is synced, which happens within this time. This reduces wear
+    /// on flash memory. With 0, the default, each write is synced before it is acknowledged.
     ///
-    /// A killed process loses nothing. A power cut loses at most the writes of this time, and the store then begins a new
-    /// incarnation. Forwards and publications send only synced revisions. Locks, incoming forwards, consumed commands and
-    /// the writes of rules are still acknowledged after the sync.
+    /// A killed process loses nothing. A power cut loses at most the writes of this interval, and the store then begins a new
+    /// incarnation. Forwards and publications send only synced revisions. Locks, incoming forwards, consumed commands and the
+    /// writes of rules are still acknowledged after the sync.
     #[must_use]
     pub fn sync_within_ms(self, within_ms: u64) -> Self {
         self.change(|options| {
             if !matches!(options.kind, StoreKind::Owned) {
-                let message = "only an owned store has `sync_within_ms`";
+                let message = "only an owned store supports `sync_within_ms`";
                 return Err(NodeError::new(NodeErrorKind::Config, message));
             }
             options.sync_within_ms = (within_ms > 0).then_some(within_ms);
@@ -310,11 +312,11 @@ impl StoreOptions {
         self
     }
 
-    /// Names the key that decides which keys write to a replicated store, and where its history is compacted. The process
-    /// with this key keeps the store's control log: see [`NodeBuilder::root_key`](crate::NodeBuilder::root_key). While that
-    /// process is away, only grants, evictions and compaction wait.
+    /// Sets the root key, which decides which keys may write to a replicated store and where its history is compacted. The
+    /// process with this key maintains the store's control log: see [`NodeBuilder::root_key`](crate::NodeBuilder::root_key).
+    /// While that process is offline, only grants, evictions and compaction are delayed.
     ///
-    /// Stores of one name with different roots are different stores.
+    /// Stores with the same name but different root keys are different stores.
     #[must_use]
     pub fn root(mut self, key: PublicKey) -> Self {
         self.root = Some(key);
@@ -329,17 +331,18 @@ impl StoreOptions {
         self
     }
 
-    /// Keeps the whole history of a store with a root, though the others compact it. The process with the root key
-    /// cannot.
+    /// Keeps the whole history of a store with a root key, even when other replicas compact it. The root-key node cannot use
+    /// this option.
     #[must_use]
     pub fn retain_all(mut self) -> Self {
         self.retains_all = true;
         self
     }
 
-    /// Limits the feeds of a replicated store without a root. The default is 100,000. Each process that writes begins one.
-    /// Above the limit, or with 10,000 of one key, a process continues the last feed of its data directory, and a restored
-    /// backup has to be started as [`restored`](crate::NodeBuilder::restored). Only a process without an earlier feed is
+    /// Limits the feeds of a replicated store without a root. The default is 100,000. Each process
+    /// that writes begins a feed. Above the limit, or once a key has 10,000 feeds, a process
+    /// continues the last feed of its data directory, and a restored backup has to be started as
+    /// [`restored`](crate::NodeBuilder::restored). Only a process without an earlier feed is
     /// refused.
     #[must_use]
     pub fn authors_max(mut self, feeds: usize) -> Self {
@@ -347,17 +350,17 @@ impl StoreOptions {
         self
     }
 
-    /// Continues the feed of the process before, in a replicated store without a root: for programs that start for each
-    /// measurement. It promises that the data directory is never restored from a backup or copied.
+    /// Continues the previous process's feed, in a replicated store without a root key. Use it for programs that restart
+    /// often, such as once per measurement. The data directory must then never be copied or restored from a backup.
     #[must_use]
     pub fn continues_feed(mut self, continues: bool) -> Self {
         self.continues_feed = continues;
         self
     }
 
-    /// Reads the values of the nodes that match `pattern` from the node at `address`, which is in another store;
-    /// `{attribute}` there is an attribute of the node. The value is cached for `cache_ms`: 0 reads it every time, below 0
-    /// keeps it until it is invalidated.
+    /// Resolves the bag nodes that match `pattern` by reading the bag node at `address` in another store. `{attribute}`
+    /// in the address is replaced by that attribute of the matching bag node. The value is cached for `cache_ms`: 0
+    /// disables the cache, and a negative number caches the value until it is invalidated.
     #[must_use]
     pub fn resolve(self, pattern: &str, address: &str, cache_ms: i64) -> Self {
         let options = ResolverOptions {
@@ -365,22 +368,22 @@ impl StoreOptions {
             ..ResolverOptions::default()
         };
         self.change(|store| {
-            let what = format!("{address:?} is not an address to resolve from");
+            let what = format!("invalid resolver address {address:?}");
             let template = Template::parse(address).map_err(mistake(what))?;
             let resolver = dhlrs_engine::REMOTE_RESOLVER;
             store.add_binding(pattern, resolver, Some(options), Some(template))
         })
     }
 
-    /// Resolves the nodes that match `pattern` by the resolver that the node's builder registered
-    /// under that name. `options` replace the registered ones.
+    /// Resolves the bag nodes that match `pattern` with the resolver that the node's builder registered under that
+    /// name. `options` replace the registered options.
     #[must_use]
     pub fn bind(self, pattern: &str, resolver: &str, options: Option<ResolverOptions>) -> Self {
         self.change(|store| store.add_binding(pattern, resolver, options, None))
     }
 
-    /// Forwards each change below `pattern` to `address` exactly once, also if a process is killed meanwhile. The steps
-    /// after the pattern's leading literal steps are appended to the address.
+    /// Forwards each change below `pattern` to `address` exactly once, even if a process is killed meanwhile. The steps after
+    /// the pattern's leading literal steps are appended to the address.
     #[must_use]
     pub fn forward(self, pattern: &str, address: &str) -> Self {
         self.forward_with(pattern, address, ForwardMode::Plain)
@@ -391,9 +394,9 @@ impl StoreOptions {
     #[must_use]
     pub fn forward_with(self, pattern: &str, address: &str, mode: ForwardMode) -> Self {
         self.change(|options| {
-            let what = format!("{pattern:?} is not a pattern to forward");
+            let what = format!("invalid forward pattern {pattern:?}");
             let pattern = pattern.parse().map_err(mistake(what))?;
-            let what = format!("{address:?} is not an address to forward to");
+            let what = format!("invalid forward target address {address:?}");
             let to = address.parse().map_err(mistake(what))?;
             options.forwards.push(Forward { pattern, to });
             options.outlets.modes.push(mode);
@@ -401,15 +404,17 @@ impl StoreOptions {
         })
     }
 
-    /// Publishes the nodes that match `pattern` in the topic of a broker, for any program: their values as JSON, under their
-    /// paths. The store needs a data directory, and the node a [`transport`](crate::NodeBuilder::transport) that has topics.
+    /// Publishes the bag nodes that match `pattern` to a broker topic that any program can read. Values are published
+    /// as JSON, keyed by path. The store needs a data directory, and the node needs a
+    /// [`transport`](crate::NodeBuilder::transport) that supports topics.
     ///
-    /// A topic has one publisher and shows the content of the store, also after either has lost data. With a `**` in the
-    /// pattern each scalar is a record; otherwise a node is, with all that is in it.
+    /// A topic has one publisher, and reflects the store's content even after either side has lost
+    /// data. If the pattern contains `**`, each scalar is a record. Otherwise each matching bag
+    /// node, with its descendants, is a record.
     #[must_use]
     pub fn publish(self, pattern: &str, url: &str) -> Self {
         self.change(|options| {
-            let what = format!("{pattern:?} is not a pattern to publish");
+            let what = format!("invalid publication pattern {pattern:?}");
             let pattern = pattern.parse().map_err(mistake(what))?;
             options.publications.push((pattern, url.to_owned()));
             Ok(())
@@ -427,13 +432,14 @@ impl StoreOptions {
         })
     }
 
-    /// Executes the commands that any program writes to the topic of a broker: the key of a record is a path that matches
-    /// `pattern`, the body its new value as JSON, and a record without a body removes it. Each command is executed once, in
-    /// the order of the topic. A command that can never succeed goes to the topic `TOPIC-refused`, with the reason.
+    /// Executes the commands that any program writes to the topic of a broker. The key of a record is a path that
+    /// matches `pattern`, and the body is the new value as JSON. A record without a body removes the bag node. Each
+    /// command is executed once, in the order of the topic. A command that can never succeed goes to the dead-letter
+    /// topic `TOPIC-refused`, with the reason.
     #[must_use]
     pub fn consume(self, pattern: &str, url: &str) -> Self {
         self.change(|options| {
-            let what = format!("{pattern:?} is not a pattern for commands");
+            let what = format!("invalid command pattern {pattern:?}");
             let pattern = pattern.parse().map_err(mistake(what))?;
             options.consumed.push((pattern, url.to_owned()));
             Ok(())
@@ -442,21 +448,21 @@ impl StoreOptions {
 
     /// Keeps an ordered index on one field of the records in a bag, as in `index("orders.*", "customer.city")`.
     ///
-    /// [Searches](crate::StoreHandle::search) of this pattern use it for `==`, `<`, `<=`, `>` and `>=` with a constant, and for
-    /// a sort that begins with the field. It is local to this process, is built at each start, and takes 50 to 100 bytes of
-    /// memory for each record. A store has up to 64.
+    /// [Searches](crate::StoreHandle::search) of this pattern use the index for `==`, `<`, `<=`, `>` and `>=` with a
+    /// constant, and for a sort that begins with the field. The index is local to this process, is built at each start,
+    /// and takes 50 to 100 bytes of memory for each record. A store can have up to 64 indexes.
     #[must_use]
     pub fn index(self, pattern: &str, field: &str) -> Self {
         self.change(|options| {
-            let field = IndexedField::parse(pattern, field).map_err(mistake("wrong index"))?;
+            let field = IndexedField::parse(pattern, field).map_err(mistake("invalid index"))?;
             options.indexes.push(field);
             Ok(())
         })
     }
 
-    /// Shows at `path` the result of `compute` for the bag nodes that match the patterns `from`. It is computed again in
-    /// each revision that changes one of them. The value is local to this process: it is never logged, replicated or
-    /// exported, and is read like any other value. See [`Derived`].
+    /// Defines a derived value at `path`: the result of `compute` for the bag nodes that match the patterns `from`. It is
+    /// computed again in each revision that changes one of them. The value is local to this process: it is never logged,
+    /// replicated or exported, and is read like any other value. See [`Derived`].
     #[must_use]
     pub fn derived<C: Into<Content>>(
         self,
@@ -473,8 +479,8 @@ impl StoreOptions {
         })
     }
 
-    /// Reduces the events of a replicated store that are not about its tree, as far as `reducer` takes their kinds. The
-    /// result is read under this name, here and from other processes; see
+    /// Registers a reducer for the custom events of a replicated store. The reducer receives the event kinds that it
+    /// accepts. The result is read under this name, locally and from other processes; see
     /// [`GetBuilder::reduced_by`](crate::GetBuilder::reduced_by).
     ///
     /// ```
@@ -519,7 +525,7 @@ impl StoreOptions {
         R::State: Send,
     {
         self.change(|options| {
-            let what = format!("{name:?} is not a reducer name");
+            let what = format!("{name:?} is not a valid reducer name");
             let name = name.parse().map_err(mistake(what))?;
             options.views.push(KindView::new(name, reducer));
             Ok(())
@@ -528,9 +534,9 @@ impl StoreOptions {
 
     /// Adds a merge policy to a replicated store. [`set_policy`](crate::StoreHandle::set_policy) binds it to paths.
     ///
-    /// The function gets two or more different concurrent values, the oldest first. If it returns `None`, panics, or exceeds
-    /// the limit of a value, the bag node is in conflict. It must not block, and must give equal results for equal
-    /// arguments. Give a changed function a new name.
+    /// The function gets two or more different concurrent values, the oldest first. If it returns `None`, panics, or
+    /// exceeds the size limit of a value, the bag node is in conflict. The function must not block, and must return
+    /// equal results for equal arguments. Give a changed function a new name.
     #[must_use]
     pub fn policy(
         self,
@@ -540,7 +546,7 @@ impl StoreOptions {
         self.change(|options| {
             if !matches!(options.kind, StoreKind::Replicated) {
                 let message =
-                    format!("policy {name:?}: only a replicated store has merge policies");
+                    format!("policy {name:?}: only a replicated store supports merge policies");
                 return Err(NodeError::new(NodeErrorKind::Config, message));
             }
             (options.policies.insert(name, function)).map_err(mistake(format!("policy {name:?}")))
@@ -554,8 +560,9 @@ impl StoreOptions {
         self
     }
 
-    /// Limits the bytes of one blob, and of all blobs of the store together. `None` keeps the default. For one blob, that is
-    /// 4 GiB, which is also the maximum. For all blobs, it is 16 GiB, and 256 MiB in a store in memory.
+    /// Limits the bytes of one blob, and of all blobs of the store together. `None` keeps the default. For one blob,
+    /// the default is 4 GiB, which is also the maximum. For all blobs, the default is 16 GiB, or 256 MiB for an
+    /// in-memory store.
     #[must_use]
     pub fn blob_limits(mut self, one: impl Into<Option<u64>>, all: impl Into<Option<u64>>) -> Self {
         self.blob_bytes_max = one.into();
@@ -570,7 +577,7 @@ impl StoreOptions {
         options: Option<ResolverOptions>,
         address: Option<Template>,
     ) -> Result<(), NodeError> {
-        let what = format!("{pattern:?} is not a pattern to resolve");
+        let what = format!("invalid resolver pattern {pattern:?}");
         let pattern = pattern.parse().map_err(mistake(what))?;
         let binding = Binding::new(pattern, resolver).and_then(|binding| match options {
             Some(options) => binding.with_options(options),
@@ -592,13 +599,13 @@ impl StoreOptions {
         self.change(|options| match &mut options.kind {
             StoreKind::Rules { ruling, leader_of } => change(ruling, leader_of),
             _ => {
-                let message = "only a store that was made by `rules` has options for rules";
+                let message = "rule options require a store that was created with `rules`";
                 Err(NodeError::new(NodeErrorKind::Config, message))
             }
         })
     }
 
-    /// Changes the options, or keeps the first mistake until the node starts.
+    /// Changes the options. The first error is saved, and reported when the node starts.
     fn change(mut self, change: impl FnOnce(&mut Self) -> Result<(), NodeError>) -> Self {
         if let Err(mistake) = change(&mut self) {
             self.mistake.get_or_insert(mistake);
@@ -607,12 +614,12 @@ impl StoreOptions {
     }
 }
 
-/// Makes the cause of a mistake a [`NodeError`] that begins with `what`.
+/// Wraps a configuration error in a [`NodeError`] whose message begins with `what`.
 fn mistake<E: std::error::Error + Send + Sync + 'static>(
     what: impl Display,
 ) -> impl FnOnce(E) -> NodeError {
     move |error| NodeError::caused_by(NodeErrorKind::Config, format!("{what}: {error}"), error)
 }
 
-/// Completes the options of a store that the builder has not named.
+/// Supplies default options for a store that is not configured in the builder.
 pub(crate) type StoreDefaults = std::sync::Arc<dyn Fn(StoreOptions) -> StoreOptions + Send + Sync>;

@@ -1,5 +1,5 @@
-//! The blobs of all stores of a node, on a thread of their own: no ticket waits for them. The thread also saves the names
-//! of neighbours.
+//! Stores the blobs of all stores of a node on a dedicated thread, so that commit groups never wait for blob IO. The
+//! thread also saves the names of neighbours.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,16 +18,16 @@ use dhlrs_wire::{
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::warn;
 
-use crate::disk::names;
 use crate::disk::{Cause, DataDirectory};
+use crate::disk::{names, roster};
 
-/// All blobs of a store that is kept in memory, unless it is told otherwise: 256 MiB.
+/// The default limit for all blobs of an in-memory store: 256 MiB.
 const MEMORY_BYTES_MAX: u64 = 256 << 20;
 
-/// Room in the queue beside [`BLOB_JOBS_MAX`], for a pruning and for names.
+/// Queue capacity in addition to [`BLOB_JOBS_MAX`], for jobs that prune blobs or save names.
 const OTHER_JOBS_MAX: usize = 16;
 
-/// The driver's end of the thread. Dropping it lets the thread end by itself.
+/// The driver's handle to the blob thread. When the handle is dropped, the thread exits on its own.
 #[derive(Debug)]
 pub(crate) struct BlobDisk {
     jobs: mpsc::Sender<BlobJob>,
@@ -49,9 +49,10 @@ pub(crate) enum BlobJob {
         dry_run: bool,
     },
     SaveNames(Vec<KnownName>),
+    SaveRoster(Vec<dhlrs_wire::KnownReplica>),
 }
 
-/// Where the blobs of a store are kept, and how much of them.
+/// The location and the size limits of a store's blobs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BlobPlace {
     pub(crate) is_durable: bool,
@@ -59,7 +60,7 @@ pub(crate) struct BlobPlace {
 }
 
 impl BlobPlace {
-    /// Of what is `None` there is as much as is usual.
+    /// A limit of `None` selects the default.
     pub(crate) fn new(is_durable: bool, one: Option<u64>, all: Option<u64>) -> Self {
         let usual = BlobLimits::default();
         let usual_in_all = match is_durable {
@@ -76,16 +77,16 @@ impl BlobPlace {
     }
 }
 
-/// The blobs of one store on some file system; hides which one.
+/// The blobs of one store, on a type-erased file system.
 pub(crate) trait BlobStore: Send {
-    /// `None` if there is no such blob, or not so much of it.
+    /// `None` if the blob, or the requested part of it, is missing.
     fn answer(
         &mut self,
         now_ms: u64,
         request: BlobRequest,
     ) -> Result<Option<BlobReply>, StorageError>;
 
-    /// Deletes the whole blobs that are not named.
+    /// Deletes the complete blobs that are unreferenced.
     fn prune(
         &mut self,
         named: &BTreeSet<BlobHash>,
@@ -133,7 +134,7 @@ impl<V: Vfs> BlobStore for Blobs<V> {
 }
 
 impl BlobDisk {
-    /// Starts the thread, which says to `inputs` what became of each job.
+    /// Starts the thread, which reports the result of each job to `inputs`.
     pub(crate) fn start(
         data: Option<Arc<dyn DataDirectory>>,
         has_stores: bool,
@@ -142,7 +143,7 @@ impl BlobDisk {
         let (jobs, mut todo) = mpsc::channel::<BlobJob>(BLOB_JOBS_MAX + OTHER_JOBS_MAX);
         let (has_ended, ended) = oneshot::channel();
         let places = watch::Sender::default();
-        // A client has no stores, and may live for a millisecond.
+        // Start no thread for a client: it has no stores, and may live for only a millisecond.
         if data.is_none() && !has_stores {
             return Ok(Self {
                 jobs,
@@ -175,7 +176,7 @@ impl BlobDisk {
                 .name("dhlrs blobs".to_owned())
                 .spawn(move || runtime.block_on(work))?;
         } else {
-            // No job blocks, and a paused clock of tokio would not wait for a thread.
+            // Use a task instead of a thread: no job blocks, and tokio's paused clock would not wait for a thread.
             tokio::spawn(work);
         }
         Ok(Self {
@@ -190,16 +191,16 @@ impl BlobDisk {
             .send_modify(|places| _ = places.insert(store, place));
     }
 
-    /// Hands over a job; `false` if the thread has ended or is swamped.
+    /// Queues a job. Returns `false` if the thread has ended or its queue is full.
     pub(crate) fn take(&self, job: BlobJob) -> bool {
         self.jobs.try_send(job).is_ok()
     }
 
-    /// Waits until all jobs are done: the last piece of a blob that was fetched may be among them.
+    /// Waits until all jobs are done, because a job may still have to write the last piece of a fetched blob.
     pub(crate) async fn close(self) {
         let Self { jobs, ended, .. } = self;
         drop(jobs);
-        // An error means the same: the thread is gone.
+        // An error also means that the thread has ended.
         let _ = ended.await;
     }
 }
@@ -212,7 +213,7 @@ struct Worker {
 }
 
 impl Worker {
-    /// Returns the result for the engine. `None`: the job has none.
+    /// Returns the result for the engine. `None`: the job has no result.
     fn execute(&mut self, job: BlobJob) -> Option<Input> {
         match job {
             BlobJob::Request {
@@ -234,6 +235,10 @@ impl Worker {
                 let result = pruned.map_err(|error| refusal(&store, &error));
                 Some(Input::PrunedBlobs { job, result })
             }
+            BlobJob::SaveRoster(rows) => {
+                roster::save(self.data.as_deref()?, &rows);
+                None
+            }
             BlobJob::SaveNames(known) => {
                 names::save(self.data.as_deref()?, &known);
                 None
@@ -250,7 +255,7 @@ impl Worker {
         let blobs = self.store(store);
         let answered = blobs.and_then(|blobs| blobs.answer(now_ms, request));
         match answered {
-            // It is fetched again from a node that has it whole.
+            // A damaged blob is fetched again from a node that has an intact copy.
             Err(error) if error.is_damage() => {
                 warn!(%store, %error, "a blob is damaged");
                 Ok(None)
@@ -259,13 +264,13 @@ impl Worker {
         }
     }
 
-    /// The blobs of a store, opened when they are asked for first.
+    /// Returns the blobs of a store, opened on first use.
     fn store(&mut self, name: &StoreName) -> Result<&mut Box<dyn BlobStore>, StorageError> {
         let entry = match self.open.entry(name.clone()) {
             Entry::Occupied(open) => return Ok(open.into_mut()),
             Entry::Vacant(entry) => entry,
         };
-        // The engine asks for stores that are there.
+        // The engine only asks for stores that exist.
         let usual = || BlobPlace::new(false, None, None);
         let BlobPlace { is_durable, limits } = self
             .places
@@ -290,13 +295,13 @@ fn refusal(store: &StoreName, error: &StorageError) -> Refusal {
         StorageErrorKind::OverQuota { bytes, used, limit } => (
             RefusalKind::BlobsFull,
             format!(
-                "no room for a blob of {bytes} bytes: the blobs of store {store} take {used} of {limit}. \
-                 `dhlrs attachments prune '//{store}'` deletes those that nothing names. An interrupted upload counts \
-                 for 30 s more"
+                "no room for a blob of {bytes} bytes: the blobs of store {store} use {used} of {limit}. `dhlrs \
+                 attachments prune '//{store}'` deletes unreferenced blobs. An interrupted upload counts towards \
+                 the quota for another 30 s"
             ),
         ),
         StorageErrorKind::BadPiece => (RefusalKind::Invalid, error.to_string()),
-        // Begins again, and goes on from the first piece that is missing.
+        // The sender begins again, and resumes from the first missing piece.
         StorageErrorKind::NotBegun => (RefusalKind::Unavailable, error.to_string()),
         _ => {
             warn!(%store, error = %Cause(error), "a blob could not be read or written");

@@ -19,7 +19,7 @@ use tracing::{info, warn};
 use crate::disk::attributions::Recorder;
 use crate::disk::{Cause, Job};
 
-/// Recovered records that are handed over at once.
+/// The size of one batch of recovered records.
 const RECORDS_BYTES: usize = 1 << 20;
 /// The first pause before a log that failed is opened again; it doubles up to
 /// [`REOPEN_MS_MAX`].
@@ -29,13 +29,13 @@ const REOPEN_MS_MAX: u64 = 5_000;
 pub(super) struct Worker {
     pub(super) store: StoreName,
     pub(super) jobs: mpsc::Receiver<Job>,
-    // For the threads beside this one; the driver's end of the queue is what keeps us.
+    // A weak sender for helper threads. Only the driver's sender keeps this thread alive.
     pub(super) to_jobs: mpsc::WeakSender<Job>,
     pub(super) inputs: mpsc::Sender<Input>,
     pub(super) skips_replay: bool,
-    /// Of which store it may be a replica, which gets from others what a damaged log has lost.
+    /// Set if the store may be a replica, which can recover the lost part of a damaged log from its peers.
     pub(super) replica: Option<(StoreId, Replication)>,
-    /// As [`Disk::recoveries`] will be once the driver has taken in what was said.
+    /// The value that [`Disk::recoveries`] will have once the driver has processed this thread's messages.
     pub(super) recoveries: Cell<u64>,
 }
 
@@ -91,7 +91,7 @@ impl Worker {
         let mut checkpoint: Option<JoinHandle<()>> = None;
         let mut check: Option<JoinHandle<()>> = None;
         let mut last_ticket = 0;
-        let mut recorder = Recorder::new(attribution_files);
+        let mut recorder = Recorder::new(attribution_files, dir.kept_history(self.store.as_str()));
         while let Some(job) = self.jobs.blocking_recv() {
             let went_on = match job {
                 Job::Persist { recoveries, .. } if recoveries < self.recoveries.get() => Ok(()),
@@ -103,8 +103,9 @@ impl Worker {
                     ..
                 } => match append(&mut log, &records, syncs) {
                     Ok(()) => {
-                        // Before the answer, so that a kill leaves no acknowledged write without its principal.
-                        recorder.record(&self.store, attributions);
+                        // Record attributions before answering, so that every acknowledged write has its principal even
+                        // if the process is killed.
+                        recorder.record(&self.store, log.durable(), attributions);
                         last_ticket = ticket;
                         let store = self.store.clone();
                         self.report(Input::Durable { store, ticket })
@@ -125,7 +126,8 @@ impl Worker {
                     }
                 }
                 Job::Prune => {
-                    // If the last one is still being read, the next checkpoint lets both go.
+                    // Skip this if the previous checkpoint is still being verified. The next
+                    // checkpoint catches up on pruning.
                     if check.as_ref().is_none_or(JoinHandle::is_finished) {
                         join(&mut check);
                         check = self.check(&log);
@@ -156,7 +158,8 @@ impl Worker {
         }
     }
 
-    /// Opens and reads the log. The error beside it says that a full disk keeps it from being written.
+    /// Opens and reads the log. An error returned together with the log means that it is read-only
+    /// because the disk is full.
     fn open<V: Vfs>(
         &self,
         dir: &DataDir<V>,
@@ -168,8 +171,8 @@ impl Worker {
         Ok((log, full))
     }
 
-    /// Puts a new log in the place of a replica's damaged one, of what is whole in it. Of an owned
-    /// store nobody else has the rest: a person has to decide, and `error` stays.
+    /// Replaces a replica's damaged log with a new one built from its intact records. An owned store has no peer to supply
+    /// the rest, so `error` is returned for an operator to decide.
     fn heal<V: Vfs>(
         &self,
         dir: &DataDir<V>,
@@ -198,9 +201,9 @@ impl Worker {
             %store,
             events,
             "the log was damaged. Its intact events are kept, and other replicas send the rest; sessions, revisions \
-             and forwards begin anew. The damaged files are kept beside the log"
+             and forwards start afresh. The damaged files are kept beside the log"
         );
-        // The store must drop the parts of the damaged log that it has got.
+        // The store must drop the parts of the damaged log that it has already received.
         let message = Cause(&error).to_string();
         self.report(Input::PersistFailed {
             store: store.clone(),
@@ -213,7 +216,8 @@ impl Worker {
         self.inputs.blocking_send(input).map_err(|_| DriverGone)
     }
 
-    /// Describes a failure. If files are gone, only this process has the store, so the text says how to save it.
+    /// Describes a failure. If files are gone, the data exists only in this process, so the message explains how to
+    /// save the data.
     fn failed_text(&self, error: &StorageError) -> String {
         let store = &self.store;
         let text = Cause(error);
@@ -226,8 +230,8 @@ impl Worker {
         }
     }
 
-    /// Opens a log that failed again and again, until it is in order. The batch in flight has an unknown outcome; the log goes on
-    /// from what is known to be on disk.
+    /// Retries opening a failed log until it succeeds. The batch in flight has an unknown outcome; the log continues from the
+    /// last batch that is known to be durable.
     fn reopen<V: Vfs>(&self, log: &mut Log<V>, mut error: StorageError) -> Result<(), DriverGone> {
         let mut delay = RetryDelay::new(REOPEN_MS_MIN, REOPEN_MS_MAX);
         loop {
@@ -252,7 +256,7 @@ impl Worker {
         }
     }
 
-    /// Sleeps, but not when nobody is left to work for.
+    /// Sleeps, unless the driver has stopped.
     fn pause(&self, pause_ms: u64) -> Result<(), DriverGone> {
         let mut left_ms = pause_ms;
         while left_ms > 0 {
@@ -266,8 +270,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Hands over the whole log, from the oldest checkpoint that is kept: the changes since then
-    /// fill the window of watches that resume.
+    /// Replays the log from the oldest retained checkpoint. The changes since then fill the replay
+    /// window, from which watches resume.
     fn recover<V: Vfs>(&self, log: &Log<V>) -> Result<(), Failed> {
         let mut recovery = log.recover(RecoverFrom::Oldest)?;
         let is_first = self.recoveries.get() == 0;
@@ -335,7 +339,7 @@ impl Worker {
         })
     }
 
-    /// Writes a checkpoint beside the log, on a thread of its own, so that no ticket waits for it.
+    /// Writes a checkpoint beside the log, on a thread of its own, so that no commit group waits for it.
     fn checkpoint<V: Vfs>(&self, log: &Log<V>, image: Box<Image>) -> Option<JoinHandle<()>> {
         let covers: LogPosition = log.durable();
         let (store, inputs) = (self.store.clone(), self.inputs.clone());
@@ -347,10 +351,10 @@ impl Worker {
             let is_written = written.is_ok();
             match written {
                 Ok(()) => info!(%store, %covers, "checkpoint written"),
-                // The log is kept from the last good checkpoint on, so nothing is lost by it.
-                Err(error) => warn!(%store, %error, "a checkpoint was not written"),
+                // The log is kept from the last good checkpoint on, so this failure loses no data.
+                Err(error) => warn!(%store, %error, "a checkpoint could not be written"),
             }
-            // The store goes on to let go of what only the image shares with it.
+            // Release the image, so that the store can free the data that only the image shares.
             drop(image);
             let _ = inputs.blocking_send(Input::Checkpointed { store, is_written });
         };
@@ -358,7 +362,7 @@ impl Worker {
         match thread.spawn(write) {
             Ok(thread) => Some(thread),
             Err(error) => {
-                warn!(store = %self.store, %error, "a checkpoint was not written");
+                warn!(store = %self.store, %error, "a checkpoint could not be written");
                 let _ = self.report(Input::Checkpointed {
                     store: self.store.clone(),
                     is_written: false,
@@ -368,8 +372,8 @@ impl Worker {
         }
     }
 
-    /// Reads the newest checkpoint beside the log, on a thread of its own, so that no ticket waits
-    /// for it. Older files are deleted only if that one is good.
+    /// Verifies the newest checkpoint on a separate thread, so that no commit group has to wait. Older files are
+    /// deleted only if the checkpoint is intact.
     fn check<V: Vfs>(&self, log: &Log<V>) -> Option<JoinHandle<()>> {
         let check = log.checkpoints().and_then(|all| match all.last() {
             Some(newest) => log.check_prune(*newest).map(Some),
@@ -378,7 +382,7 @@ impl Worker {
         let (store, jobs) = (self.store.clone(), self.to_jobs.clone());
         let read = move |check: PruneCheck<V>| match check.run() {
             Ok(Some(prunable)) => {
-                // A store that is being closed finds it again some day.
+                // If the store is closing, pruning is left for a later run.
                 if let Some(jobs) = jobs.upgrade() {
                     let _ = jobs.blocking_send(Job::Remove { prunable });
                 }
@@ -391,7 +395,7 @@ impl Worker {
             Ok(Some(check)) => match thread.spawn(move || read(check)) {
                 Ok(thread) => return Some(thread),
                 Err(error) => {
-                    warn!(store = %self.store, %error, "old parts of the log were not removed");
+                    warn!(store = %self.store, %error, "old parts of the log could not be removed");
                 }
             },
             Ok(None) => {}
@@ -410,7 +414,7 @@ fn append<V: Vfs>(log: &mut Log<V>, records: &[Vec<u8>], syncs: bool) -> Result<
 }
 
 fn not_removed(store: &StoreName, error: &StorageError) {
-    warn!(%store, error = %Cause(error), "old parts of the log were not removed");
+    warn!(%store, error = %Cause(error), "old parts of the log could not be removed");
 }
 
 fn join(thread: &mut Option<JoinHandle<()>>) {

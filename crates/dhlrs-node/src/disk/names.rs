@@ -1,14 +1,15 @@
 //! The file with the names of neighbours that have shared a replicated store: a line `KEY NAME` for each.
 
+use dhlrs_storage::file_names::NAMES;
 use dhlrs_wire::KnownName;
 use tracing::warn;
 
 use crate::disk::{Cause, DataDirectory};
 
-/// The saved names. A node works without them, so a file that cannot be read only causes a warning.
+/// Loads the saved names. A node works without them, so a file that cannot be read only causes a warning.
 pub(crate) fn load(data: &dyn DataDirectory) -> Vec<KnownName> {
-    let bytes = data.read_names().unwrap_or_else(|error| {
-        warn!(error = %Cause(&error), "the names of neighbours were not read");
+    let bytes = data.read_list(NAMES).unwrap_or_else(|error| {
+        warn!(error = %Cause(&error), "the names of neighbours could not be read");
         Vec::new()
     });
     let parse = |line: &str| {
@@ -20,7 +21,7 @@ pub(crate) fn load(data: &dyn DataDirectory) -> Vec<KnownName> {
     let names: Vec<KnownName> = text.lines().filter_map(parse).collect();
     let lines = text.lines().count() - names.len();
     if lines > 0 {
-        warn!(lines, "the names of neighbours were not read in full");
+        warn!(lines, "the names of neighbours could not be read in full");
     }
     names
 }
@@ -29,7 +30,7 @@ pub(crate) fn save(data: &dyn DataDirectory, names: &[KnownName]) {
     let lines = names
         .iter()
         .map(|known| format!("{} {}\n", known.key, known.node));
-    if let Err(error) = data.write_names(lines.collect::<String>().as_bytes()) {
-        warn!(error = %Cause(&error), "the names of neighbours were not saved");
+    if let Err(error) = data.write_list(NAMES, lines.collect::<String>().as_bytes()) {
+        warn!(error = %Cause(&error), "the names of neighbours could not be saved");
     }
 }

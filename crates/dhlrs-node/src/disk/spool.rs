@@ -1,4 +1,4 @@
-//! The spool of a store on the disk of its log, and the room that it may take there.
+//! A store's spool, which shares a disk with the store's log, and the disk space that the spool may use.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,7 +10,8 @@ use dhlrs_store::{OutletOptions, Spool};
 use crate::config::store_options::StoreOptions;
 use crate::disk::Cause;
 
-/// The room that a spool leaves for the log, beside that for two checkpoints.
+/// The disk space that a spool leaves free for the log, in addition to the space for two
+/// checkpoints.
 const SPOOL_RESERVE_BYTES: u64 = 128 << 20;
 
 /// A spool, and its state before the start of its store.
@@ -19,13 +20,14 @@ const SPOOL_RESERVE_BYTES: u64 = 128 << 20;
 pub struct OpenSpool {
     spool: Arc<dyn Spool>,
     names: Vec<String>,
-    /// `None`: the file system does not tell.
+    /// `None`: the file system does not report free space.
     room_bytes: Option<i64>,
 }
 
 #[doc(hidden)]
 impl OpenSpool {
-    /// Opens the spool of a store, which leaves room for the checkpoints of so many `shards` of its size. It blocks.
+    /// Opens the spool of a store. The spool leaves disk space for the checkpoints of `shards`
+    /// stores of this size. Blocks.
     pub fn new<V: Vfs>(
         dir: &DataDir<V>,
         store: &StoreName,
@@ -98,7 +100,7 @@ impl<V: Vfs> Spool for DiskSpool<V> {
     }
 }
 
-/// The file system of logs and spools. On Unix, it tells the free bytes of a disk.
+/// The file system of logs and spools. On Unix, it reports the free bytes of a disk.
 #[doc(hidden)]
 #[must_use]
 pub fn vfs_for_logs(keeps_history: bool) -> OsVfs {
@@ -106,13 +108,13 @@ pub fn vfs_for_logs(keeps_history: bool) -> OsVfs {
 }
 
 #[cfg(unix)]
-fn free_bytes(dir: &Path) -> Option<u64> {
+pub(super) fn free_bytes(dir: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(dir).ok()?;
-    // A file system without a limit, or without an answer, reports no blocks at all.
+    // A file system that has no size limit, or does not know its size, reports zero blocks.
     (disk.f_blocks > 0).then(|| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 #[cfg(not(unix))]
-fn free_bytes(_: &Path) -> Option<u64> {
+pub(super) fn free_bytes(_: &Path) -> Option<u64> {
     None
 }

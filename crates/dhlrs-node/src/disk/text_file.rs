@@ -25,23 +25,21 @@ pub(crate) fn read(path: &Path) -> io::Result<Option<String>> {
         let line = error.as_bytes()[..error.utf8_error().valid_up_to()]
             .split(|byte| *byte == b'\n')
             .count();
-        io::Error::other(format!(
-            "line {line} is not UTF-8: save the file in that encoding"
-        ))
+        io::Error::other(format!("line {line} is not UTF-8: save the file in UTF-8"))
     })?;
     check_size(&text).map(|()| Some(text))
 }
 
-/// Writes a file whole or not at all. It keeps its mode, and a symbolic link to it stays one.
+/// Replaces a file atomically, preserving its mode and any symbolic link to it.
 pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     check_size(text)?;
     let path = fs::canonicalize(path).or_else(|_| std::path::absolute(path))?;
     let draft = path.with_added_extension("dhlrs-draft");
-    // That of a crash. If it stays, the next line says why.
+    // Remove a temporary file left by a crash. If this fails, the next call reports the cause.
     let _ = fs::remove_file(&draft);
     let mut file = File::create_new(&draft)?;
     if let Ok(old) = fs::metadata(&path) {
-        // Some file systems have no modes.
+        // Some file systems have no permission bits.
         let _ = file.set_permissions(old.permissions());
     }
     file.write_all(text.as_bytes())?;
@@ -52,7 +50,7 @@ pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// [`replace`] on another thread.
+/// Runs [`replace`] on another thread.
 pub(crate) async fn save(path: PathBuf, text: String) -> io::Result<()> {
     tokio::task::spawn_blocking(move || replace(&path, &text)).await?
 }
@@ -70,7 +68,7 @@ fn directory_of(path: &Path) -> Option<File> {
 fn check_size(text: &str) -> io::Result<()> {
     match text.len() as u64 > TEXT_BYTES_MAX {
         true => Err(io::Error::other(format!(
-            "it has over {TEXT_BYTES_MAX} bytes"
+            "it has more than the limit of {TEXT_BYTES_MAX} bytes"
         ))),
         false => Ok(()),
     }

@@ -1,4 +1,4 @@
-//! The commands to the driver, which pass one bounded queue.
+//! The commands to the driver, which pass through one bounded queue.
 
 use std::sync::Arc;
 
@@ -17,44 +17,45 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use crate::config::store_options::StoreOptions;
 use crate::error::{NodeError, NodeErrorKind};
 
-/// Commands that wait for the driver.
+/// The capacity of the driver's command queue.
 pub(crate) const COMMANDS_MAX: usize = 1_024;
 
 pub(crate) enum Command {
-    /// A call of the process's own code.
+    /// A call made by code in this process.
     Call {
         call: CallId,
         input: Box<Input>,
         waiter: Waiter,
     },
-    /// Runs between two inputs; it must not block.
+    /// A closure that runs between two engine inputs. It must not block.
     With(Box<dyn FnOnce(&mut Engine) + Send>),
-    /// Inputs between which no other comes.
+    /// Inputs that are processed back to back, with no other input between them.
     Inputs(Vec<Input>),
-    /// Adds a store. The answer is `Ok(None)` if there is nothing to wait for, also because the node has the store already.
+    /// Adds a store. The answer is `Ok(None)` if there is nothing to wait for, for example because
+    /// the store already exists.
     AddStore(
         Box<StoreOptions>,
         oneshot::Sender<Result<Option<OpeningStore>, NodeError>>,
     ),
-    /// A channel was opened. `dial` is told how it ended, if we connected.
+    /// A channel was opened. For an outgoing connection, `dial` is notified of how the connection ends.
     Opened {
         channel: Box<dyn Channel>,
-        /// The scheme of the URL that it came by.
+        /// The scheme of the URL through which the channel was opened.
         scheme: String,
         side: Side,
         dial: Option<Dial>,
     },
-    /// Frames came. The permit is the room that they take in this queue.
+    /// Frames were received. The permit accounts for their space in this queue.
     Frames {
         link: LinkId,
         frames: Vec<Bytes>,
         permit: OwnedSemaphorePermit,
     },
-    /// A connection has moved bytes of a frame that is not whole yet.
+    /// A connection has transferred part of a frame.
     Advanced { link: LinkId },
     /// Frames left a connection's queue.
     Sent { link: LinkId, frames: usize },
-    /// A connection is closed or lost; `fault` is what the peer did wrong, if it did.
+    /// A connection is closed or lost; `fault` is the peer's protocol violation, if any.
     Gone {
         link: LinkId,
         fault: Option<TransportError>,
@@ -70,7 +71,7 @@ pub(crate) enum Command {
         messages: mpsc::Sender<ToTopic>,
         opened: oneshot::Sender<dhlrs_feed::FeedLinkId>,
     },
-    /// The node stops; answered when all that it owns has ended.
+    /// Stops the node. The answer is sent when all of the node's tasks and threads have ended.
     Shutdown(oneshot::Sender<()>),
     /// A channel that an HTTP server has accepted.
     Upgraded(Box<dyn Channel>),
@@ -138,9 +139,10 @@ impl std::fmt::Debug for Command {
 
 /// The attempt of a dialer that has opened a connection.
 pub(crate) struct Dial {
-    /// The dialed URL, under which the status has the failure of the attempt before.
+    /// The dialled URL. The status lists the previous attempt's failure under it.
     pub(crate) url: String,
-    /// Whether the peer must be admitted like one that dials, because no person has named its URL.
+    /// Whether the peer must pass admission like an incoming one, because no operator configured
+    /// its URL.
     pub(crate) needs_admission: bool,
     pub(crate) ended: oneshot::Sender<DialEnd>,
 }
@@ -152,7 +154,7 @@ pub(crate) struct AdminCall {
     pub(crate) request: Box<AdminRequest>,
 }
 
-/// A store whose log is being read.
+/// A store that is opening, and whose log is being read.
 pub(crate) struct OpeningStore {
     pub(crate) store: StoreName,
     pub(crate) ready: oneshot::Receiver<Result<(), StorageError>>,
@@ -164,7 +166,7 @@ impl OpeningStore {
         let ended = |_| {
             NodeError::new(
                 NodeErrorKind::Storage,
-                format!("the thread of store {} has ended", self.store),
+                format!("the thread of store {} has stopped", self.store),
             )
         };
         self.ready.await.map_err(ended)??;

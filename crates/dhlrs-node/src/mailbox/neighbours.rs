@@ -11,15 +11,15 @@ use crate::error::{NodeError, NodeErrorKind};
 
 #[derive(Debug, Default)]
 pub(crate) struct Neighbours {
-    /// Neighbours that have said what they reach, the first one first.
+    /// The neighbours that have announced their routes, the earliest first.
     announced: Vec<NodeName>,
     /// Neighbours with a link, and the scheme of its transport.
     pub(crate) linked: BTreeMap<NodeName, String>,
-    /// Those to which we connected.
+    /// The neighbours that this node dialled.
     dialed: BTreeSet<NodeName>,
-    /// One for each URL that is connected to: what went wrong the last time.
+    /// The last error for each dialled URL.
     dials: Vec<Option<NodeError>>,
-    /// For each URL that is connected to, the last peer that has answered there, and the number of all answers.
+    /// For each dialled URL, the last peer that answered there, and the total number of answers.
     pub(crate) answers: BTreeMap<String, (Option<Arc<Peer>>, u64)>,
 }
 
@@ -43,7 +43,7 @@ impl Neighbours {
         self.linked.contains_key(name)
     }
 
-    /// A neighbour answered where we connected, over this link or another one.
+    /// Records that a neighbour answered at a dialled URL, whether this link or another link to the neighbour is used.
     pub(crate) fn dialed(&mut self, url: &str, peer: &Arc<Peer>) {
         if let Some((last, count)) = self.answers.get_mut(url) {
             (*last, *count) = (Some(peer.clone()), *count + 1);
@@ -72,13 +72,13 @@ impl Neighbours {
         }
     }
 
-    /// The first neighbour; where we connect, of those that we connected to.
+    /// The first neighbour. If this node dials any URL, only dialled neighbours are considered.
     pub(crate) fn first(&self) -> Option<&NodeName> {
         let counts = |name: &&NodeName| self.dials.is_empty() || self.dialed.contains(*name);
         self.announced.iter().find(counts)
     }
 
-    /// Why waiting cannot help, if it cannot.
+    /// The permanent error that makes waiting pointless, if any.
     pub(crate) fn hopeless(&self) -> Option<NodeError> {
         let lasting = |error: &NodeError| !error.kind().is_transient();
         let hopeless = self

@@ -1,4 +1,4 @@
-//! The principals of a node that its access file does not have.
+//! The principals of a node that are not in its access file.
 
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -6,31 +6,31 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use dhlrs_wire::access::{Permit, Principal, PrincipalKind};
 use futures_util::future::BoxFuture;
 
-/// A server beside the node that admits callers by itself.
+/// A server that runs alongside the node, and authenticates its own callers.
 #[doc(hidden)]
 pub trait PrincipalSource: Debug + Send + Sync {
-    /// Its principal for callers without a credential, if it admits them.
+    /// Returns the principal for callers without a credential, if the server admits such callers.
     fn anonymous(&self) -> Option<Principal>;
 
-    /// An error says why the claims in the name make no principal.
+    /// An error explains why the claims in the name do not yield a principal.
     fn named<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<Principal>, String>>;
 }
 
-/// The links to a listener on loopback that get rights by their address.
+/// Which links to a loopback listener are trusted because of their address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LoopbackTrust {
-    /// The node has no access file.
+    /// All links are trusted, because the node has no access file.
     All,
-    /// Those that show no proxy.
+    /// Only callers that show no sign of a proxy are trusted.
     Direct,
-    /// The node requires authentication.
+    /// No link is trusted, because the node requires authentication.
     None,
 }
 
 #[derive(Debug)]
 pub(crate) struct Principals {
     pub(crate) loopback: LoopbackTrust,
-    /// Those of the options and of the listeners.
+    /// The principals from the options and the listeners.
     configured: Mutex<Vec<Principal>>,
     servers: Mutex<Vec<Weak<dyn PrincipalSource>>>,
 }
@@ -58,7 +58,7 @@ impl Principals {
         servers.push(server);
     }
 
-    /// The principals that have rights without a line.
+    /// Returns the principals that have rights without a line in the access file.
     pub(crate) fn unlisted(&self) -> Vec<Principal> {
         let mut all = lock(&self.configured).clone();
         all.extend(

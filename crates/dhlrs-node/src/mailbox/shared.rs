@@ -14,6 +14,7 @@ use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ProblemKind, Revision};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::disk::usage::DiskUsage;
 use crate::error::Error;
 use crate::mailbox::command::{Command, Waiter};
 use crate::mailbox::neighbours::Neighbours;
@@ -56,7 +57,7 @@ impl Readers {
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) node: NodeName,
-    /// The name under which it answers as any member of its cluster. `None`: it is no member.
+    /// The name that addresses any member of this node's cluster. `None`: the node is not a member.
     pub(crate) any: Option<NodeName>,
     pub(crate) key: PublicKey,
     pub(crate) listen_urls: Vec<String>,
@@ -66,16 +67,18 @@ pub(crate) struct Shared {
     pub(crate) turn_times: Arc<TurnTimes>,
     pub(crate) calls: Arc<AtomicU64>,
     pub(crate) published: Readers,
+    /// `None`: the node has no data directory on a disk.
+    pub(crate) disk_usage: Option<Arc<DiskUsage>>,
     pub(crate) turns: Turns,
     pub(crate) updates: UpdateQueues,
     /// Runs the writes that outlive their futures.
     pub(crate) runtime: tokio::runtime::Handle,
-    /// Asks the tasks that follow files to read them now.
+    /// Tells the tasks that watch files to reload the files now.
     pub(crate) reloads: watch::Sender<()>,
     /// For each strong store, the newest revision that a write of this process was answered with.
     pub(crate) acknowledged: BTreeMap<StoreName, AtomicU64>,
     pub(crate) neighbours: watch::Receiver<Neighbours>,
-    /// Its sender goes with the driver.
+    /// Signals that the driver has stopped: the sender is dropped with the driver.
     pub(crate) driver: watch::Receiver<()>,
 }
 
@@ -104,7 +107,7 @@ impl Shared {
         .await
     }
 
-    /// Begins a call once the driver has room for it. Calls keep the order of their first polls.
+    /// Begins a call once the driver's queue has room. Calls keep the order of their first polls.
     pub(crate) async fn begin(
         self: &Arc<Self>,
         is_write: bool,
@@ -143,20 +146,20 @@ impl Shared {
         (call, command)
     }
 
-    /// Waits for what the driver sends; `None` once it is gone. That what waits in its queue ends
-    /// with it is not enough: a command that is put in just then would stay there for ever.
+    /// Waits for a result from the driver; `None` once the driver has stopped. Dropping the driver's queue is not enough to
+    /// end the wait: a command that is queued at that moment would stay there for ever.
     pub(crate) async fn while_driven<T>(&self, future: impl Future<Output = T>) -> Option<T> {
         let mut future = pin!(future);
         let mut driver = self.driver.clone();
         tokio::select! {
             biased;
             value = &mut future => Some(value),
-            // Nothing is ever sent.
+            // Nothing is ever sent on this channel, so this completes only when the driver is dropped.
             _ = driver.changed() => future.now_or_never(),
         }
     }
 
-    /// Runs something on the engine, between two inputs.
+    /// Runs a closure on the engine, between two inputs.
     pub(crate) async fn with_engine<T: Send + 'static>(
         &self,
         run: impl FnOnce(&mut Engine) -> T + Send + 'static,
@@ -174,7 +177,7 @@ impl Shared {
         answer.and_then(Result::ok).ok_or_else(Error::closed)
     }
 
-    /// Shows the problem of a URL or a file in the status, and a new one in the log. `None` ends it.
+    /// Reports a problem with a URL or a file in the status, and logs it if it is new. `None` clears the problem.
     pub(crate) async fn report_problem(
         &self,
         kind: ProblemKind,
@@ -191,7 +194,7 @@ impl Shared {
     }
 }
 
-/// A call under way. Dropping it cancels a read, and abandons the answer of a write.
+/// A call in flight. Dropping it cancels a read, and abandons the answer of a write.
 #[derive(Debug)]
 pub(crate) struct Call {
     shared: Arc<Shared>,
@@ -202,7 +205,7 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Waits for the one answer. Dropping the future loses nothing.
+    /// Waits for the one answer. This method is cancel safe.
     pub(crate) async fn answer(&mut self) -> Result<AnyReply, Error> {
         let answer = self.shared.while_driven(&mut self.answer).await;
         self.live = false;

@@ -7,7 +7,7 @@ use dhlrs_engine::CallId;
 use dhlrs_path::StoreAddress;
 use tokio::sync::Notify;
 
-/// Each live call leaves at most one entry in each list, so the lists are as bounded as the calls.
+/// Each live call leaves at most one entry in each list, so the number of calls bounds the lists.
 #[derive(Debug, Default)]
 pub(crate) struct Signals {
     raised: Mutex<Raised>,
@@ -49,7 +49,7 @@ impl Signals {
     }
 
     fn raise(&self, raise: impl FnOnce(&mut Raised)) {
-        // Each change is complete when a panic could come.
+        // Ignore poisoning: a panic cannot leave the lists half updated.
         raise(&mut self.raised.lock().unwrap_or_else(PoisonError::into_inner));
         self.notify.notify_one();
     }

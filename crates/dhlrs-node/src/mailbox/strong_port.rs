@@ -6,12 +6,12 @@ use dhlrs_engine::{MemberInput, MemberOutput};
 use dhlrs_path::StoreName;
 use tokio::sync::mpsc;
 
-/// Messages of all groups that wait for the driver.
+/// The capacity of the queue from all Raft groups to the driver.
 const INPUTS_MAX: usize = 256;
-/// Messages that wait for one group. Those of other members may take half of the places.
+/// The capacity of one group's message queue. Messages from other members may fill half of it.
 const OUTPUTS_MAX: usize = 8_192;
 
-/// The two directions between a node and the Raft group of one strong store.
+/// The pair of channels between a node and the Raft group of one strong store.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct StrongPort {
@@ -19,7 +19,7 @@ pub struct StrongPort {
     pub store: StoreName,
     /// Messages to the node.
     pub inputs: mpsc::Sender<(StoreName, MemberInput)>,
-    /// Messages of the node. The channel closes when the node stops, or when its reader is too slow.
+    /// Messages from the node. The channel closes when the node stops, or when its reader is too slow.
     pub outputs: mpsc::Receiver<MemberOutput>,
 }
 
@@ -51,8 +51,8 @@ impl StrongPorts {
         self.outputs.is_empty()
     }
 
-    /// Hands an output to its group. A message of another member is dropped if the group is far behind: its call fails then.
-    /// No other output may be lost, so a full port is closed, and its member stops.
+    /// Passes an output to its Raft group. If the group is far behind, a message from another member is dropped, and
+    /// that member's call fails. No other output may be lost, so a full port is closed, which stops this member.
     pub(crate) fn send(&mut self, store: &StoreName, output: MemberOutput) {
         let Some(sender) = self.outputs.get(store) else {
             return;

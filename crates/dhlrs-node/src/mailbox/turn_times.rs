@@ -1,16 +1,16 @@
-//! The times of the driver's longest turns.
+//! The durations of the longest turns (iterations) of the driver's loop.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-/// The seconds for which a turn counts. Scrapes at this interval miss none.
+/// How many seconds a turn is remembered. Scrapes at this interval miss no turn.
 const KEPT_S: usize = 60;
 
 #[derive(Debug)]
 pub(crate) struct TurnTimes {
-    /// A ring with the longest turn that has ended in each second, in µs.
+    /// A ring buffer with the duration of the longest turn that has ended in each second, in µs.
     longest_us: [AtomicU64; KEPT_S + 1],
-    /// The place of the present second.
+    /// The ring index of the current second.
     present: AtomicUsize,
 }
 

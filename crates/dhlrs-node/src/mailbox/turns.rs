@@ -6,11 +6,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use dhlrs_path::StoreAddress;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
-/// For each store with unsent writes, the end of the last one's turn.
+/// For each store with unsent writes, a signal that fires when the last write's turn ends.
 #[derive(Debug, Default)]
 pub(crate) struct Turns(Mutex<BTreeMap<StoreAddress, oneshot::Receiver<()>>>);
 
-/// The place of a write in the queue. Drop it once the write is sent, and only after [`wait`](Self::wait).
+/// The position of a write in the queue. Drop the turn once the write is sent, and only after [`wait`](Self::wait).
 #[derive(Debug)]
 pub(crate) struct Turn {
     previous: Option<oneshot::Receiver<()>>,
@@ -18,7 +18,7 @@ pub(crate) struct Turn {
 }
 
 impl Turns {
-    /// `None`: the write is ready, and no earlier one is unsent.
+    /// Queues a write. Returns `None` if no queueing is needed: the write is ready, and all earlier writes are sent.
     pub(crate) fn take(&self, store: &StoreAddress, is_ready: bool) -> Option<Turn> {
         let mut tails = self.lock();
         tails.retain(|_, tail| tail.try_recv() == Err(TryRecvError::Empty));
@@ -41,7 +41,7 @@ impl Turn {
     /// Waits until all earlier writes are sent.
     pub(crate) async fn wait(&mut self) {
         if let Some(previous) = &mut self.previous {
-            // Nothing is ever sent.
+            // Nothing is ever sent on this channel, so this completes when the previous turn is dropped.
             let _ = previous.await;
         }
         self.previous = None;

@@ -1,4 +1,4 @@
-//! Lets the updates of one bag node take turns in this process. Otherwise n calls would need about n²/2 tries.
+//! Serialises the updates of one bag node within this process. Otherwise n calls would need about n²/2 tries.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-/// The queue of each bag node that has calls, by its path, with their number.
+/// The queue and the number of pending calls for each bag node, keyed by path.
 #[derive(Debug, Default)]
 pub struct UpdateQueues(Mutex<BTreeMap<String, (Queue, usize)>>);
 
@@ -26,12 +26,13 @@ pub struct UpdateTurn<'a> {
     queues: &'a UpdateQueues,
     path: String,
     queue: Queue,
-    /// `None`: the call waits, or has gone ahead.
+    /// `None`: the call is still waiting, or has skipped the queue.
     permit: Option<OwnedSemaphorePermit>,
 }
 
 impl UpdateQueues {
-    /// Waits for the earlier calls. If they make no progress for `patience`, the call goes ahead: its write has a condition.
+    /// Waits for the earlier calls. If they make no progress for `patience`, the call skips the
+    /// queue. This is safe because its write has a precondition.
     pub async fn wait(&self, path: String, patience: Duration) -> UpdateTurn<'_> {
         let queue = {
             let mut queues = self.lock();
@@ -73,7 +74,7 @@ impl UpdateQueues {
 }
 
 impl UpdateTurn<'_> {
-    /// Keeps the later calls waiting.
+    /// Records progress, so that later calls keep waiting instead of skipping the queue.
     pub fn note_progress(&self) {
         self.queue.reads.fetch_add(1, Ordering::Relaxed);
     }

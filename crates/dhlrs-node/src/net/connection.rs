@@ -1,4 +1,4 @@
-//! One open channel: frames in, frames out, both bounded.
+//! Sends and receives the frames of one open channel, through bounded queues.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -16,28 +16,28 @@ use tracing::debug;
 
 use crate::mailbox::command::Command;
 
-/// The queue of one connection: what the link hands out at most, and room for its last words.
+/// The capacity of one connection's queue: the link's frame limit, plus room for its closing frames.
 pub(crate) const CONNECTION_FRAMES_MAX: usize = LINK_FRAMES_MAX + 16;
-/// Received frames, of all connections together, that wait for the driver.
+/// The maximum bytes of received frames queued for the driver, across all connections.
 pub(crate) const INBOUND_BYTES_MAX: usize = 8 * FRAME_BYTES_MAX;
-/// Received frames that are given to the driver together.
+/// The maximum number of received frames in one batch for the driver.
 const READ_FRAMES_MAX: usize = 16;
-/// Bytes after which no further frame joins them.
+/// The size at which a batch of received frames accepts no more frames.
 const READ_BYTES_MAX: usize = 64 << 10;
-/// Frames after which a writer says so, though there is more to write.
+/// A writer reports its progress after this many frames, even if more are queued.
 const REPORT_FRAMES: usize = 16;
-/// How long a connection that is being closed may take to hand over its last frames.
+/// How long a connection that is being closed may take to send its last frames.
 pub(crate) const DRAIN_MS_MAX: u64 = 2_000;
 
-/// The send queue of a connection. Dropping it ends the connection: queued frames still leave,
-/// if it does so within [`DRAIN_MS_MAX`].
+/// The send queue of a connection. Dropping it ends the connection: queued frames are still sent,
+/// for up to [`DRAIN_MS_MAX`].
 #[derive(Debug)]
 pub(crate) struct Outbox {
     frames: mpsc::Sender<Bytes>,
-    /// Frames that the channel has not taken yet.
+    /// The number of frames that the channel has not accepted yet.
     waiting: Arc<AtomicUsize>,
     channel: Weak<dyn Channel>,
-    // Seen by who is stuck in the middle of a frame, and so does not look at the queue.
+    // Dropping this signals a task that is blocked in the middle of a frame, and so is not polling the queue.
     _is_wanted: oneshot::Sender<()>,
 }
 
@@ -68,14 +68,14 @@ pub(crate) fn outbox(channel: &Arc<dyn Channel>) -> (Outbox, Outgoing) {
 }
 
 impl Outbox {
-    /// Gives a frame, unless the connection has ended. `false` if the queue is full.
+    /// Queues a frame, unless the connection has ended. Returns `false` if the queue is full.
     pub(crate) fn takes(&self, frame: Bytes) -> bool {
         self.waiting.fetch_add(1, Ordering::AcqRel);
         let taken = self.frames.try_send(frame);
         !matches!(taken, Err(mpsc::error::TrySendError::Full(_)))
     }
 
-    /// Writes frames at once, without the way through the queue. `false`: that is not possible now.
+    /// Writes frames directly, bypassing the queue. Returns `false` if that is not possible now.
     pub(crate) fn writes(&self, frames: &[Bytes]) -> bool {
         let channel = self.channel.upgrade();
         let is_next = self.waiting.load(Ordering::Acquire) == 0;
@@ -83,8 +83,8 @@ impl Outbox {
     }
 }
 
-/// Carries frames until either side ends the channel, or the outbox is gone and what was in it has
-/// left or has had its time.
+/// Transfers frames until either side closes the channel, or until the outbox is dropped and its remaining frames are sent or
+/// time out.
 pub(crate) async fn carry(
     channel: Arc<dyn Channel>,
     link: LinkId,
@@ -99,7 +99,7 @@ pub(crate) async fn carry(
         is_wanted,
     } = outgoing;
     let mut overdue = pin!(async {
-        // Only ever dropped.
+        // The sender never sends; it signals by being dropped.
         let _ = is_wanted.await;
         sleep(Duration::from_millis(DRAIN_MS_MAX)).await;
         let detail = format!(
@@ -115,19 +115,19 @@ pub(crate) async fn carry(
             never = report_advances(channel, link, &commands) => match never {},
             written = write(channel, link, &mut frames, &waiting, &commands) => match written {
                 Ok(()) => Ok(()),
-                // The peer takes nothing more; what it sent before it went may still be here.
+                // The peer accepts no more frames, but its earlier frames may still be unread.
                 Err(error) => {
                     let drain = Duration::from_millis(DRAIN_MS_MAX);
                     timeout(drain, &mut reading).await.unwrap_or(Err(error))
                 }
             },
-            // A peer that reads nothing would otherwise keep us in the middle of a frame.
+            // A peer that reads nothing would otherwise block us in the middle of a frame.
             error = &mut overdue => Err(error),
         }
     };
     let ended = match ended {
-        // Not beside the reader: that ends as soon as the channel closes, and would cut off what is
-        // still on its way out, our goodbye above all.
+        // Do not race this with the reader. The reader stops as soon as the channel closes, which would cut off outgoing
+        // frames, especially our goodbye.
         Ok(()) => tokio::select! {
             closed = channel.close(Duration::from_millis(DRAIN_MS_MAX)) => closed,
             error = &mut overdue => Err(error),
@@ -163,7 +163,7 @@ async fn read(
 ) -> Result<(), TransportError> {
     loop {
         let Received::Frame(first) = channel.recv().await? else {
-            // The link notices by itself what is missing.
+            // The link detects missing frames by itself.
             continue;
         };
         let mut bytes = first.len();
@@ -189,7 +189,7 @@ async fn read(
             .await
             .is_err()
         {
-            // The node stops: nobody listens any more, but last words still have to leave.
+            // The node is stopping and no longer receives, but its final frames must still be sent.
             return pending().await;
         }
     }
@@ -206,7 +206,7 @@ async fn write(
         let mut next = Some(frame);
         let mut sent = 0;
         while let Some(frame) = next.take() {
-            // A single frame needs no report: the link acknowledges those that arrive.
+            // A single frame needs no report: the link acknowledges the frames that arrive.
             drop(channel.send(frame).await?);
             waiting.fetch_sub(1, Ordering::AcqRel);
             sent += 1;
@@ -214,7 +214,7 @@ async fn write(
                 next = frames.try_recv().ok();
             }
         }
-        // If the node stops, the frames that are left still leave.
+        // The remaining frames are sent even if the node is stopping.
         let _ = commands.send(Command::Sent { link, frames: sent }).await;
     }
     Ok(())
@@ -231,7 +231,7 @@ mod tests {
 
     use super::*;
 
-    /// Its peer neither reads nor writes nor goes away.
+    /// A channel whose peer never reads, writes or disconnects.
     struct Stuck {
         capability: ChannelProperties,
         takes_frames: bool,
@@ -292,7 +292,7 @@ mod tests {
         let inbound = Arc::new(Semaphore::new(1));
         let carried = tokio::spawn(carry(channel, link, outgoing, commands, inbound));
         assert!(outbox.takes(Bytes::from_static(b"never read")));
-        // For as long as the link wants it, it waits.
+        // The connection waits for as long as the link keeps it open.
         sleep(Duration::from_secs(600)).await;
         assert!(!carried.is_finished());
         drop(outbox);

@@ -1,4 +1,4 @@
-//! Connecting to one URL, for ever.
+//! Connects to one URL, and reconnects indefinitely.
 
 use std::sync::Arc;
 
@@ -16,9 +16,9 @@ use crate::net::linker::Linker;
 use crate::net::pauses::Pauses;
 use crate::net::transports::radio;
 
-/// A connection that has lasted this long was useful: the next failure is the first one again.
+/// A connection that lasts this long resets the backoff.
 const USEFUL_MS_MIN: u64 = 5_000;
-/// Replaces [`USEFUL_MS_MIN`] by radio, where the handshake alone takes longer.
+/// Replaces [`USEFUL_MS_MIN`] on radio links, where the handshake alone takes longer.
 const RADIO_USEFUL_MS_MIN: u64 = 600_000;
 /// The time in which the mesh repeats the announce that may have caused a refused attempt.
 const ANNOUNCE_REPEATS_MS: u64 = 15_000;
@@ -27,26 +27,26 @@ const ANNOUNCE_REPEATS_MS: u64 = 15_000;
 pub(crate) enum Outcome {
     Ended {
         error: NodeError,
-        /// It was up.
+        /// Whether the link was established.
         was_up: bool,
-        /// It was up, and nobody wanted it to end this way.
+        /// Whether the connection was established and then ended unexpectedly.
         was_lost: bool,
     },
-    /// This neighbour has a link with us already, and that one stays.
+    /// A link to this neighbour already exists, and the existing link is kept.
     LinkedAlready(NodeName),
 }
 
 pub(crate) struct Dialer {
     pub(crate) url: TransportUrl,
     pub(crate) linker: Linker,
-    /// Whether the URL comes from an announce, and not from a person.
+    /// Whether the URL was learnt from an announce, instead of being configured.
     pub(crate) is_heard: bool,
-    /// Whether the URL is that of the node that has invited this one.
+    /// Whether the URL belongs to this node's inviter.
     pub(crate) is_inviter: bool,
 }
 
 impl Dialer {
-    /// Runs until the node stops. `place` is that of the URL among those of the builder.
+    /// Runs until the node stops. `place` is the index of the URL in the builder's list.
     pub(crate) async fn run(self, place: usize, is_quiet: bool, seed: u64) {
         let radio = radio(&self.linker.registry, &self.url);
         let mut pauses = Pauses::new(radio.is_some(), seed);
@@ -78,15 +78,15 @@ impl Dialer {
             else {
                 continue;
             };
-            // A process that is restarted again and again is wanted back at once each time. One that
-            // ends us, as a second claimant of our name does, is given time.
+            // Reconnect immediately to a process that keeps restarting. Back off if the peer closes
+            // our link, as when a second process claims our name.
             let useful_ms = radio.map_or(USEFUL_MS_MIN, |_| RADIO_USEFUL_MS_MIN);
             if was_lost || was_up && began.elapsed() >= Duration::from_millis(useful_ms) {
                 pauses.reset();
             }
             let first = !pauses.has_failed();
             let pause = pauses.after(error.kind());
-            // The first failure is news, the hundredth is not.
+            // Avoid flooding the log with repeated failures.
             if !is_quiet && (first || !error.kind().is_transient()) {
                 warn!(url = %self.url.clone().without_key(), %error, "not connected");
             } else {
@@ -110,7 +110,7 @@ impl Dialer {
         }
     }
 
-    /// One connection from its beginning to its end; `None` if the node stops.
+    /// Opens one connection, and waits until it ends. Returns `None` if the node stops.
     pub(crate) async fn attempt(&self, last: &mut Option<Arc<Peer>>) -> Option<Outcome> {
         let channel = match self.linker.registry.connect(&self.url).await {
             Ok(channel) => channel,
@@ -166,7 +166,8 @@ impl Dialer {
         })
     }
 
-    /// Shows in the status why the link is down. `None`: it is up. The driver ends the problem when an attempt succeeds.
+    /// Reports in the status why the link is down. `None`: the link is up. The driver clears the problem when an
+    /// attempt succeeds.
     async fn report(&self, failure: Option<String>) {
         self.linker
             .report_problem(ProblemKind::LinkDown, self.url.to_string(), failure)
@@ -185,8 +186,8 @@ impl Dialer {
         };
         let hint = match (ending.kind, ending.by) {
             (EndingKind::Denied, Party::Peer) if self.is_inviter => {
-                ": the inviting node keeps this one out, so writes to this copy no longer arrive there. Ask its admin; \
-                 a revoked key needs a new invitation and a new data directory"
+                ": the inviting node refuses this node, so writes to this replica no longer arrive there. Ask its admin \
+                 for a new invitation, and use `--join` with the same data directory, which keeps the unsent writes"
             }
             (EndingKind::Denied, Party::Peer) => {
                 ": start that node with `--allow KEY` for this key, or run `dhlrs access add` there. If the name is taken, \

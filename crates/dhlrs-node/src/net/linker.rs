@@ -95,7 +95,7 @@ impl Linker {
         result.await.ok()
     }
 
-    /// Shows the problem of a URL in the status. `None` ends it.
+    /// Reports a problem with a URL in the status. `None` clears the problem.
     pub(crate) async fn report_problem(
         &self,
         kind: ProblemKind,

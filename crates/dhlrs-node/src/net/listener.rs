@@ -11,7 +11,7 @@ use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::Command;
 use crate::mailbox::principals::{LoopbackTrust, Principals};
 
-/// The pause after an attempt that failed on its way in, so that a broken listener does not spin.
+/// The pause after a failed accept, so that a broken listener does not spin.
 const FAILED_ACCEPT_PAUSE_MS: u64 = 10;
 
 pub(crate) struct Bound {
@@ -69,7 +69,7 @@ impl Bound {
         self.listener.url()
     }
 
-    /// Accepts until the node stops.
+    /// Accepts connections until the node stops.
     pub(crate) async fn run(self, commands: mpsc::Sender<Command>) {
         let mut is_listening = true;
         loop {
@@ -77,7 +77,7 @@ impl Bound {
                 accepted = self.listener.accept() => accepted,
                 () = self.listener.changed(is_listening) => {
                     is_listening = !is_listening;
-                    let failure = (!is_listening).then(|| "its broker or daemon is away".to_owned());
+                    let failure = (!is_listening).then(|| "its broker or daemon is unreachable".to_owned());
                     if commands.send(self.report(failure)).await.is_err() {
                         return;
                     }
@@ -87,8 +87,8 @@ impl Bound {
             let channel = match accepted {
                 Ok(channel) => channel,
                 Err(error) if error.kind() == TransportErrorKind::Closed => {
-                    warn!(url = %self.url(), %error, "the listener has ended");
-                    let failure = format!("the listener has ended: {error}");
+                    warn!(url = %self.url(), %error, "the listener has stopped");
+                    let failure = format!("the listener has stopped: {error}");
                     let _ = commands.send(self.report(Some(failure))).await;
                     return;
                 }
@@ -125,7 +125,8 @@ impl Bound {
         }
     }
 
-    /// The command that shows the listener in the status. `None`: it listens.
+    /// Returns the command that reports the listener's state in the status. A `failure` of `None` means that the
+    /// listener works.
     fn report(&self, failure: Option<String>) -> Command {
         let url = self.url().to_string();
         Command::With(Box::new(move |engine: &mut Engine| {

@@ -2,8 +2,10 @@
 
 mod candidates;
 mod card;
+mod memory;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
@@ -22,16 +24,19 @@ use crate::net::linker::Linker;
 use crate::net::transports::radio;
 use candidates::Candidates;
 use card::{Card, Tag, node_tag};
+use memory::Memory;
 
-/// The time between two looks at the routes.
+/// The interval between route checks.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// Maximum number of refusals in the status. Further ones are neither shown nor logged.
 const REFUSALS_MAX: usize = 32;
-/// The time after which a refusal leaves the status, unless it is repeated. A node in range announces twice in it.
+/// The time after which a refusal leaves the status, unless it is repeated. A node in range
+/// announces twice in this time.
 const REFUSAL_LASTS: Duration = Duration::from_secs(3 * 3_600);
 
-/// The membership of one listener.
+/// The mesh membership of one listener.
 pub(crate) struct Membership {
+    url: TransportUrl,
     card: Card,
     announces: mpsc::Receiver<Announce>,
 }
@@ -45,7 +50,7 @@ struct Finder {
 }
 
 impl Membership {
-    /// Call it before the listener is bound. `None`: the URL names no mesh.
+    /// Call this before the listener is bound. `None`: the URL specifies no mesh.
     pub(crate) fn join(
         registry: &Registry,
         url: &TransportUrl,
@@ -54,13 +59,14 @@ impl Membership {
     ) -> Option<Self> {
         let card = Card::new(url.mesh()?, node, key);
         Some(Self {
+            url: url.clone(),
             card,
             announces: radio(registry, url)?.join(url, card.encode()),
         })
     }
 
-    /// Runs until the node stops.
-    pub(crate) async fn run(mut self, linker: Linker, seed: u64) {
+    /// Runs until the node stops. `dir` is the node's data directory.
+    pub(crate) async fn run(mut self, linker: Linker, dir: Option<PathBuf>, seed: u64) {
         let candidates = Candidates::new(Instant::now(), self.card.node, seed);
         let mut finder = Finder {
             linker,
@@ -68,6 +74,12 @@ impl Membership {
             candidates,
             refusals: BTreeMap::new(),
         };
+        let mut memory = dir.map(|dir| Memory::load(&dir, &self.url, self.card.mesh));
+        for (url, card) in memory.as_ref().map(Memory::nodes).unwrap_or_default() {
+            if finder.admits(card.key).await == Some(true) {
+                finder.candidates.heard(url, card, false);
+            }
+        }
         let mut attempts = FuturesUnordered::new();
         while let Some(reached) = finder.reached().await {
             finder.forget_refusals(&reached).await;
@@ -79,6 +91,9 @@ impl Membership {
                     is_inviter: false,
                 };
                 attempts.push(async move { (dialer.attempt(&mut None).await, dialer.url) });
+            }
+            if let Some(memory) = &mut memory {
+                memory.save(&finder.candidates.by_recency()).await;
             }
             tokio::select! {
                 Some(announce) = self.announces.recv() => drop(finder.hear(announce).await),
@@ -96,7 +111,13 @@ impl Finder {
             .await
     }
 
-    /// `None`: the announce is not one of a mesh.
+    async fn admits(&self, key: PublicKey) -> Option<bool> {
+        self.linker
+            .with(move |engine| engine.admits_key(&key))
+            .await
+    }
+
+    /// Handles an announce. Returns `None` if it is not a mesh announce.
     async fn hear(&mut self, announce: Announce) -> Option<()> {
         let card = Card::decode(&announce.card)?;
         let (url, key): (TransportUrl, _) = (
@@ -105,11 +126,7 @@ impl Finder {
         );
         if card.mesh != self.card.mesh {
             self.candidates.forget(&url);
-        } else if !self
-            .linker
-            .with(move |engine| engine.admits_key(&key))
-            .await?
-        {
+        } else if !self.admits(key).await? {
             self.refuse(
                 url,
                 format!(
@@ -121,14 +138,14 @@ impl Finder {
             self.refuse(
                 url,
                 format!(
-                    "the node with the key {key} has the name of this one: give each its own --name"
+                    "the node with the key {key} has the same name as this node: give each node its own --name"
                 ),
             )
             .await;
         } else {
             if self.candidates.is_left_out(Instant::now(), &url) {
                 let message = format!(
-                    "this node has opened all its links, and none brings its stores to {url}: add that as --connect"
+                    "this node has reached its limit of links, and no link replicates its stores to {url}: add that URL with --connect"
                 );
                 self.refuse(url.clone(), message).await;
             }
@@ -143,15 +160,14 @@ impl Finder {
                     .linked
                     .iter()
                     .any(is_by_radio);
-            self.candidates
-                .heard(Instant::now(), url, card, has_lost_link);
+            self.candidates.heard(url, card, has_lost_link);
         }
         Some(())
     }
 
     async fn ended(&mut self, url: TransportUrl, outcome: Option<Outcome>) {
         let Some(Outcome::Ended { error, .. }) = outcome else {
-            // It is linked already, so only its daemon had restarted.
+            // The node is linked already, so only its daemon had restarted.
             self.candidates.trust_route(&url);
             return self
                 .candidates
@@ -159,7 +175,7 @@ impl Finder {
         };
         self.candidates.ended(Instant::now(), &url, error.kind());
         match error.kind().is_transient() {
-            true => debug!(%error, "a node of the mesh is not linked"),
+            true => debug!(%error, "cannot connect to a node of the mesh"),
             false => self.refuse(url, error.to_string()).await,
         }
     }

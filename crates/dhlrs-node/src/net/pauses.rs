@@ -14,7 +14,7 @@ const RADIO_REFUSED_PAUSE_MS: (u64, u64) = (600_000, 6 * 3_600_000);
 #[derive(Debug)]
 pub(crate) struct Pauses {
     usual: Backoff,
-    /// `None`: a refusal takes the longest of the usual pauses.
+    /// The backoff after refusals. `None`: a refusal is followed by the longest normal pause.
     refused: Option<Backoff>,
 }
 
@@ -43,7 +43,7 @@ impl Pauses {
         self.usual.failures() > 0
     }
 
-    /// Begins with the shortest pause again, because the peer is alive. Its refusals still count.
+    /// Resets the backoff to the shortest pause, because the peer is alive. The backoff for refusals is not reset.
     pub(crate) fn reset(&mut self) {
         self.usual.reset();
     }

@@ -1,4 +1,4 @@
-//! The transports of a node: those that it was given, and those of the build's features.
+//! The transports of a node, supplied by the caller or enabled by cargo features.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use dhlrs_transport::{
 use crate::config::identity::Identity;
 use crate::error::{NodeError, NodeErrorKind};
 
-/// The cargo features that bring a transport, and the schemes of each.
+/// The cargo features that provide a transport, and the schemes of each.
 const FEATURES: [(&str, &[&str]); 6] = [
     ("websocket", &["ws", "wss"]),
     ("tcp", &["tcp"]),
@@ -43,7 +43,8 @@ pub(crate) fn transports(
     Ok(registry)
 }
 
-/// Adds the transports whose address follows from the node's key. URLs are checked before a key is made.
+/// Adds the transports whose address is derived from the node's key. This is a separate step, because URLs are checked
+/// before a key is generated.
 pub(crate) fn with_keyed(registry: Registry, identity: &Identity) -> Registry {
     #[cfg(feature = "reticulum")]
     let registry = {
@@ -62,7 +63,7 @@ pub(crate) fn urls(registry: &Registry, texts: &[String]) -> Result<Vec<Transpor
         .map_err(NodeError::connecting)
 }
 
-/// `None`: the transport of this URL is no radio.
+/// `None`: the transport of this URL is not a radio.
 pub(crate) fn radio<'a>(
     registry: &'a Registry,
     url: &TransportUrl,
@@ -70,7 +71,7 @@ pub(crate) fn radio<'a>(
     registry.transport(url).ok()?.radio()
 }
 
-/// Refuses a mesh that is dialled, and warns of a database, which has no effect on a link.
+/// Refuses a mesh option in a dialled URL. Warns about a database option, which has no effect on a link.
 pub(crate) fn check_link_options(
     connects: &[TransportUrl],
     listens: &[TransportUrl],
@@ -91,7 +92,7 @@ pub(crate) fn check_link_options(
         let realm = url.path().split('/').nth(1).unwrap_or_default();
         tracing::warn!(
             "{url}: ?db= does not separate links, because Redis has the same channels in all databases. Every node of the \
-             realm `{realm}` on this server can meet this one: give each system a realm of its own"
+             realm `{realm}` on this server can reach this node: give each system a realm of its own"
         );
     }
     Ok(())
@@ -119,7 +120,7 @@ pub(crate) fn url(registry: &Registry, text: &str) -> Result<TransportUrl, Trans
     ))
 }
 
-/// The transport of a feature, without credentials or certificates. `None`: the feature is off.
+/// Returns the transport of a feature, without credentials or certificates. `None`: the feature is off.
 #[cfg_attr(
     not(any(feature = "websocket", feature = "tcp")),
     expect(unused_variables, reason = "only ports have the limit")

@@ -7,6 +7,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::access::{Permit, Principal, PrincipalKind};
 
+use crate::admin::access_copy::restore_access_file;
 use crate::admin::access_file::AccessFile;
 use crate::disk::text_file;
 use crate::error::{NodeError, NodeErrorKind};
@@ -20,8 +21,17 @@ pub(super) fn access_file(
 ) -> Result<Option<AccessFile>, NodeError> {
     let wrong = |why: String| NodeError::new(NodeErrorKind::Access, why);
     if builder.allows_any && loopback_trust(builder) != LoopbackTrust::All {
-        let why = "--allow any would give every key all rights, so it cannot stand beside --access or --require-auth";
+        let why = "--allow any would give every key all rights, so it cannot be combined with --access or --require-auth";
         return Err(wrong(why.to_owned()));
+    }
+    if let Some(dir) = data_dir {
+        restore_access_file(dir, builder.access_file.as_deref(), builder.restored).map_err(
+            |error| {
+                wrong(format!(
+                    "the access file of the backup cannot be installed: {error}"
+                ))
+            },
+        )?;
     }
     let Some(path) = &builder.access_file else {
         return Ok(None);
@@ -56,7 +66,7 @@ fn create(path: &Path, admin: PublicKey) -> Result<(), String> {
     Ok(())
 }
 
-/// The listeners add theirs when they are bound.
+/// Returns the configured principals. Each listener adds its own principals when it is bound.
 pub(super) fn principals(
     builder: &NodeBuilder,
     own_key: PublicKey,

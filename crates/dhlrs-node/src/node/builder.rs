@@ -24,7 +24,7 @@ use crate::node::start::start;
 use crate::runtime::function_tasks::{Function, FunctionCall, FunctionError};
 use crate::runtime::resolver_tasks::{Code, code};
 
-/// Describes a node; [`start`](Self::start) makes it.
+/// The configuration of a node. Call [`start`](Self::start) to run it.
 #[must_use = "a builder does nothing until it is started"]
 pub struct NodeBuilder {
     pub(crate) name: NodeName,
@@ -49,7 +49,7 @@ pub struct NodeBuilder {
     /// Whether a failed link is left out of the log.
     pub(crate) is_quiet: bool,
     pub(crate) relays: bool,
-    /// `None`: the default, of which one key may take all.
+    /// `None`: the default limit, and a single key may use all links.
     pub(crate) links_max: Option<usize>,
     pub(crate) stores: Vec<StoreOptions>,
     pub(crate) root_key: Option<Identity>,
@@ -99,15 +99,15 @@ impl NodeBuilder {
         }
     }
 
-    /// The key that the node proves. Without this it is the one in the data directory, made there at
-    /// the first start, or a new one where there is no such directory.
+    /// Sets the key with which the node authenticates. By default it uses the key in the data directory, which the first
+    /// start generates. Without a data directory, each start generates a new key.
     pub fn identity(mut self, identity: Identity) -> Self {
         self.identity = Some(identity);
         self
     }
 
-    /// Keeps stores below this directory; those that are there already are opened too. One process
-    /// at a time has a directory. Without one everything ends with the process.
+    /// Persists stores in this directory, and also opens the stores that it already contains. Only one process can use a
+    /// directory at a time. Without a data directory, all data is lost when the process exits.
     pub fn data_dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.data_dir = Some(dir.into());
         self
@@ -123,14 +123,14 @@ impl NodeBuilder {
         self
     }
 
-    /// Says that a backup was put back: each durable store begins a new incarnation and forgets its
-    /// request sessions.
+    /// Declares that a backup was restored: each durable store begins a new incarnation and forgets its request sessions.
     pub fn restored(mut self, restored: bool) -> Self {
         self.restored = restored;
         self
     }
 
-    /// Keeps old logs, checkpoints and attachments in the data directory, so that `dhlrs restore` finds each state of this time.
+    /// Keeps old logs, checkpoints and attachments in the data directory for this long, for point-in-time recovery with
+    /// `dhlrs restore`. A replica reads its compacted history and past trees from them too.
     pub fn keep_history(mut self, time: Duration) -> Self {
         self.history = Some(time);
         if self.disks.is_real() {
@@ -142,23 +142,22 @@ impl NodeBuilder {
         self
     }
 
-    /// Names the directory with a member's Raft logs, whose history the node trims too.
+    /// Sets the directory with a member's Raft logs, whose history the node trims too.
     #[doc(hidden)]
     pub fn member_dir(mut self, dir: PathBuf) -> Self {
         self.member_dir = Some(dir);
         self
     }
 
-    /// Serves the URLs of `scheme` by `transport`. The features `websocket`, `tcp`, `nats`, `redis` and `kafka` bring
-    /// transports without credentials or certificates, for the schemes that are not given here.
+    /// Uses `transport` for URLs with this `scheme`. The features `websocket`, `tcp`, `nats`, `redis` and `kafka`
+    /// provide default transports without credentials or certificates, for the schemes that are not given here.
     pub fn transport(mut self, scheme: &str, transport: impl Transport + 'static) -> Self {
         self.transports
             .push((scheme.to_owned(), Arc::new(transport)));
         self
     }
 
-    /// Serves `ws://` and `wss://` by this transport, which has options of its own, certificates
-    /// among them.
+    /// Uses this transport for `ws://` and `wss://`, for example to configure certificates.
     #[cfg(feature = "websocket")]
     pub fn web_socket(mut self, transport: dhlrs_transport_websocket::WebSocketTransport) -> Self {
         let transport: Arc<dyn Transport> = Arc::new(transport);
@@ -167,15 +166,15 @@ impl NodeBuilder {
         self
     }
 
-    /// Listens at a URL; call it once for each URL. A listener that only this machine can reach accepts every key. Any other
-    /// listener, and each one at a broker, needs [`allow`](Self::allow) or [`allow_any`](Self::allow_any).
+    /// Listens at a URL; call it once for each URL. A listener that only this machine can reach accepts every key. Any
+    /// other listener, and every listener at a broker, needs [`allow`](Self::allow) or [`allow_any`](Self::allow_any).
     pub fn listen(mut self, url: impl Into<String>) -> Self {
         self.listens.push(url.into());
         self
     }
 
-    /// Connects to a URL, again and again for as long as the node lives. Any number. With
-    /// `?key=KEY` only the process with that key is taken.
+    /// Connects to a URL, and reconnects for as long as the node runs. Call it once for each URL. With `?key=KEY`, only a
+    /// peer with that key is accepted.
     pub fn connect(mut self, url: impl Into<String>) -> Self {
         self.connects.push(url.into());
         self
@@ -227,7 +226,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Completes the options of the stores that are added later, joined, or found in the data directory.
+    /// Sets a function that supplies default options for the stores that are added later, joined, or found in the data
+    /// directory.
     #[doc(hidden)]
     pub fn store_defaults(
         mut self,
@@ -237,29 +237,28 @@ impl NodeBuilder {
         self
     }
 
-    /// Makes the node a client: its name is never announced, and answers return to it along the way
-    /// of its requests.
+    /// Makes the node a client: its name is never announced, and answers return to it along the route of its requests.
     pub fn client(mut self, client: bool) -> Self {
         self.client = client;
         self
     }
 
-    /// For a client whose caller reports why it has no link.
+    /// Does not log failed links. Intended for a client whose caller reports connection errors itself.
     pub(crate) fn quiet(mut self) -> Self {
         self.is_quiet = true;
         self
     }
 
-    /// Sets whether the node passes requests on between its neighbours. By default it does, also as a client. With `false`,
-    /// it can connect to separate networks without joining them. Each of them still reaches the node's own stores, and its
-    /// replicated stores exchange changes with all neighbours.
+    /// Sets whether the node relays requests between its neighbours. By default it does, even as a client. With
+    /// `false`, it can connect to separate networks without joining them. Each network still reaches the node's own
+    /// stores, and its replicated stores exchange changes with all neighbours.
     pub fn relay(mut self, relays: bool) -> Self {
         self.relays = relays;
         self
     }
 
-    /// Sets the most links, of which one key gets nine tenths. By default there are 1,024. Each takes an open file. A transport
-    /// that the program passes keeps its own limit of connections.
+    /// Sets the maximum number of links, 1,024 by default. One key may use nine tenths of them. Each link needs a file
+    /// descriptor. A transport that the program supplies keeps its own connection limit.
     pub fn links_max(mut self, links: usize) -> Self {
         self.links_max = Some(links);
         self
@@ -271,11 +270,11 @@ impl NodeBuilder {
         self
     }
 
-    /// Keeps the control logs of the stores that have this key as their [`root`](StoreOptions::root). Replicated stores that
-    /// are created here without a root get this one. This process then decides which keys write to these stores, and where
-    /// their history is compacted.
+    /// Makes this node maintain the control logs of the stores that have this key as their
+    /// [`root`](StoreOptions::root). Replicated stores that are created here without a root get this key as their root.
+    /// This process then decides which keys write to these stores, and where their history is compacted.
     ///
-    /// One process at a time has the key: used in two places it ends those control logs for good.
+    /// Only one process may use the key at a time. Using it in two processes forks the control logs.
     pub fn root_key(mut self, key: Identity) -> Self {
         self.root_key = Some(key);
         self
@@ -296,8 +295,9 @@ impl NodeBuilder {
         self
     }
 
-    /// Registers a resolver's code under a name that nodes and bindings of every store can use. It runs as a task of its
-    /// own: a panic in it is an error of the read, and it is dropped when no reader waits any more.
+    /// Registers a resolver's code under a name that the bag nodes and bindings of every store can use. The resolver
+    /// runs as a separate task. A panic in the task fails the read, and the task is dropped when no reader waits any
+    /// more.
     pub fn resolver<F, R>(mut self, name: &str, options: ResolverOptions, run: F) -> Self
     where
         F: Fn(Call) -> R + Send + Sync + 'static,
@@ -308,8 +308,9 @@ impl NodeBuilder {
         self
     }
 
-    /// Registers a function that the [`rules`](StoreOptions::rules) of this node's stores call by that name. Its answer is a
-    /// text, or JSON. A call has five seconds. After a crash it may be repeated, with the same key.
+    /// Registers a function that the [`rules`](StoreOptions::rules) of this node's stores call by that name. Its answer
+    /// is a string, or JSON. A call times out after five seconds. After a crash a call may be retried, with the same
+    /// idempotency key.
     pub fn function<F, R>(self, name: &str, run: F) -> Self
     where
         F: Fn(FunctionCall) -> R + Send + Sync + 'static,
@@ -318,7 +319,8 @@ impl NodeBuilder {
         self.function_with(name, FunctionOptions::new(), run)
     }
 
-    /// Like [`function`](Self::function), with another timeout, a number of tries, a limit of calls in flight, or in order.
+    /// Like [`function`](Self::function), with options for the timeout, the number of attempts, the maximum calls in
+    /// flight, and ordered calls.
     pub fn function_with<F, R>(mut self, name: &str, options: FunctionOptions, run: F) -> Self
     where
         F: Fn(FunctionCall) -> R + Send + Sync + 'static,
@@ -329,8 +331,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Opens stores without what their logs hold since the last checkpoint: a fault that tests of
-    /// tests plant.
+    /// Opens stores without replaying their logs after the last checkpoint. Tests inject this fault to show that they detect
+    /// it.
     #[cfg(feature = "_planted-faults")]
     #[doc(hidden)]
     pub fn skip_log_replay(mut self) -> Self {
@@ -338,16 +340,15 @@ impl NodeBuilder {
         self
     }
 
-    /// Starts the node: takes the data directory, binds every listener, recovers and opens every
-    /// store, and begins to connect. It does not wait for those it connects to; see
-    /// [`Node::connected`].
+    /// Starts the node: locks the data directory, binds every listener, recovers and opens every store, and begins to
+    /// connect. It does not wait for the connections; see [`Node::connected`].
     ///
-    /// Takes the time to read the logs of the stores. Must be called within a tokio runtime with time and IO. Dropping the
-    /// future leaves nothing behind.
+    /// The start takes as long as reading the stores' logs. Must be called within a tokio runtime with time and IO enabled.
+    /// Dropping the future leaves nothing behind.
     ///
     /// # Errors
     ///
-    /// [`NodeErrorKind`](crate::NodeErrorKind) names the cause that a person has to fix.
+    /// [`NodeErrorKind`](crate::NodeErrorKind) identifies the cause that the operator has to fix.
     pub async fn start(self) -> Result<Node, NodeError> {
         start(self).await
     }

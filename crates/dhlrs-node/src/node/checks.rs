@@ -14,7 +14,8 @@ use crate::net::transports::url;
 use crate::runtime::function_tasks::Function;
 use crate::topics::TopicUse;
 
-/// Refuses what a member of a cluster cannot have. Returns its name as any member. `None`: the node has no strong store.
+/// Refuses options that a cluster member does not support. Returns the name that addresses any member of the cluster.
+/// `None`: the node has no strong store.
 pub(super) fn check_member(
     stores: &[StoreOptions],
     listens: &[TransportUrl],
@@ -27,7 +28,7 @@ pub(super) fn check_member(
         .iter()
         .any(|options| options.kind.cluster().is_some() && !options.topics.is_empty())
     {
-        "only the copies of a replicated store meet in a topic: let the strong store publish or consume"
+        "only the replicas of a replicated store can sync through a topic: let the strong store publish or consume"
     } else if has_root_key || stores.iter().any(|options| options.root.is_some()) {
         "the members of a cluster share one key, so a member cannot hold a replicated store with a root key: run that store in \
          another process"
@@ -39,7 +40,7 @@ pub(super) fn check_member(
     Err(NodeError::new(NodeErrorKind::Config, mistake))
 }
 
-/// Refuses rules with mistakes, and those that read or call what is not there. `stored` names the stores of the data
+/// Refuses invalid rules, and rules that use a missing store or function. `stored` lists the stores of the data
 /// directory.
 pub(super) fn check_rules(
     stores: &mut [StoreOptions],
@@ -87,7 +88,7 @@ pub(super) fn check_rules(
             continue;
         };
         dhlrs_store::check_writes(&rules, &mirrors, leader_of).map_err(wrong)?;
-        // Each `not` over such facts would hold.
+        // Every `not` condition over facts from a missing store would be true.
         for source in rules.types().iter().filter_map(|fact| fact.source()) {
             let (store, pattern) = (source.store(), source.pattern());
             if let Some(path) = paths.get(store).filter(|path| {
@@ -95,11 +96,12 @@ pub(super) fn check_rules(
                     && !(0..path.depth()).any(|depth| pattern.matches_path(&path.head(depth)))
             }) {
                 return Err(wrong(format!(
-                    "the rules read {store}/{pattern}, and the mirror {store} has only {path}: compare the two paths"
+                    "the rules read {store}/{pattern}, but the mirror {store} contains only {path}: compare the two paths"
                 )));
             }
         }
-        // Only its log tells whether a store has this text already. If it has not, it refuses the text when it opens.
+        // Only the log shows whether a store already has this rule set. If it does not, the store
+        // refuses the rule set when it opens.
         if !stored.iter().any(|found| found == name.as_str()) {
             rules
                 .check_zones()
@@ -134,7 +136,7 @@ pub(super) fn check_exact_forwards(stores: &[StoreOptions]) -> Result<(), NodeEr
     Ok(())
 }
 
-/// Logs each forward and resolver that leads to a store which this node lacks. An admin can still add the store.
+/// Logs each forward and resolver that targets a store which this node lacks. An admin can still add the store.
 pub(super) fn warn_of_lacking_targets(node: &NodeName, stores: &[StoreOptions]) {
     let names: BTreeSet<&StoreName> = stores.iter().flat_map(|options| &options.name).collect();
     for options in stores {
@@ -143,7 +145,7 @@ pub(super) fn warn_of_lacking_targets(node: &NodeName, stores: &[StoreOptions]) 
             .iter()
             .map(|forward| ("forward", forward.to.store().clone()));
         let resolvers = options.bindings.iter().filter_map(|binding| {
-            // The path behind the store may have placeholders.
+            // The path after the store name may contain placeholders.
             let address = binding.address()?.to_string();
             let store = Vec::from_iter(address.split('/').take(3)).join("/");
             Some(("resolver", store.parse().ok()?))
@@ -151,7 +153,7 @@ pub(super) fn warn_of_lacking_targets(node: &NodeName, stores: &[StoreOptions]) 
         for (source, target) in forwards.chain(resolvers) {
             if target.node() == node && !names.contains(target.store()) {
                 tracing::warn!(
-                    "a {source} names the store {}, which this node lacks: correct the name, or add the store",
+                    "a {source} refers to the store {}, which does not exist on this node: correct the name, or add the store",
                     target.store()
                 );
             }
@@ -159,7 +161,7 @@ pub(super) fn warn_of_lacking_targets(node: &NodeName, stores: &[StoreOptions]) 
     }
 }
 
-/// The topics of all stores, each with the nodes that it is about.
+/// Returns the topics of all stores, each with the bag nodes that the topic covers.
 pub(super) fn topics(
     registry: &Registry,
     stores: &[StoreOptions],
@@ -182,12 +184,13 @@ pub(super) fn topics(
         for ((pattern, text), used_for) in published.chain(consumed).chain(replicated) {
             let url = url(registry, text).map_err(NodeError::connecting)?;
             if url.lists() && !matches!(used_for, TopicUse::Changes(_)) {
-                let message = format!("{url}: only a published topic has the option ?lists");
+                let message = format!("{url}: only a published topic supports the option ?lists");
                 return Err(NodeError::new(NodeErrorKind::Config, message));
             }
             if url.history() && matches!(used_for, TopicUse::Replicas) {
-                let message =
-                    format!("{url}: only a published or consumed topic has the option ?history");
+                let message = format!(
+                    "{url}: only a published or consumed topic supports the option ?history"
+                );
                 return Err(NodeError::new(NodeErrorKind::Config, message));
             }
             let bare = |url: &TransportUrl| {
@@ -200,11 +203,11 @@ pub(super) fn topics(
                 .any(|(_, _, known, _)| bare(known) == bare(&url))
             {
                 let message = format!(
-                    "{url} is named twice: a topic has one use, so give each pattern and each store its own topic"
+                    "{url} is specified twice: a topic can have only one use, so give each pattern and each store its own topic"
                 );
                 return Err(NodeError::new(NodeErrorKind::Config, message));
             }
-            // The store notes how far each was read by the name of the topic.
+            // The store records its read position under the topic's name.
             let is_same =
                 |(store, _, known, its): &(StoreName, Pattern, TransportUrl, TopicUse)| {
                     let both = matches!((its, used_for), (TopicUse::Commands, TopicUse::Commands));
@@ -212,7 +215,7 @@ pub(super) fn topics(
                 };
             if topics.iter().any(is_same) {
                 let message = format!(
-                    "{url}: store {name} takes commands from a topic of this name already: give one of them another name"
+                    "{url}: store {name} consumes commands from a topic of this name already: give one of the topics another name"
                 );
                 return Err(NodeError::new(NodeErrorKind::Config, message));
             }
@@ -222,7 +225,7 @@ pub(super) fn topics(
     Ok(topics)
 }
 
-/// The stores that were asked for, and those that the directory holds.
+/// Returns the configured stores, and the stores found in the data directory.
 pub(super) fn stores(
     asked: Vec<StoreOptions>,
     data: Option<&dyn DataDirectory>,
@@ -245,7 +248,7 @@ pub(super) fn stores(
         }
         if options.sync_within_ms.is_some() && (options.in_memory || data.is_none()) {
             let message = format!(
-                "store {name} is kept in memory, so it has nothing to sync: keep it in a data directory, or set no time for syncs"
+                "store {name} is kept in memory, so it has nothing to sync: keep it in a data directory, or remove the sync interval"
             );
             return Err(NodeError::new(NodeErrorKind::Config, message));
         }

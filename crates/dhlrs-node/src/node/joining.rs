@@ -1,7 +1,8 @@
 //! Redeems an invitation.
 //!
-//! The new key is on disk before the inviter learns it. If an answer is lost, the invitation is used up, but that key is
-//! listed and asks in its own name. So a repetition heals a crash of either side.
+//! The new key is on disk before the inviter learns it. If an answer is lost, the invitation is
+//! used up, but that key is listed and can authenticate by itself. So a retry recovers from a crash
+//! on either side.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,20 +15,28 @@ use dhlrs_wire::access::{AdminReply, AdminRequest, Invitation, Welcome};
 
 use crate::admin::access_file::wall_time;
 use crate::admin::joined::Joined;
+use crate::admin::old_copies::on_thread;
+use crate::admin::old_copies::replacement::{self, Replicas};
 use crate::api::node_handle::NodeHandle;
 use crate::config::identity::Identity;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::node::Node;
 use crate::node::builder::NodeBuilder;
 
-/// The time for a link to one URL, and for the answer.
+/// The timeout for connecting to one URL, and for the answer.
 const TIMEOUT: Duration = Duration::from_secs(8);
 const RADIO_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Enrols the key of a data directory by the text of `dhlrs invite`, and returns the name that its node has got. From then on,
-/// a node on this directory connects to the inviter, and has a copy of each replicated store that it may read.
+/// Enrols a data directory's key using the output of `dhlrs invite`, and returns the name assigned
+/// to its node. From then on, a node on this directory connects to the inviter, and has a replica
+/// of each replicated store that it may read.
 ///
 /// A second call with the same invitation needs no network.
+///
+/// A new invitation, even from another inviter, lets a directory rejoin after it was cut off. If
+/// the directory has a store with a root key, it gets a new key, and its replicas move to `old`.
+/// The node then receives the inviter's state, and reapplies its own differences as writes or
+/// drafts.
 ///
 /// ```no_run
 /// # use dhlrs_node as dhlrs;
@@ -40,16 +49,16 @@ const RADIO_TIMEOUT: Duration = Duration::from_secs(300);
 ///
 /// # Errors
 ///
-/// [`Invitation`](NodeErrorKind::Invitation), those of a data directory, and those of [`Node::connected`].
+/// [`Invitation`](NodeErrorKind::Invitation), the errors of a data directory, and the errors of [`Node::connected`].
 pub async fn join(data_dir: impl AsRef<Path>, invitation: &str) -> Result<NodeName, NodeError> {
     join_with(data_dir.as_ref(), invitation, Ok).await
 }
 
-/// Like [`join`]. `equip` adds transports to the client that talks to the inviter.
+/// Like [`join`], but `equip` can add transports to the client that connects to the inviter.
 ///
 /// # Errors
 ///
-/// Those of [`join`] and of `equip`.
+/// The errors of [`join`] and of `equip`.
 #[doc(hidden)]
 pub async fn join_with<E: From<NodeError>>(
     dir: &Path,
@@ -58,20 +67,20 @@ pub async fn join_with<E: From<NodeError>>(
 ) -> Result<NodeName, E> {
     let invitation: Invitation = invitation.parse().map_err(unusable)?;
     let guest = Identity::from_seed(invitation.seed);
+    replacement::resume(dir)?;
     let data = DataDir::open(OsVfs::new(), dir).map_err(NodeError::from)?;
-    let stores = match Joined::load(dir)? {
+    let earlier = match Joined::load(dir)? {
         Some(joined) if joined.invitation == guest.key() => return Ok(joined.name),
-        Some(joined) if joined.url.key() != Some(invitation.inviter) => {
-            return Err(unusable(format!(
-                "{} has joined another node, at {}: use a new data directory",
-                dir.display(),
-                joined.url.without_key()
-            ))
-            .into());
-        }
-        joined => joined.map(|joined| joined.stores).unwrap_or_default(),
+        earlier => earlier,
     };
     let identity = Identity::load_or_create(data.identity_path())?;
+    let path = dir.to_owned();
+    let replicas = on_thread(move || Replicas::of(&path)).await?;
+    let next = replicas.next_identity(dir)?;
+    let enrolment = match &next {
+        Some(next) => AdminRequest::enrol_again(&next.signer(), &identity.signer(), &guest.key()),
+        None => AdminRequest::enrol(&identity.signer(), &guest.key()),
+    };
     let mut first_failure = None;
     for url in &invitation.urls {
         let separator = if url.contains('?') { '&' } else { '?' };
@@ -85,31 +94,44 @@ pub async fn join_with<E: From<NodeError>>(
                     .identity(identity.clone()),
             )
         };
-        let (as_guest, as_itself) = (client(&guest)?, client(&identity)?);
-        let answer = match ask(
-            as_guest,
-            &url,
-            AdminRequest::enrol(&identity.signer(), &guest.key()),
-        )
-        .await
-        {
-            Ok(None) => ask(as_itself, &url, AdminRequest::Welcome).await,
-            answer => answer,
-        };
+        let as_guest = client(&guest)?;
+        let as_enrolled = client(next.as_ref().unwrap_or(&identity))?;
+        let as_before = client(&identity)?;
+        let mut answer = ask(as_guest, &url, enrolment.clone()).await;
+        if let Ok(None) = answer {
+            answer = ask(as_enrolled, &url, AdminRequest::Welcome).await;
+        }
+        // If only the file `joined` was lost, the directory has already redeemed this invitation
+        // with its current key.
+        let is_repeated = matches!(answer, Ok(None)) && next.is_some() && earlier.is_none();
+        if is_repeated {
+            answer = ask(as_before, &url, AdminRequest::Welcome).await;
+        }
         match answer {
             Ok(Some(welcome)) => {
                 let name = welcome.name.ok_or_else(|| {
-                    unusable("the key of this directory is listed at the inviter, and has no name")
+                    unusable(
+                        "the key of this directory is listed at the inviting node, but has no name",
+                    )
                 })?;
                 let mut joined = Joined {
                     dir: dir.to_owned(),
                     invitation: guest.key(),
                     url,
                     name,
-                    stores,
+                    stores: earlier.map(|joined| joined.stores).unwrap_or_default(),
                 };
+                // A replaced replica that the inviter does not offer has no successor.
+                joined
+                    .stores
+                    .retain(|store| store.root.is_none() || next.is_none());
                 joined.take_stores(welcome.stores);
-                joined.save().await?;
+                if is_repeated {
+                    replacement::discard_next_identity(dir);
+                    joined.save().await?;
+                } else {
+                    replicas.replace(joined.clone()).await?;
+                }
                 return Ok(joined.name);
             }
             Ok(None) if wall_time() >= invitation.until => {
@@ -124,22 +146,28 @@ pub async fn join_with<E: From<NodeError>>(
                 invitation.until
             ))
             .into()),
-            Err(error) if error.kind() == NodeErrorKind::Invitation => return Err(error.into()),
+            Err(error) if error.kind() == NodeErrorKind::Invitation => {
+                replacement::discard_next_identity(dir);
+                return Err(error.into());
+            }
             Err(error) => _ = first_failure.get_or_insert(error),
         }
     }
     Err(first_failure
-        .unwrap_or_else(|| unusable("the invitation is for a browser: make one without --app"))
+        .unwrap_or_else(|| {
+            unusable("the invitation is for a browser: create an invitation without --app")
+        })
         .into())
 }
 
-/// The name that the node of a data directory has got by an invitation.
+/// Returns the node name that a data directory received with its invitation.
 ///
 /// # Errors
 ///
-/// The record of the invitation cannot be read.
+/// Fails if the record of the invitation cannot be read.
 #[doc(hidden)]
 pub fn joined_name(dir: &Path) -> Result<Option<NodeName>, NodeError> {
+    replacement::resume(dir)?;
     Ok(Joined::load(dir)?.map(|joined| joined.name))
 }
 
@@ -161,9 +189,16 @@ async fn ask(
         }
         inviter => inviter?,
     };
-    let answer = NodeHandle::from(&node)
-        .administer(&inviter, request, timeout)
-        .await;
+    let handle = NodeHandle::from(&node);
+    let mut answer = handle.administer(&inviter, request.clone(), timeout).await;
+    if let (AdminRequest::EnrolAgain { key, proof, .. }, Err(error)) = (request, &answer)
+        && error.refusal() == Some(RefusalKind::Unsupported)
+    {
+        // An inviter of an earlier release treats the new key as the key of a new node.
+        answer = handle
+            .administer(&inviter, AdminRequest::Enrol { key, proof }, timeout)
+            .await;
+    }
     node.shutdown().await;
     match answer {
         Ok(AdminReply::Welcome(welcome)) => Ok(Some(welcome)),

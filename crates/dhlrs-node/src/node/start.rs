@@ -1,4 +1,4 @@
-//! Starting a node: each step may fail, and then nothing of the ones before is left.
+//! Starts a node. If a step fails, the earlier steps are cleaned up.
 
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -20,7 +20,9 @@ use tokio::task::JoinSet;
 
 use crate::admin::history::tend_history;
 use crate::admin::joined::Joined;
+use crate::admin::kept_options::KeptOptions;
 use crate::admin::known_keys::follow_keys;
+use crate::admin::old_copies::{OldCopies, replacement};
 use crate::admin::stores::RunningStores;
 use crate::admin::{ADMIN_CALLS_MAX, Administration};
 use crate::api::attachments::fetcher::Fetcher;
@@ -29,6 +31,7 @@ use crate::clock::Clock;
 use crate::config::identity::Identity;
 use crate::config::store_options::StoreOptions;
 use crate::disk::blobs::BlobDisk;
+use crate::disk::usage::DiskUsage;
 use crate::disk::{DISK_INPUTS_MAX, DataDirectory, Disks};
 use crate::entropy::random_bytes;
 use crate::error::{NodeError, NodeErrorKind};
@@ -58,15 +61,18 @@ use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
 use crate::topics::{TopicTask, TopicUse};
 
-/// How long a new root that connects to others waits for them to say whether there is a control log.
+/// How long a new root-key node that dials peers waits to learn whether a control log already
+/// exists.
 const LISTEN_FIRST_MS: u64 = 5_000;
 
-/// The box keeps the code of a node in this crate. Each caller's crate would compile a plain future again, for seconds.
+/// Boxing the future keeps the node's code in this crate. An unboxed future would be compiled again in each calling
+/// crate, which takes seconds.
 pub(crate) fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Node, NodeError>> {
     Box::pin(assemble(builder))
 }
 
 async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
+    let configured = KeptOptions::configured(&builder.stores);
     let joined = follow_invitation(&mut builder)?;
     let registry = transports(&builder.transports, builder.links_max)?;
     let connects = urls(&registry, &builder.connects)?;
@@ -96,7 +102,8 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     )
     .await?;
     introduce(&mut engine, &network, data.as_deref());
-    let plan = StorePlan::check(&mut builder, data.as_deref(), &network)?;
+    let mut plan = StorePlan::check(&mut builder, data.as_deref(), &network)?;
+    let kept = KeptOptions::open(real_dir(&builder), &mut plan.stores, &configured)?;
 
     let parts = DriverParts {
         engine,
@@ -117,6 +124,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     }
     let fetching = plan.fetching_stores();
     let running = run_driver(driver, plan.stores, &functions).await?;
+    kept.save_at_start().await;
 
     let mut outside = JoinSet::new();
     let stores = RunningStores {
@@ -125,14 +133,30 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         },
         defaults: builder.store_defaults.clone(),
     };
-    outside.spawn(Administration::new(stores.clone(), access).run(ends.admin_calls));
+    outside.spawn(Administration::new(stores.clone(), access, kept).run(ends.admin_calls));
     spawn_file_upkeep(&mut outside, &builder, &stores.node, &network);
+    if let Some(dir) = real_dir(&builder)
+        .filter(|_| joined.is_some())
+        .map(FilePath::to_owned)
+    {
+        outside.spawn(
+            OldCopies::hand_over(stores.node.clone(), &dir)
+                .await?
+                .follow(),
+        );
+    }
     spawn_topics(&mut outside, plan.topics, &ends.shared, &network)?;
     for store in fetching {
         outside.spawn(Fetcher::new(stores.node.clone(), store).run());
     }
     let inviter = joined.as_ref().map(|joined| &joined.url);
-    let listeners = network.dial(&mut outside, &ends.linker, inviter, builder.is_quiet)?;
+    let listeners = network.dial(
+        &mut outside,
+        &ends.linker,
+        inviter,
+        real_dir(&builder),
+        builder.is_quiet,
+    )?;
     if let Some(joined) = joined {
         joined.await_first_grants(&stores, &plan.stored).await;
         outside.spawn(joined.follow(stores));
@@ -149,7 +173,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     ))
 }
 
-/// `None`: the node has no data directory, or a simulated one.
+/// Returns the data directory. `None`: the node has no data directory, or uses a simulated file system.
 fn real_dir(builder: &NodeBuilder) -> Option<&FilePath> {
     builder
         .data_dir
@@ -159,6 +183,7 @@ fn real_dir(builder: &NodeBuilder) -> Option<&FilePath> {
 
 /// Adds the links and stores of an invited node to the builder. `None`: the node was not invited.
 fn follow_invitation(builder: &mut NodeBuilder) -> Result<Option<Joined>, NodeError> {
+    real_dir(builder).map(replacement::resume).transpose()?;
     let joined = real_dir(builder).map(Joined::load).transpose()?.flatten();
     if let Some(joined) = &joined {
         joined.extend(
@@ -212,12 +237,13 @@ impl Network {
         self.listeners.iter().map(|bound| bound.url().to_string())
     }
 
-    /// Starts the tasks that make links. Returns the listeners, which start last.
+    /// Starts the tasks that open links. Returns the listeners, which start last.
     fn dial(
         self,
         outside: &mut JoinSet<()>,
         linker: &Linker,
         inviter: Option<&TransportUrl>,
+        dir: Option<&FilePath>,
         is_quiet: bool,
     ) -> Result<Vec<Bound>, NodeError> {
         let of_radio = self
@@ -236,7 +262,8 @@ impl Network {
             outside.spawn(dialer.run(place, is_quiet, random_seed()?));
         }
         for membership in self.memberships {
-            outside.spawn(membership.run(linker.clone(), random_seed()?));
+            let dir = dir.map(FilePath::to_owned);
+            outside.spawn(membership.run(linker.clone(), dir, random_seed()?));
         }
         if let Some(url) = of_radio {
             outside.spawn(report_airtime(linker.clone(), url));
@@ -249,6 +276,9 @@ impl Network {
 fn introduce(engine: &mut Engine, network: &Network, data: Option<&dyn DataDirectory>) {
     let schemes: Vec<_> = network.registry.schemes().collect();
     engine.describe(network.listen_urls(), &schemes);
+    if let Some(rows) = data.map(crate::disk::roster::load) {
+        engine.recall_roster(rows);
+    }
     engine.recall_names(data.map(crate::disk::names::load).unwrap_or_default());
 }
 
@@ -259,13 +289,13 @@ struct StorePlan {
     stores: Vec<StoreOptions>,
     /// The names of the stores that had a log before this start.
     stored: Vec<String>,
-    /// The name that stands for any member of the cluster. `None`: the node is no member.
+    /// The name that addresses any member of the cluster. `None`: the node is not a member.
     any: Option<NodeName>,
     topics: Vec<Topic>,
 }
 
 impl StorePlan {
-    /// Takes the stores from the builder.
+    /// Moves the store options out of the builder, and validates them.
     fn check(
         builder: &mut NodeBuilder,
         data: Option<&dyn DataDirectory>,
@@ -320,7 +350,7 @@ struct DriverEnds {
     ports: Vec<StrongPort>,
 }
 
-/// Makes the driver, with its channels and threads. It takes the resolvers and functions from the builder.
+/// Creates the driver, with its channels and threads. Moves the resolvers and functions out of the builder.
 fn wire_driver(
     builder: &mut NodeBuilder,
     parts: DriverParts,
@@ -341,7 +371,8 @@ fn wire_driver(
         skips_replay: builder.skips_replay,
         readers: Readers::default(),
     };
-    // From here on only the threads of the stores and of their blobs have one, so that its end is theirs.
+    // From here on, only the log and blob threads hold a sender, so the channel closes when they
+    // have ended.
     let blobs =
         BlobDisk::start(parts.data, !plan.stores.is_empty(), to_driver).map_err(|error| {
             let what = format!("cannot start the thread for blobs: {error}");
@@ -353,6 +384,8 @@ fn wire_driver(
     let calls = Arc::new(AtomicU64::new(0));
     let (here, is_there) = watch::channel(());
     let shared = Shared {
+        disk_usage: real_dir(builder)
+            .map(|dir| Arc::new(DiskUsage::of(builder.member_dir.as_deref().unwrap_or(dir)))),
         turns: Default::default(),
         updates: Default::default(),
         runtime: tokio::runtime::Handle::current(),
@@ -450,7 +483,7 @@ async fn run_driver(
     Ok(running)
 }
 
-/// Starts the tasks that keep the history and the known keys in the data directory.
+/// Starts the tasks that maintain the history and the known keys in the data directory.
 fn spawn_file_upkeep(
     outside: &mut JoinSet<()>,
     builder: &NodeBuilder,
@@ -504,10 +537,10 @@ fn random_seed() -> Result<u64, NodeError> {
     ))
 }
 
-/// The resolvers that every store knows.
+/// Returns the resolvers that are available to every store.
 fn resolvable(builder: &NodeBuilder) -> Result<Resolvable, NodeError> {
     let mut registry = Resolvable::new();
-    // A write of another node must not make this process send requests.
+    // A write from another node must not make this process send requests.
     let remote = ResolverOptions {
         bindings_only: true,
         ..ResolverOptions::default()

@@ -1,4 +1,4 @@
-//! The one task that owns the engine. It passes in all inputs, one after the other, and executes the outputs.
+//! The one task that owns the engine. The task feeds the engine its inputs one at a time, and executes the outputs.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -34,19 +34,20 @@ use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
 
-/// Calls of the process's own code that wait for answers, watches among them. `dhlrs serve` adds its limit of event
-/// streams.
+/// The maximum number of pending local calls, including watches. `dhlrs serve` raises this limit by its maximum number
+/// of event streams.
 pub const CALLS_MAX: usize = 65_536;
-/// How often each store's thread looks whether its log is still there, in ms. Each write looks too.
+/// How often each store's thread checks that its log still exists, in ms. Each write checks too.
 const LOOK_MS: u64 = 1_000;
-/// Commands of one turn. Their frames are sent before the next ones, so that the other side has work meanwhile.
+/// The maximum number of commands per turn. Their frames are sent before the next batch is handled,
+/// to keep the peer busy.
 const BATCH_MAX: usize = 31;
 
 pub(crate) struct Driver {
     pub(crate) engine: Engine,
     pub(crate) clock: Clock,
     pub(crate) commands: mpsc::Receiver<Command>,
-    /// For the connections.
+    /// The command sender that is cloned for each connection.
     pub(crate) to_commands: mpsc::Sender<Command>,
     pub(crate) from_disks: mpsc::Receiver<Input>,
     pub(crate) strong: StrongPorts,
@@ -56,9 +57,9 @@ pub(crate) struct Driver {
     pub(crate) blobs: BlobDisk,
     pub(crate) opener: Opener,
     pub(crate) admin_calls: mpsc::Sender<AdminCall>,
-    /// Whether a link in clear between machines is refused.
+    /// Whether an unencrypted link between machines is refused.
     pub(crate) requires_encryption: bool,
-    /// Told when the store's log has been read, and what came of it.
+    /// Receives the result once the store's log has been read.
     pub(crate) opening: BTreeMap<StoreName, oneshot::Sender<Result<(), NodeError>>>,
     pub(crate) published: BTreeMap<StoreName, watch::Sender<Published>>,
     pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
@@ -77,33 +78,33 @@ pub(crate) struct State {
     /// Connections with unsent frames.
     pub(crate) unsent: Vec<LinkId>,
     pub(crate) connection_tasks: JoinSet<()>,
-    /// Long computations of stores, and their calls of spools.
+    /// Long-running computations of stores, and their spool operations.
     pub(crate) work: JoinSet<Option<Input>>,
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
     pub(crate) outputs: Vec<Output>,
-    /// The immediate results of outputs, which the engine has not got yet.
+    /// The immediate results of outputs, which the engine has not received yet.
     pub(crate) results: VecDeque<Input>,
     pub(crate) log: LimitedLog,
     /// Whether a store was opening when this turn began.
     was_opening: bool,
-    /// The queues from replicas to the tasks of topics, by link.
+    /// The queues from replicas to the tasks of topics, keyed by link.
     pub(crate) topics: BTreeMap<dhlrs_feed::FeedLinkId, mpsc::Sender<dhlrs_engine::ToTopic>>,
 }
 
 pub(crate) struct Connection {
-    /// `None` once the link wants it closed: the queue runs empty.
+    /// `None` once the link has asked to close the connection. The queue then drains.
     pub(crate) outbox: Option<Outbox>,
-    /// Frames of this turn.
+    /// The frames produced in this turn and not sent yet.
     pub(crate) unsent: Vec<Bytes>,
     pub(crate) dial: Option<Dial>,
     pub(crate) is_up: bool,
-    /// Why it ends has been logged.
+    /// Whether the reason for closing has been logged.
     pub(crate) is_explained: bool,
     pub(crate) address: String,
-    /// The scheme of its transport.
+    /// The scheme of the connection's transport.
     pub(crate) scheme: String,
-    /// Whether others can read and change the frames, unless the link seals them.
+    /// Whether third parties can read and change the frames, unless the link encrypts them.
     pub(crate) is_exposed: bool,
 }
 
@@ -132,7 +133,7 @@ impl Driver {
         let mut look = interval(Duration::from_millis(LOOK_MS));
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let stopped = loop {
-            // This comes first, so that rules without a log begin before the first request.
+            // Handle due timers first, so that rules without a log start before the first request.
             let due = self.engine.next_wake_ms();
             if due.is_some_and(|at| at <= self.clock.now().monotonic_ms) {
                 self.handle(Input::Tick);
@@ -144,7 +145,8 @@ impl Driver {
             tokio::select! {
                 Some(input) = self.from_disks.recv() => self.disk_input(input),
                 Some(command) = self.commands.recv() => {
-                    // tokio runs a woken task next, so each call would get a turn, and a packet to the leader, of its own.
+                    // tokio runs a woken task next. Without yielding here, each call would get its own turn and its own
+                    // packet to the leader.
                     if !self.strong.is_empty() && matches!(command, Command::Call { .. }) {
                         tokio::task::yield_now().await;
                     }
@@ -172,7 +174,7 @@ impl Driver {
         let _ = stopped.send(());
     }
 
-    /// Takes the waiting commands, up to a limit or to a shutdown.
+    /// Handles queued commands, stopping at the batch limit or at a shutdown command.
     fn take_commands(&mut self, first: Command) -> Option<oneshot::Sender<()>> {
         let now = self.clock.now();
         self.watchdog.works_on_commands();
@@ -195,7 +197,7 @@ impl Driver {
         }
     }
 
-    /// Takes the messages of Raft groups that wait, up to a limit.
+    /// Handles queued messages from Raft groups, up to a limit.
     fn take_member_inputs(&mut self, (store, input): (StoreName, MemberInput)) {
         self.handle(Input::Member { store, input });
         for _ in 1..BATCH_MAX {
@@ -218,7 +220,8 @@ impl Driver {
                 }
                 let calls_max = CALLS_MAX.saturating_add(self.engine.extra_watches());
                 if self.state.waiters.len() >= calls_max {
-                    let message = format!("{calls_max} calls wait for answers: wait for some");
+                    let message =
+                        format!("{calls_max} calls are already in flight: wait for some to finish");
                     return waiter.refuse(Refusal::new(RefusalKind::Overloaded, message));
                 }
                 self.state.waiters.insert(call, waiter);
@@ -277,9 +280,9 @@ impl Driver {
             }
             Command::Gone { link, fault } => {
                 if let Some(fault) = fault {
-                    // The link may have let go of the connection already.
+                    // The link may have released the connection already.
                     self.engine.count_refused();
-                    let warning = format!("ended a connection: {fault}");
+                    let warning = format!("closed a connection: {fault}");
                     self.state.log.warn(&warning);
                     if let Some(connection) = self.state.connections.get_mut(&link) {
                         connection.is_explained = true;
@@ -300,7 +303,7 @@ impl Driver {
                 opened,
             } => {
                 let link = self.engine.open_topic(&store, node, key);
-                // Those that have ended are let go.
+                // Drop the entries that have finished.
                 self.state
                     .topics
                     .retain(|_, messages| !messages.is_closed());
@@ -327,7 +330,7 @@ impl Driver {
 
     fn raised(&mut self, raised: Raised) {
         for (store, read) in raised.ended_reads {
-            // Nobody waits for the answer.
+            // The answer is ignored.
             let call = CallId(self.calls.fetch_add(1, Ordering::Relaxed) + 1);
             let node = store.node().clone();
             let store = Some(store.store().clone());
@@ -457,9 +460,9 @@ impl Driver {
     /// Closes the links, flushes frames and log batches, and waits for all tasks and threads.
     async fn shut_down(mut self) {
         self.commands.close();
-        // The writes of the last turn are still to be logged.
+        // The writes of the last turn have not been logged yet.
         self.handle(Input::Tick);
-        // A process that lives for a moment would otherwise never compact its history.
+        // A short-lived process would otherwise never compact its history.
         while let Some(done) = self.state.work.join_next().await {
             self.worked(done);
         }
@@ -477,9 +480,9 @@ impl Driver {
             warn!("some connections were closed with unsent messages");
             tasks.shutdown().await;
         }
-        // A call of a spool holds the lock of the data directory.
+        // Wait for spool operations, because they hold the lock of the data directory.
         while self.state.work.join_next().await.is_some() {}
-        // The last results of the disks are read, so that none of them waits for room.
+        // Drain the disks' last results, so that no thread blocks on a full queue.
         let disks = std::mem::take(&mut self.disks);
         let blobs = self.blobs;
         let close = async {

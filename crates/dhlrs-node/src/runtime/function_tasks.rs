@@ -1,4 +1,4 @@
-//! Functions that rules call: code of this process, in tasks whose panics are errors.
+//! Runs the functions that rules call. Each call runs in a task of this process, and a panic is returned as an error.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,29 +21,29 @@ use tracing::{Instrument, debug, info_span};
 /// The input that a rule passes to a function.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FunctionCall {
-    /// Identifies the call. A call that is repeated after an unknown outcome has the same key.
+    /// The idempotency key of the call. A call that is retried after an unknown outcome has the same key.
     pub key: String,
-    /// The arguments by name, in the order of the rule.
+    /// The named arguments, in the order in which the rule lists them.
     pub arguments: Vec<(String, Value)>,
 }
 
-/// Why a function has no answer.
+/// The error of a failed function call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FunctionError {
     message: String,
     is_final: bool,
-    /// The pause that the function has asked for. `None`: the rules choose one.
+    /// The retry delay that the function requested. `None`: the rule store chooses the delay.
     pause: Option<Duration>,
 }
 
 type Code = dyn Fn(FunctionCall) -> BoxFuture<'static, Result<String, FunctionError>> + Send + Sync;
 
-/// A function of the process.
+/// A function that is registered in this process.
 #[derive(Clone)]
 pub(crate) struct Function {
     code: Arc<Code>,
     pub(crate) options: FunctionOptions,
-    /// Each rule store keeps to the limit of calls in flight. This holds it for all stores together.
+    /// Enforces the limit of calls in flight across all rule stores. Each store also enforces the limit separately.
     places: Arc<Semaphore>,
 }
 
@@ -55,7 +55,8 @@ impl FunctionCall {
         found.map(|(_, value)| value)
     }
 
-    /// The id of the call's trace, as 32 hexadecimal digits. It follows from the key, so all attempts are in one trace.
+    /// Returns the id of the call's trace, as 32 hexadecimal digits. The id is derived from the key, so all attempts
+    /// are in one trace.
     #[must_use]
     pub fn trace_id(&self) -> String {
         self.hash()[..32].to_owned()
@@ -72,7 +73,7 @@ impl FunctionCall {
         blake3::hash(self.key.as_bytes()).to_string()
     }
 
-    /// The call as one JSON object: `key`, then the arguments.
+    /// Formats the call as one JSON object: `key`, then the arguments.
     #[must_use]
     pub fn to_json(&self) -> String {
         let mut text = format!("{{\"key\":{}", text_to_json(&self.key));
@@ -88,7 +89,7 @@ impl FunctionCall {
 }
 
 impl FunctionError {
-    /// The call is made again, after a pause.
+    /// A transient error: the call is retried after a pause.
     #[must_use]
     pub fn passing(message: impl Into<String>) -> Self {
         Self {
@@ -98,7 +99,8 @@ impl FunctionError {
         }
     }
 
-    /// The call is made again, and not before this pause is over. A pause counts as a day at most.
+    /// A transient error: the call is retried no sooner than after this pause, which is capped at
+    /// one day.
     #[must_use]
     pub fn retry_after(message: impl Into<String>, pause: Duration) -> Self {
         Self {
@@ -107,7 +109,7 @@ impl FunctionError {
         }
     }
 
-    /// No call like this one will ever succeed.
+    /// A permanent error: retrying the call cannot succeed.
     #[must_use]
     pub fn last(message: impl Into<String>) -> Self {
         Self {
@@ -158,7 +160,7 @@ impl FunctionTasks {
                 .collect(),
         };
         let span = info_span!(target: "dhlrs::rules", "reaction", %store, function = %name, trace_id = %call.trace_id());
-        // The code runs inside the task from its first line on, so that its panics stay there.
+        // Call the function inside the task, so that even a panic before its first `await` is confined to the task.
         let attempt = async move {
             let Some(function) = function else {
                 let why = format!(
@@ -178,7 +180,7 @@ impl FunctionTasks {
         self.tasks.is_empty()
     }
 
-    /// Waits for a call to end; `None` if none runs. Dropping the future loses nothing.
+    /// Waits for a call to finish. Returns `None` if no call is running. This method is cancel safe.
     pub(crate) async fn next(&mut self) -> Option<Input> {
         loop {
             let (id, outcome) = match self.tasks.join_next_with_id().await? {

@@ -3,7 +3,7 @@
 use tokio::time::{Duration, Instant};
 use tracing::{info, warn};
 
-/// Lines of one sort that are logged in one period.
+/// The maximum number of log lines per category and period.
 const LINES_MAX: u32 = 32;
 const PERIOD_MS: u64 = 10_000;
 
@@ -34,18 +34,18 @@ impl LimitedLog {
     pub(crate) fn warn(&mut self, text: &str) {
         let (takes, left_out) = self.warnings.takes_one();
         if left_out > 0 {
-            warn!(lines = left_out, "more warnings were left out");
+            warn!(lines = left_out, "more warnings were suppressed");
         }
         if takes {
             warn!("{text}");
         }
     }
 
-    /// A line that a rule of this store has for the log. People want it without having asked for news of the node.
+    /// Logs a line from a rule of this store. Users expect to see such lines without enabling the node's own logging.
     pub(crate) fn line(&mut self, store: &str, text: &str) {
         let (takes, left_out) = self.lines.takes_one();
         if left_out > 0 {
-            info!(target: "dhlrs::rules", lines = left_out, "more lines of rules were left out");
+            info!(target: "dhlrs::rules", lines = left_out, "more rule log lines were suppressed");
         }
         if takes {
             info!(target: "dhlrs::rules", store, "{text}");
@@ -55,7 +55,7 @@ impl LimitedLog {
     pub(crate) fn info(&mut self, text: &str) {
         let (takes, left_out) = self.news.takes_one();
         if left_out > 0 {
-            info!(lines = left_out, "more info lines were left out");
+            info!(lines = left_out, "more info lines were suppressed");
         }
         if takes {
             info!("{text}");
@@ -72,7 +72,8 @@ impl Room {
         }
     }
 
-    // Whether there is room for a line, and how many found none in a period that has just ended.
+    // Returns whether a line may be logged, and how many were suppressed in the period that has
+    // just ended.
     fn takes_one(&mut self) -> (bool, u64) {
         let mut left_out = 0;
         if self.since.elapsed() >= Duration::from_millis(PERIOD_MS) {

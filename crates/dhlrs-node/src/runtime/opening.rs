@@ -20,15 +20,15 @@ use crate::mailbox::command::OpeningStore;
 use crate::mailbox::shared::{Published, Readers};
 use crate::runtime::driver::Driver;
 
-/// All that a store needs beside its options.
+/// Everything that is needed to open a store, apart from its options.
 pub(crate) struct Opener {
-    /// The keeper of the control logs of the stores that have its key as their root.
+    /// Maintains the control logs of the stores whose root key this node holds.
     pub(crate) keeper: Option<ControlKeeper>,
     pub(crate) resolvable: Resolvable,
-    /// Whether the next stores come from a backup.
+    /// Whether the stores that are opened next were restored from a backup.
     pub(crate) restored: bool,
     pub(crate) data: Option<Arc<dyn DataDirectory>>,
-    /// Weak, so that the channel ends with the last thread of a disk.
+    /// A weak sender, so that the channel closes when the last disk thread exits.
     pub(crate) inputs: mpsc::WeakSender<Input>,
     pub(crate) skips_replay: bool,
     pub(crate) readers: Readers,
@@ -47,12 +47,13 @@ impl Driver {
         opening
     }
 
-    /// Ends a driver that has not run. The thread of the blobs holds the lock of the data directory.
+    /// Shuts down a driver that has never run. This is necessary because the blob thread holds the lock of the data
+    /// directory.
     pub(crate) async fn abandon(self) {
         self.blobs.close().await;
     }
 
-    /// `None`: the store has no log, and is open.
+    /// Starts opening a store. Returns `None` if the store has no log, and so is already open.
     pub(crate) fn open_store(
         &mut self,
         options: StoreOptions,
@@ -61,7 +62,7 @@ impl Driver {
         let no_disks = || {
             NodeError::new(
                 NodeErrorKind::Config,
-                "a node without a data directory and without stores can add none",
+                "cannot add a store to a node that has neither a data directory nor any stores",
             )
         };
         let inputs = opener.inputs.upgrade().ok_or_else(no_disks)?;
@@ -144,6 +145,9 @@ impl Driver {
             store.configure_outlets(outlets);
             if let Some(data) = durable {
                 store.keep_attributions(data.attributions(&name)?);
+                if let Some(source) = data.kept_log(&name) {
+                    store.use_kept_log(source);
+                }
             }
             store.set_policies(options.policies);
             store.set_read_only(options.is_read_only);
@@ -196,7 +200,7 @@ impl Driver {
     }
 }
 
-/// Warns if the newest log file of a store was deleted. The rest of the log is like a restored backup.
+/// Warns if the newest log file of a store was deleted. The rest of the log is treated like a restored backup.
 fn has_lost_changes(
     data: Option<&dyn DataDirectory>,
     store: &StoreName,

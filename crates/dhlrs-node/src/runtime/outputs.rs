@@ -16,10 +16,10 @@ use crate::mailbox::shared::Published;
 use crate::runtime::driver::{Connection, Driver};
 
 impl Connection {
-    /// Gives its task what is unsent. `false` if the queue is full.
+    /// Passes the unsent frames to the connection's task. Returns `false` if the queue is full.
     fn queue_unsent(&mut self) -> bool {
         let mut frames = self.unsent.drain(..);
-        // If its task has ended, it has said so: what it received before comes first.
+        // A task that has stopped reports this itself, after the frames that it received.
         let outbox = self.outbox.as_ref();
         outbox.is_none_or(|outbox| frames.all(|frame| outbox.takes(frame)))
     }
@@ -114,9 +114,16 @@ impl Driver {
                         .push_back(Input::PrunedBlobs { job, result });
                 }
             }
+            Output::Roster(rows) => {
+                if !self.blobs.take(BlobJob::SaveRoster(rows)) {
+                    self.state
+                        .log
+                        .warn("the roster could not be saved: the disk is busy");
+                }
+            }
             Output::Names(names) => {
                 if !self.blobs.take(BlobJob::SaveNames(names)) {
-                    let warning = "the names of neighbours were not saved: the disk is busy";
+                    let warning = "the names of neighbours could not be saved: the disk is busy";
                     self.state.log.warn(warning);
                 }
             }
@@ -125,7 +132,8 @@ impl Driver {
                 caller,
                 request,
             } => {
-                // Any listed key can ask for a welcome, and must not keep an admin from removing it.
+                // Any listed key can request a welcome. Such requests must not crowd out an admin
+                // who wants to remove the key.
                 let has_room = request.needs_admin()
                     || self.admin_calls.capacity() > self.admin_calls.max_capacity() / 2;
                 if !has_room
@@ -147,7 +155,8 @@ impl Driver {
                         .push_back(Input::Administered { id, result });
                 }
             }
-            // A shutdown waits for all work, and each finished read would begin the next one.
+            // Skip reads during shutdown: a shutdown waits for all work, and each finished read would start another
+            // read.
             Output::Work { work, .. } if work.is_read() && self.commands.is_closed() => {}
             Output::Work { store, work } => {
                 let run = move || work.run().map(|worked| Input::Worked { store, worked });
@@ -191,7 +200,7 @@ impl Driver {
             }
             Output::Warning(text) => self.state.log.warn(&text),
             Output::Topic { link, message } => {
-                // The replica repeats a message that finds no room.
+                // If the queue is full, the replica resends the message.
                 let topic = self.state.topics.get(&link);
                 let _ = topic.map(|messages| messages.try_send(message));
             }
@@ -208,8 +217,8 @@ impl Driver {
         connection.unsent.push(frame);
     }
 
-    /// Sends the frames of this turn. For one connection they are written here, which takes less time than to wake its task.
-    /// The tasks of several connections write beside each other.
+    /// Sends the frames of this turn. A single connection is written directly, which is faster than
+    /// waking its task. Several connections are written concurrently by their tasks.
     pub(crate) fn send_all(&mut self) {
         while !self.state.unsent.is_empty() {
             let links = std::mem::take(&mut self.state.unsent);
@@ -224,7 +233,7 @@ impl Driver {
                     connection.unsent.clear();
                     self.handle(Input::Link(LinkInput::Sent { link, frames }));
                 } else if !connection.queue_unsent() {
-                    // The link never hands out more than fits, so this is a defect of ours.
+                    // The link never produces more frames than the queue can hold, so a full queue is a bug.
                     connection.outbox = None;
                     self.handle(Input::Link(LinkInput::Closed { link }));
                 }
@@ -246,7 +255,7 @@ impl Driver {
         let news = format!("connected with {peer} at {address}{sealed}");
         if is_sealed == Some(false) && connection.is_exposed {
             let message = format!(
-                "the link with {peer} at {address} is not encrypted, because the peer is too old to seal it"
+                "the link with {peer} at {address} is not encrypted, because the peer is too old to encrypt it"
             );
             self.state
                 .log
@@ -310,7 +319,7 @@ impl Driver {
         match refused {
             Ok(()) => {}
             Err(Job::Persist { .. }) => {
-                let message = "the thread that writes the log has ended".to_owned();
+                let message = "the thread that writes the log has stopped".to_owned();
                 self.state
                     .results
                     .push_back(Input::PersistFailed { store, message });
@@ -359,7 +368,7 @@ impl Driver {
         let is_last = matches!(delivery, Delivery::Ended(_));
         let full = pieces.try_send(delivery).is_err();
         if full {
-            // Gone, or sent far more than it gave credit for: the stream ends, and says so.
+            // The reader is gone, or its credit was far exceeded. End the stream with an error.
             self.give_up(call);
         } else if is_last {
             self.state.waiters.remove(&call);
@@ -373,6 +382,6 @@ impl Driver {
 }
 
 fn blobs_overloaded() -> Refusal {
-    let message = "too many blob requests wait for the disk: wait for answers";
+    let message = "too many blob requests are waiting for the disk: wait for answers";
     Refusal::new(RefusalKind::Overloaded, message)
 }

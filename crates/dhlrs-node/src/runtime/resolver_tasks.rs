@@ -1,4 +1,4 @@
-//! Calls of resolvers' code: tasks that can be cancelled, and whose panics are errors.
+//! Runs resolver calls in cancellable tasks. A panic is returned as an error.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -13,7 +13,7 @@ use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 
 use crate::clock::Clock;
 
-/// Calls that run at once.
+/// The maximum number of concurrent resolver calls.
 pub const RESOLVER_CALLS_MAX: usize = 4_096;
 
 /// A resolver's code.
@@ -27,7 +27,7 @@ pub(crate) struct ResolverTasks {
     code: BTreeMap<String, Code>,
     tasks: JoinSet<Outcome>,
     running: BTreeMap<(StoreName, FlightId), AbortHandle>,
-    // The same pairs by task.
+    // The store and the in-flight call of each task.
     of_task: BTreeMap<Id, (StoreName, FlightId)>,
 }
 
@@ -39,7 +39,8 @@ impl ResolverTasks {
         }
     }
 
-    /// Starts a call; its end comes out of [`next`](Self::next), or at once if it cannot start.
+    /// Starts a call. [`next`](Self::next) yields its result. If the call cannot start, the result
+    /// is returned immediately.
     pub(crate) fn start(
         &mut self,
         clock: &Clock,
@@ -56,7 +57,7 @@ impl ResolverTasks {
             })
         };
         if self.running.len() >= RESOLVER_CALLS_MAX {
-            let message = format!("{RESOLVER_CALLS_MAX} resolvers run already: try again");
+            let message = format!("{RESOLVER_CALLS_MAX} resolvers are already running: try again");
             return refuse(ResolveErrorKind::Overloaded, &message);
         }
         let Some(code) = self.code.get(&call.resolver).cloned() else {
@@ -68,7 +69,7 @@ impl ResolverTasks {
         };
         let deadline = clock.at(call.deadline_ms);
         let name = call.resolver.clone();
-        // The code runs inside the task from its first line on, so that its panics stay there.
+        // Call the resolver inside the task, so that even a panic before its first `await` is confined to the task.
         let task = self.tasks.spawn(run(code, call, name, deadline));
         self.of_task.insert(task.id(), (store.clone(), flight));
         self.running.insert((store, flight), task);
@@ -86,14 +87,14 @@ impl ResolverTasks {
         self.tasks.is_empty()
     }
 
-    /// Waits for a call to end; `None` if none runs. Dropping the future loses nothing.
+    /// Waits for a call to finish. Returns `None` if no call is running. This method is cancel safe.
     pub(crate) async fn next(&mut self) -> Option<Input> {
         loop {
             let (id, result) = match self.tasks.join_next_with_id().await? {
                 Ok((id, result)) => (id, result),
                 Err(error) => (error.id(), Err(panicked(error))),
             };
-            // One that is not there was cancelled.
+            // A task without an entry was cancelled.
             let Some((store, flight)) = self.of_task.remove(&id) else {
                 continue;
             };
@@ -129,7 +130,7 @@ fn panicked(error: JoinError) -> ResolveError {
     ResolveError::new(ResolveErrorKind::Failed, &message)
 }
 
-/// Hides what a resolver's code really is.
+/// Erases the type of a resolver's function.
 pub(crate) fn code<F, R>(code: F) -> Code
 where
     F: Fn(Call) -> R + Send + Sync + 'static,

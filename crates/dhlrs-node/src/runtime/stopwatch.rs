@@ -1,10 +1,10 @@
-//! Measures one turn of the driver, and finds the cause of a long one.
+//! Measures one turn of the driver, and finds the cause of a long turn.
 
 use std::time::{Duration, Instant};
 
-/// The longest turn whose end is not logged.
+/// A turn that takes longer than this is logged when it ends.
 const UNLOGGED_TURN_MAX: Duration = Duration::from_secs(1);
-/// A shorter step is not worth a description.
+/// Steps shorter than this get no description.
 const DESCRIBED_STEP_MIN: Duration = Duration::from_millis(5);
 
 #[derive(Debug)]
@@ -12,7 +12,7 @@ pub(super) struct Stopwatch {
     began: Instant,
     step_began: Instant,
     longest_step: Duration,
-    /// The description of the longest step. `None`: all were short.
+    /// The description of the longest step. `None`: all steps were short.
     cause: Option<String>,
 }
 
@@ -34,17 +34,17 @@ impl Stopwatch {
         }
     }
 
-    /// The time up to the end of the last step.
+    /// Returns the time from the start of the turn to the end of the last step.
     pub(super) fn time(&self) -> Duration {
         self.step_began - self.began
     }
 
-    /// A line for the log. `None`: the turn was short enough.
+    /// Returns a warning for the log, or `None` if the turn was short enough.
     pub(super) fn warning(&self) -> Option<String> {
         let cause = self.cause.as_deref().unwrap_or("it takes many short steps");
         (self.time() > UNLOGGED_TURN_MAX).then(|| {
             format!(
-                "the node has answered nobody for {:.1} s: {cause}",
+                "the node was unresponsive for {:.1} s: {cause}",
                 self.time().as_secs_f64()
             )
         })
@@ -65,7 +65,7 @@ mod tests {
         }
         assert_eq!(
             watch.warning().unwrap(),
-            "the node has answered nobody for 1.2 s: a write"
+            "the node was unresponsive for 1.2 s: a write"
         );
     }
 }

@@ -1,4 +1,5 @@
-//! Times the turns of the driver, with a thread that logs one that does not end. The node answers nobody during a turn.
+//! Times the turns of the driver's event loop, and logs a stuck turn from a separate thread. The node answers no request
+//! during a turn.
 
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,14 +13,14 @@ use tracing::warn;
 use crate::mailbox::turn_times::TurnTimes;
 use crate::runtime::stopwatch::Stopwatch;
 
-/// The longest turn that is not logged while it lasts, in seconds.
+/// A turn that exceeds this many seconds is logged while it is still running.
 const TURN_S_MAX: u64 = 10;
 
-/// Watches the turns of one driver, until it is dropped.
+/// Watches the turns of one driver, until the watchdog is dropped.
 pub(crate) struct Watchdog {
     turn: Arc<Mutex<Turn>>,
     times: Arc<TurnTimes>,
-    /// `None`: the driver waits.
+    /// `None`: the driver is idle.
     stopwatch: Option<Stopwatch>,
     thread: Option<(SyncSender<()>, JoinHandle<()>)>,
 }
@@ -27,14 +28,15 @@ pub(crate) struct Watchdog {
 #[derive(Clone, Debug, Default)]
 struct Turn {
     number: u64,
-    /// The present work. `None`: the driver waits.
+    /// The driver's current work. `None`: the driver is idle.
     work: Option<Work>,
 }
 
-/// A description, and the store that it is about.
+/// A description of the work, and the store that the work concerns.
 type Work = (&'static str, Option<StoreName>);
 
-/// The observations of the thread, one a second. They are counted, so that a suspended machine raises no warning.
+/// Observes the driver once a second. It counts observations instead of measuring time, so that a suspended machine
+/// causes no warning.
 #[derive(Debug, Default)]
 struct Observer {
     /// The number of the turn that was seen last, and for how many seconds. `None`: the driver was waiting.
@@ -66,7 +68,7 @@ impl Watchdog {
         })
     }
 
-    /// Begins a turn, or names its next part.
+    /// Begins a turn, or records which input the current turn handles next.
     pub(crate) fn works_on(&mut self, input: &Input) {
         let (what, store) = match input {
             Input::Recovered { store, .. } => ("reads the log", Some(store)),
@@ -83,7 +85,7 @@ impl Watchdog {
         self.begin((what, store.cloned()));
     }
 
-    /// Like [`works_on`](Self::works_on), for the requests and messages that have waited.
+    /// Like [`works_on`](Self::works_on), for queued requests and messages.
     pub(crate) fn works_on_commands(&mut self) {
         self.begin(("processes requests and messages", None));
     }
@@ -94,7 +96,7 @@ impl Watchdog {
         lock(&self.turn).work = Some(work);
     }
 
-    /// `request` describes the last request of the turn so far. It is empty if there was none.
+    /// `request` describes the last request of the turn so far. It is empty if there was no request.
     pub(crate) fn ends_step(&mut self, request: &str) {
         let Some(stopwatch) = &mut self.stopwatch else {
             return;
@@ -105,8 +107,8 @@ impl Watchdog {
         });
     }
 
-    /// Returns a line for the log if the turn was too long. Long turns are usual while a store opens, so neither the log nor
-    /// the metric has those.
+    /// Returns a line for the log if the turn was too long. Long turns are usual while a store opens, so neither the
+    /// log nor the metric records those turns.
     pub(crate) fn ends_turn(&mut self, was_opening: bool) -> Option<String> {
         let mut turn = lock(&self.turn);
         (turn.number, turn.work) = (turn.number + 1, None);
@@ -134,15 +136,19 @@ impl Observer {
             *seconds += 1;
             return (*seconds == TURN_S_MAX).then(|| {
                 format!(
-                    "the node has been busy for over {TURN_S_MAX} s, and answers nobody: {}",
+                    "the node has been busy for over {TURN_S_MAX} s, and is unresponsive: {}",
                     describe(work)
                 )
             });
         }
         let now = turn.work.as_ref().map(|_| (turn.number, 0));
         let (_, seconds) = std::mem::replace(&mut self.seen, now)?;
-        (seconds >= TURN_S_MAX)
-            .then(|| format!("the node answers again, after about {} s", seconds + 1))
+        (seconds >= TURN_S_MAX).then(|| {
+            format!(
+                "the node is responding again, after about {} s",
+                seconds + 1
+            )
+        })
     }
 }
 
@@ -161,7 +167,7 @@ fn lock(turn: &Mutex<Turn>) -> MutexGuard<'_, Turn> {
 mod tests {
     use super::*;
 
-    /// The lines of so many seconds, each with its second.
+    /// Simulates this many seconds, and returns each log line with the second in which it appeared.
     fn lines(seconds: u64, turn: impl Fn(u64) -> (u64, bool)) -> Vec<(u64, String)> {
         let mut observer = Observer::default();
         let lines = (0..seconds).filter_map(|second| {
@@ -174,8 +180,8 @@ mod tests {
 
     #[test]
     fn a_long_turn_is_logged_once_and_so_is_its_end() {
-        let busy = "the node has been busy for over 10 s, and answers nobody: it reads the log of store shop";
-        let over = "the node answers again, after about 25 s";
+        let busy = "the node has been busy for over 10 s, and is unresponsive: it reads the log of store shop";
+        let over = "the node is responding again, after about 25 s";
         let logged = lines(60, |second| (u64::from(second >= 25), second < 25));
         assert_eq!(logged, [(10, busy.to_owned()), (25, over.to_owned())]);
     }

@@ -30,7 +30,7 @@ const KNOWN_HEADERS: [&str; 10] = [
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Command {
     pub(super) edit: GuardedEdit,
-    /// The life of the store that a revision in the condition counts in.
+    /// The store incarnation that the precondition's revision refers to.
     pub(super) incarnation: Option<Incarnation>,
     pub(super) cause: Vec<SubscriberId>,
     /// The sender's id for the command.
@@ -38,11 +38,11 @@ pub(super) struct Command {
 }
 
 impl Command {
-    /// Reads the command in a record. Its bag node must match the pattern.
+    /// Reads the command in a record. The command's target path must match the pattern.
     ///
     /// # Errors
     ///
-    /// Why it can never be executed, for its sender.
+    /// Returns a message for the sender that explains why the command can never be executed.
     pub(super) fn read(record: &Record, pattern: &Pattern) -> Result<Self, String> {
         if let Some(why) = record.unreadable() {
             return Err(why.to_owned());
@@ -74,7 +74,7 @@ impl Command {
         let edit = match &record.body {
             None if let Some(data) = data => Edit::set(path, data),
             None => Edit::Remove { path },
-            // A shell sends this for a variable that is not set.
+            // A shell sends an empty body for a variable that is not set.
             Some(body) if body.is_empty() => {
                 return Err(
                     "its body is empty: send JSON, or a removal as docs/guides/brokers.md shows it"
@@ -115,7 +115,8 @@ impl Command {
     }
 }
 
-/// Refuses an entry of Redis that has no body, but a field which may be a misspelt one. Other brokers mark their removals.
+/// Refuses a Redis entry that has no body, but has a field that may be a misspelling of the body field. Other brokers
+/// mark removals explicitly.
 pub(super) fn check_entry(record: &Record) -> Result<(), String> {
     let mut names = record.headers.iter().map(|(name, _)| name.as_ref());
     match names.find(|name| record.body.is_none() && !KNOWN_HEADERS.contains(name)) {

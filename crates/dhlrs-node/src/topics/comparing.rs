@@ -1,4 +1,4 @@
-//! Making a topic equal to a tree, by appending what differs.
+//! Reconciles a topic with a tree by appending the differences.
 
 use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -15,17 +15,18 @@ use crate::topics::making::Batch;
 use crate::topics::publishing::Session;
 use crate::topics::{End, Progress};
 
-/// The keys of a topic beside a tree.
+/// The result of comparing a topic's keys with a tree.
 struct Keys {
     hasher: RandomState,
-    /// The hashes of the keys that show the same, since there may be millions.
+    /// The keys whose values match. Only hashes are kept, because there may be millions.
     equal: HashSet<u64>,
-    /// The keys that only the topic has.
+    /// The keys that are in the topic but not in the tree.
     gone: BTreeSet<String>,
 }
 
 impl Session<'_> {
-    /// Appends what the topic shows otherwise than this tree. Takes 16 bytes of memory for each key that is equal.
+    /// Appends a record for each key in which the topic differs from this tree. Uses 16 bytes of memory for each key
+    /// whose value matches.
     pub(super) async fn compare(
         &mut self,
         tree: &Snapshot,
@@ -39,7 +40,7 @@ impl Session<'_> {
             mut equal,
             mut gone,
         } = self.keys(tree).await?;
-        // On Redis the keys are those of the hash, which outlives a deleted stream.
+        // On Redis the keys are read from the Redis hash, which outlives a deleted stream.
         if self.task.url.scheme().starts_with("redis")
             && !matches!(self.topic.look(&self.last).await?, Look::Stands(last) if !last.is_empty())
         {
@@ -52,11 +53,11 @@ impl Session<'_> {
         if is_new && !gone.is_empty() && self.recorded.all(tree).next().is_none() {
             let why = format!(
                 "nothing in the store matches {}, and the topic has {} values, which would be removed: compare the \
-                 pattern and the store with the topic, or publish to a new one, then restart this node",
+                 pattern and the store with the topic, or publish to a new topic, then restart this node",
                 self.task.pattern,
                 gone.len()
             );
-            // A copy may not have heard of what others have.
+            // A replica may not have received the writes of other replicas yet.
             return Err(match self.is_replicated {
                 true => End::Store(why),
                 false => End::Stopped(why),
@@ -106,7 +107,7 @@ impl Session<'_> {
             equal,
             gone,
         } = self.keys(tree).await?;
-        // A former leader may have appended a value behind its removal.
+        // A former leader may have appended a value after the record that removed its key.
         Ok((gone.is_empty() || self.task.lead.is_none())
             && (self.recorded.all(tree))
                 .all(|node| equal.contains(&hasher.hash_one(node.path.as_str()))))
@@ -128,7 +129,7 @@ impl Session<'_> {
             };
             let Some(key) = record.key else { continue };
             let stored = self.body(tree, &key, body_bytes_max);
-            // On Redis the newest values do not show what a program has written that knows no dhlrs.
+            // On Redis, the newest values do not include the writes of programs other than dhlrs.
             match stored == record.body && !self.foreign.contains(&key) {
                 true => _ = equal.insert(hash(&key)),
                 false => _ = equal.remove(&hash(&key)),
@@ -146,10 +147,11 @@ impl Session<'_> {
         })
     }
 
-    /// The body that the topic should have under a key; `None` if that is nothing, or no path of this publication.
+    /// Returns the body that the topic should contain for a key. `None`: the key should be absent, or is not a path of
+    /// this publication.
     fn body(&self, tree: &Snapshot, key: &str, bytes_max: usize) -> Option<Bytes> {
         let path = Path::parse(key).ok()?;
-        // A node has one key.
+        // Only the canonical spelling of a path is a key.
         let is_key = path.labels_only() && path.query().is_none();
         let body = is_key.then(|| self.recorded.body(tree, &path)).flatten()?;
         Some(body_within(body, bytes_max))

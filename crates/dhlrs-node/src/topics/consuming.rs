@@ -1,8 +1,12 @@
-//! One connection to a topic of commands: they are executed in transactions, which note the position too.
+//! Consumes a topic of commands over one connection. Commands are executed in transactions that also record the
+//! consumed position.
 
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
 use dhlrs_path::{Path, StoreAddress};
-use dhlrs_store::{Authority, CONSUMED_PREFIX, EchoFilter, Store};
+use dhlrs_store::{
+    Authority, CONSUMED_PREFIX, EchoFilter, RESTORED_WITH_REACTIONS, RESTORED_WITHOUT_REACTIONS,
+    Store,
+};
 use dhlrs_transport::{
     Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic, TransportError,
     TransportErrorKind,
@@ -19,25 +23,26 @@ use crate::topics::event;
 use crate::topics::structured::check_subject;
 use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
 
-/// Records of one transaction.
+/// The maximum number of records per transaction.
 const BATCH_RECORDS_MAX: usize = 64;
-/// Bytes of their bodies, except that one record may have more.
+/// The maximum total size of the bodies in a transaction. A single record may exceed this limit.
 const BATCH_BYTES_MAX: usize = 256 << 10;
-/// How often a store is looked at that is not open yet, in ms.
+/// The interval for polling a store that is not open yet, in ms.
 const WAIT_MS: u64 = 500;
 /// The longest wait for the store's publications before the first command, in ms.
 const COMPARISON_MS_MAX: u64 = 10_000;
 /// The interval at which the publications are checked during that wait, in ms.
 const COMPARISON_POLL_MS: u64 = 20;
-/// How often commands that were executed are taken out of a Redis stream, in ms.
+/// How often commands that were executed are trimmed from a Redis stream, in ms.
 const TRIM_MS: u64 = 60_000;
-/// How long a write may take, in ms. The store has it on disk or refuses it long before.
+/// The timeout of a write, in ms. The store persists or refuses a write long before this timeout expires.
 const WRITE_MS_MAX: u64 = 3_600_000;
-/// Refused commands that are logged.
+/// The maximum number of refused commands that are logged.
 const TOLD_MAX: u64 = 32;
-/// Of the reason in a refused record.
+/// The maximum size of the reason in a dead letter.
 const REFUSED_BYTES_MAX: usize = 1_024;
-/// Of the key in a refused record. In a NATS subject a byte can become four, and a line over 4,096 bytes ends the connection.
+/// The maximum size of the key in a dead letter. In a NATS subject one byte can be escaped as four, and a line over
+/// 4,096 bytes closes the connection.
 const REFUSED_KEY_BYTES_MAX: usize = 900;
 
 /// Executes commands until something fails.
@@ -59,12 +64,12 @@ struct Session<'a> {
     /// The attribute of the store's root that holds the position.
     noted_as: Name,
     noted: Option<String>,
-    /// The position of the last command that was executed. `None`: the topic is not known to have had one.
+    /// The position of the last command that was executed. `None`: no earlier command is known.
     known: Option<Position>,
     check_at: Instant,
 }
 
-/// A record, what it asks, and the position after it.
+/// A record, its command, and the position after it.
 struct Taken {
     position: Position,
     record: Record,
@@ -87,7 +92,8 @@ impl<'a> Session<'a> {
         while (task.with_store(|store| Some(store.is_open())).await?) != Some(true) {
             tokio::time::sleep(Duration::from_millis(WAIT_MS)).await;
         }
-        // A copy that was put back from a backup learns from its neighbours which commands it has executed since.
+        // A replica that was restored from a backup learns from its neighbours which commands it has executed since the
+        // backup.
         let is_replicated = |store: &mut Store| Some(store.authority() == Authority::Replicated);
         if !progress.has_topic && task.with_store(is_replicated).await? == Some(true) {
             task.meet_neighbours().await;
@@ -107,8 +113,8 @@ impl<'a> Session<'a> {
                 // Later records were not executed, whatever their numbers are.
                 _ => {
                     task.warn_once(&format!(
-                        "the topic was emptied, made again or rolled back: the node takes only the commands with a later time \
-                         than the last one that it has carried out, {at}"
+                        "the topic was emptied, recreated or rolled back: the node consumes only commands that are newer than \
+                         the last one that it has executed, {at}"
                     ));
                     ReadFrom::Later(at)
                 }
@@ -116,7 +122,7 @@ impl<'a> Session<'a> {
             Some(Err(error)) => {
                 return Err(End::Stopped(format!(
                     "the store's attribute ?{noted_as} is not a position in the topic: {error}. Remove the attribute \
-                     to take all commands that the topic has"
+                     to consume all commands that the topic has"
                 )));
             }
         };
@@ -168,7 +174,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Ends the session if the topic is no longer the one whose commands were executed.
+    /// Ends the session if the topic has been replaced since its commands were executed.
     async fn check_if_due(&mut self) -> Result<(), End> {
         if Instant::now() < self.check_at {
             return Ok(());
@@ -186,7 +192,7 @@ impl<'a> Session<'a> {
         self.task.url.scheme().starts_with("redis")
     }
 
-    /// Redis keeps a stream for ever: what was executed goes now and then.
+    /// Redis keeps a stream for ever, so executed records are trimmed periodically.
     async fn trim(&mut self) -> Result<(), End> {
         let is_due = self.trimmed_at.elapsed() >= Duration::from_millis(TRIM_MS);
         if !is_due || !self.is_redis() || self.task.url.history() {
@@ -200,8 +206,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Waits for commands, and takes those that are there and fit one transaction. Says whether these were all. It stops
-    /// waiting when a check is due.
+    /// Waits for commands, and takes as many as are available and fit one transaction. Also returns whether the topic
+    /// has no more commands. Stops waiting when a check is due.
     async fn next(&mut self) -> Result<(Vec<Taken>, bool), TransportError> {
         let mut batch: Vec<Taken> = Vec::new();
         let mut bytes = 0;
@@ -243,11 +249,12 @@ impl<'a> Session<'a> {
         Ok((batch, false))
     }
 
-    /// Executes commands in their order: as few transactions as there can be, and one by one where the store refuses that.
+    /// Executes commands in order, in as few transactions as possible. If the store refuses a
+    /// transaction, its commands are retried one by one.
     async fn carry_out(&mut self, batch: Vec<Taken>, progress: &mut Progress) -> Result<(), End> {
         let mut rest = batch.as_slice();
         while let Some(first) = rest.first() {
-            // The reason of a change has the ids of all its commands.
+            // The reason of a change lists the ids of all its commands.
             let mut reason_bytes = 0;
             let alike = rest.iter().take_while(|next| {
                 reason_bytes += next.id().map_or(0, |id| id.len() + 1);
@@ -273,7 +280,8 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// One transaction, with the position after the last command. The inner error is one that trying again cannot fix.
+    /// Writes the commands in one transaction, together with the position after the last command. The inner error is
+    /// permanent, so a retry cannot help.
     async fn write(&mut self, together: &[Taken]) -> Result<Result<(), String>, End> {
         let commands: Result<Vec<&Command>, &String> = together
             .iter()
@@ -302,7 +310,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Puts a record that can never succeed where a person can look at it, then goes on behind it.
+    /// Writes a record that can never succeed to the dead-letter topic, and continues with the next record.
     async fn refuse(&mut self, taken: &Taken, why: &str, refused_before: u64) -> Result<(), End> {
         let mut record = taken.record.clone();
         record.headers.retain(|(name, _)| name != "refused");
@@ -314,7 +322,7 @@ impl<'a> Session<'a> {
             .filter(|key| key.len() > REFUSED_KEY_BYTES_MAX)
         {
             *key = short(key, REFUSED_KEY_BYTES_MAX);
-            record.mark_unreadable("its key was cut when it was refused");
+            record.mark_unreadable("its key was truncated when it was refused");
         }
         let refused = match self.refused.take() {
             Some(topic) => topic,
@@ -330,14 +338,15 @@ impl<'a> Session<'a> {
         self.refused = Some(refused);
         match appended {
             Ok(_) => {}
-            // Then the warning is all there is.
+            // The broker refuses the dead letter too, so only the warning remains.
             Err(error) if is_of_record(&error) => {
-                warn!(topic = %self.task.url, %error, "a refused command cannot be kept");
+                warn!(topic = %self.task.url, %error, "a refused command cannot be stored");
             }
             Err(error) => return Err(error.into()),
         }
         let (store, topic, at) = (&self.task.store, &self.task.url, &taken.position);
-        // All of them are in the other topic, and counted in the status.
+        // Limit the logging: refusals also go to the dead-letter topic, and are counted in the
+        // status.
         if refused_before < TOLD_MAX {
             warn!(%store, %topic, %at, "a command was refused: {why}");
         }
@@ -360,8 +369,8 @@ impl<'a> Session<'a> {
         let found = noted(self.task, &self.noted_as).await;
         if found.map_err(Refused::Now)? != self.noted {
             let why = format!(
-                "the store's attribute ?{} was changed by another program: only one node can take the commands of a \
-                 topic",
+                "the store's attribute ?{} was changed by another program: only one node can consume the commands \
+                 of a topic",
                 self.noted_as
             );
             return Err(Refused::Now(End::Stopped(why)));
@@ -372,13 +381,15 @@ impl<'a> Session<'a> {
         let path = Path::default();
         edits.push(Edit::SetAttributes { path, attributes }.into());
         let write = WriteBuilder::new(self.handle.clone(), Ok(edits), true);
-        // The next leader reads the position once, so no write of this one may follow.
+        // The next leader reads the position once, so this leader must not write after its term.
         let write = write
             .under_lead(self.task.lead)
             .timeout(Duration::from_millis(WRITE_MS_MAX));
-        let write = match reason.is_empty() {
-            true => write,
-            false => write.reason(reason),
+        let write = match reason.as_str() {
+            "" => write,
+            // The sender of a command must not be able to suppress the reactions of rules.
+            RESTORED_WITHOUT_REACTIONS => write.reason(RESTORED_WITH_REACTIONS),
+            _ => write.reason(reason),
         };
         match with(write).await {
             Ok(_) => {
@@ -396,9 +407,9 @@ impl<'a> Session<'a> {
 
 /// Why a transaction was not written.
 enum Refused {
-    /// It never will be.
+    /// The refusal is permanent.
     ForGood(String),
-    /// The session ends.
+    /// The failure ends the session.
     Now(End),
 }
 
@@ -408,7 +419,7 @@ impl Taken {
         self.command.as_ref().ok()?.id.as_deref()
     }
 
-    /// Whether both can be in one transaction.
+    /// Whether both commands can share one transaction.
     fn goes_with(&self, first: &Self) -> bool {
         match (&self.command, &first.command) {
             (Ok(command), Ok(first)) => {
@@ -419,8 +430,8 @@ impl Taken {
     }
 }
 
-/// Waits while publications compare their topics with the tree. A comparison knows no causes, so it would publish consumed
-/// copies as changes of this store, and their sender would not recognise them.
+/// Waits while publications compare their topics with the tree. A comparison does not know what caused a value, so it
+/// would publish consumed copies as changes of this store, and the sender of the copies would not recognise them.
 async fn await_comparisons(task: &TopicTask) -> Result<(), End> {
     let until = Instant::now() + Duration::from_millis(COMPARISON_MS_MAX);
     let differs = |store: &mut Store| {
@@ -433,7 +444,8 @@ async fn await_comparisons(task: &TopicTask) -> Result<(), End> {
     Ok(())
 }
 
-/// How far the topic was read, as the store notes it. Readers may see less: a write can still be on its way to the disk.
+/// Returns the consumed position as recorded in the store. Readers may see an older position while a write is not
+/// durable yet.
 async fn noted(task: &TopicTask, noted_as: &Name) -> Result<Option<String>, End> {
     let name = noted_as.clone();
     let value = task.with_store(move |store| store.newest_root_attribute(name.as_str()));
@@ -472,7 +484,7 @@ fn is_of_record(error: &TransportError) -> bool {
     )
 }
 
-/// The beginning of a text.
+/// Truncates a string to `bytes_max` bytes.
 fn short(text: &str, bytes_max: usize) -> String {
     text.get(..text.floor_char_boundary(bytes_max))
         .unwrap_or_default()

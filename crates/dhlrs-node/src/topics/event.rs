@@ -1,4 +1,4 @@
-//! Records of a topic as CloudEvents: their headers, and the ids that tell what a topic has.
+//! Records of a topic as CloudEvents: their headers, and the ids that identify a topic's content.
 
 use std::borrow::Cow;
 
@@ -9,7 +9,7 @@ use dhlrs_wire::{Incarnation, Revision};
 
 pub(super) const SET: &str = "dhlrs.set";
 pub(super) const REMOVE: &str = "dhlrs.remove";
-/// The type of the records in which replicas exchange what they write.
+/// The type of the records in which replicas exchange their events.
 pub(super) const REPLICA: &str = "dhlrs.replica";
 
 /// The headers that all records of one revision share.
@@ -22,7 +22,7 @@ pub(super) struct Event {
 }
 
 impl Event {
-    /// `wall_ms` is the time of the change. 0: it is unknown, and the present time stands for it.
+    /// `wall_ms` is the time of the change. 0: the time is unknown, and the current time is used.
     pub(super) fn new(
         source: &str,
         revision: Revision,
@@ -45,8 +45,8 @@ impl Event {
         }
     }
 
-    /// The record of one node; without a body, of its removal. `number` counts the records of the revision. With `more`,
-    /// others follow.
+    /// Builds the record of one bag node. A record without a body is a removal. `number` is the record's position
+    /// within the revision, and `more` means that further records of the revision follow.
     pub(super) fn record(
         &self,
         (key, body): (String, Option<Bytes>),
@@ -87,7 +87,7 @@ impl Event {
     }
 }
 
-/// A body, or how long it is if the broker takes none as long.
+/// Returns the body, or a placeholder with the body's length if the body exceeds the broker's limit.
 pub(super) fn body_within(body: impl Into<Bytes>, bytes_max: usize) -> Bytes {
     let body = body.into();
     match body.len() > bytes_max {
@@ -96,8 +96,8 @@ pub(super) fn body_within(body: impl Into<Bytes>, bytes_max: usize) -> Bytes {
     }
 }
 
-/// Whether this life of a store has published the record. A power cut does not end a life. Another one may be that of a
-/// node with the same name.
+/// Whether this store published the record in its current lifetime, which spans power cuts. Other
+/// records may come from a different node with the same name.
 pub(super) fn is_of_life(record: &Record, revision: Revision) -> bool {
     incarnation(record).is_some_and(|earlier| revision.incarnation.continues(earlier))
 }
@@ -108,14 +108,14 @@ pub(super) fn incarnation(record: &Record) -> Option<Incarnation> {
     u64::from_str_radix(hex, 16).ok().map(Incarnation)
 }
 
-/// Revision and number of a record of this store; `None` for one that a comparison has appended.
+/// Returns the revision and the number of a record of this store, or `None` for a record that a comparison appended.
 pub(super) fn own_number(record: &Record) -> Option<(u64, u64)> {
     let mut parts = record.header("id")?.split('/').skip(1);
     let numbers = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
     parts.next().is_none().then_some(numbers)
 }
 
-/// The wall clock.
+/// Returns the current wall-clock time.
 pub(super) fn now() -> Timestamp {
     let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
     Timestamp::from_ms(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))

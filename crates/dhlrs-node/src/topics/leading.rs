@@ -5,11 +5,11 @@ use tokio::time::{Duration, sleep};
 
 use crate::topics::{End, Progress, TopicTask};
 
-/// The time between two looks at the role of this member.
+/// The interval for polling this member's role.
 const LOOK_TIME: Duration = Duration::from_millis(100);
 
 impl TopicTask {
-    /// Works in each lead of this member, each time from the committed cursor.
+    /// Runs whenever this member is the leader, starting each term from the committed cursor.
     pub(super) async fn work_while_leading(&mut self) -> Result<(), End> {
         loop {
             self.lead = None;
@@ -23,7 +23,7 @@ impl TopicTask {
                 sleep(LOOK_TIME).await;
                 self.lead = self.with_store(|store| store.lead()).await?;
             }
-            // A session may wait for its broker, and would not notice.
+            // A session that is waiting for its broker would not notice the loss of leadership.
             let ended = tokio::select! {
                 ended = self.work() => ended,
                 ended = self.watch_lead() => ended,
@@ -34,7 +34,7 @@ impl TopicTask {
         }
     }
 
-    /// Fails with [`End::Deposed`] if the lead of this task has ended.
+    /// Fails with [`End::Deposed`] if the leadership term of this task has ended.
     pub(super) async fn check_lead(&self) -> Result<(), End> {
         if self.lead.is_some() {
             self.with_store(|_| Some(())).await?;

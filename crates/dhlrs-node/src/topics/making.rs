@@ -1,4 +1,5 @@
-//! The records of revisions, in batches. They are made on a thread of their own, while the broker takes the batch before.
+//! Builds batches of records from revisions, on a separate thread, while the previous batch is sent
+//! to the broker.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -9,23 +10,23 @@ use dhlrs_wire::{CAUSE_MAX, Incarnation, Revision};
 
 use crate::topics::event::{self, Event};
 
-/// Records that are appended at once.
+/// The maximum number of records per append.
 const BATCH_RECORDS_MAX: usize = 4_096;
-/// Bytes of their bodies, except that one record may have more.
+/// The maximum total size of the bodies in a batch. A single record may exceed this limit.
 const BATCH_BYTES_MAX: usize = 2 << 20;
 
-/// For each former incarnation of the store, revision and number of its last record in the topic. The backlog of a restored
-/// backup can have arrived long ago.
+/// For each former incarnation of the store, the revision and number of its last record in the topic. The backlog of a
+/// restored backup may have reached the topic long ago.
 pub(super) type FormerEnds = BTreeMap<Incarnation, (u64, u64)>;
 
-/// Makes the records of one connection.
+/// Builds the records of one connection.
 pub(super) struct Maker {
     pub(super) recorded: Recorded,
-    /// The source that the records name.
+    /// The CloudEvents `source` of the records.
     pub(super) source: String,
     pub(super) subscriber: SubscriberId,
     pub(super) body_bytes_max: usize,
-    /// Revision and number of records that the topic has already, although no cursor says so.
+    /// The revision and number of each record that is already in the topic, but is not covered by the cursor.
     pub(super) there: HashSet<(u64, u64)>,
     pub(super) former: FormerEnds,
 }
@@ -35,12 +36,12 @@ pub(super) struct Maker {
 pub(super) struct Batch {
     pub(super) records: Vec<Record>,
     bytes: usize,
-    /// The topic then has all of this revision and of those before, and so many records of the next one.
+    /// The position after this batch: the last complete revision, and the number of records of the next revision.
     pub(super) upto: (u64, u64),
 }
 
 impl Maker {
-    /// Gives the records that a topic lacks which has come `from` there, until `give` says that nobody wants more.
+    /// Passes the records after the position `from` to `give`, in batches, until `give` returns `false`.
     pub(super) fn make(
         &mut self,
         revisions: &[PendingRevision],
@@ -68,7 +69,7 @@ impl Maker {
                 &cause,
             );
             let mut nodes = payload.nodes.into_iter().zip(0_u64..).peekable();
-            // As a trigger's answer, what has passed that many subscribers goes no further.
+            // As with triggers, a change that has passed through too many subscribers is not propagated further.
             while cause.len() <= CAUSE_MAX
                 && let Some(((key, body), number)) = nodes.next()
             {

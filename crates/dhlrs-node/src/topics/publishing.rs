@@ -1,4 +1,4 @@
-//! One connection to the topic of a publication: look what it has, then append what it lacks.
+//! One connection to the topic of a publication. It inspects the topic, then appends the missing records.
 
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
@@ -18,19 +18,19 @@ use crate::topics::event;
 use crate::topics::making::{FormerEnds, Maker};
 use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
 
-/// The least time between two readings of all keys of a topic that seems whole.
+/// The minimum interval between full key scans of a topic that appears intact.
 const READ_EVERY_MIN: Duration = Duration::from_secs(60);
-/// The time until the next such reading, in units of the last one.
+/// The time until the next scan, as a multiple of the last scan's duration.
 const READ_REST_FACTOR: u32 = 50;
-/// Batches of records that wait while the broker takes one.
+/// The number of batches queued while another batch is being appended.
 const BATCHES_AHEAD: usize = 1;
-/// How often a store is asked that does not say yet what the topic lacks, in ms.
+/// The interval in ms for polling a store that cannot report the unpublished changes yet.
 const WAIT_MS: u64 = 500;
 
-/// How often a store is asked while it reads its spool, in ms.
+/// How often a store is polled while it reads its spool, in ms.
 const LOADING_WAIT_MS: u64 = 5;
 
-const REPAIR: &str = "the node appends the values that it lacks";
+const REPAIR: &str = "the node appends the values that the topic lacks";
 
 /// Publishes the changes of a store until something fails.
 pub(super) async fn run(task: &TopicTask, publication: usize, progress: &mut Progress) -> End {
@@ -41,31 +41,32 @@ pub(super) async fn run(task: &TopicTask, publication: usize, progress: &mut Pro
     }
 }
 
-/// One connection.
+/// The publishing state of one connection.
 pub(super) struct Session<'a> {
     pub(super) task: &'a TopicTask,
     publication: usize,
     pub(super) recorded: &'a Recorded,
     pub(super) topic: Box<dyn Topic>,
-    /// The source that the records name.
+    /// The CloudEvents `source` of the records.
     pub(super) source: String,
     pub(super) subscriber: SubscriberId,
     pub(super) is_replicated: bool,
     pub(super) cursor: TopicCursor,
-    /// Where the topic ends, as far as it is known here.
+    /// The last known end position of the topic.
     pub(super) last: Position,
-    /// Records after the cursor that the topic has already.
+    /// Records after the cursor that are already in the topic.
     there: HashSet<(u64, u64)>,
     former: FormerEnds,
     /// Keys that another producer has written to since the cursor.
     pub(super) foreign: BTreeSet<String>,
-    /// Whether a new replica takes over a topic. The topic then has the history that the replica is receiving.
+    /// Whether a new replica takes over a topic. The topic then already contains the history that the replica is
+    /// receiving.
     skips_backlog: bool,
     published: watch::Receiver<Published>,
-    /// Where the topic ended at the last check. `None`: this session has not checked it.
+    /// Where the topic ended at the last check. `None`: this session has not checked the topic yet.
     checked: Option<Position>,
     check_at: Instant,
-    /// When a check next reads all keys, whatever the ends of the topic say.
+    /// The time of the next full key scan, which happens even if the topic's first and last positions look correct.
     read_at: Instant,
 }
 
@@ -132,8 +133,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Finds out what the topic has: whether it was rolled back, what has arrived that was never acknowledged, and who else
-    /// has written. The store had this revision when it opened.
+    /// Inspects the topic for a rollback, for records that arrived without being acknowledged, and for other writers.
+    /// `opened_at` is the store's revision when it opened.
     async fn look(&mut self, has_topic: bool, opened_at: u64) -> Result<(), End> {
         let known = self.cursor.position.as_deref().map(str::parse::<Position>);
         let known = known.and_then(Result::ok);
@@ -158,17 +159,17 @@ impl<'a> Session<'a> {
                                 && event::is_of_life(&record, self.revision(0)) =>
                         {
                             let number = event::own_number(&record);
-                            // A backup was put back, and its revisions are counted again.
+                            // A backup was restored, so revision numbers are being reused.
                             let is_later = |(revision, _): (u64, u64)| revision > opened_at;
                             self.cursor.differs |= !has_topic && number.is_some_and(is_later);
-                            // A former leader has appended late, behind newer values.
+                            // A former leader has appended stale records after newer values.
                             self.cursor.differs |= is_strong
                                 && number.is_none_or(|(revision, _)| revision <= published);
                             self.there.extend(number);
                             if let Some(number) = number
                                 && !self.is_kafka()
                             {
-                                // Earlier records have arrived, also if the topic has dropped them since.
+                                // Earlier records reached the topic too, even if the topic has dropped them since.
                                 self.has_upto(number);
                                 self.note_position();
                                 has_gap = false;
@@ -177,14 +178,15 @@ impl<'a> Session<'a> {
                         Some(rival) if has_topic => {
                             return Err(End::Stopped(format!(
                                 "{rival} also publishes to the topic, which can have only one publisher: give one of \
-                                 them another topic, and each node a name of its own, then restart this node"
+                                 the publishers another topic, and each node a name of its own, then restart this node"
                             )));
                         }
-                        // It was the publisher before this one, or no publisher.
+                        // The record comes from the previous publisher, or from a program that is
+                        // not a publisher.
                         former => {
                             if let Some(former) = former {
                                 self.task.warn_once(&format!(
-                                    "{former} has published to the topic, which from now on shows this store alone"
+                                    "{former} has published to the topic, which from now on reflects only this store"
                                 ));
                             }
                             self.cursor.differs = true;
@@ -218,12 +220,12 @@ impl<'a> Session<'a> {
             match record.header("source") {
                 None if is_new => {
                     return Err(End::Stopped(
-                        "another program has written to the topic, and its values that the store lacks would be \
-                         removed: publish to another topic, then restart this node"
+                        "another program has written to the topic, and the topic's values that are not in the \
+                         store would be removed: publish to another topic, then restart this node"
                             .to_owned(),
                     ));
                 }
-                // A part of the backlog has arrived, and no cursor says so.
+                // Part of the backlog has reached the topic, but the cursor does not record that.
                 Some(source)
                     if source == self.source && event::is_of_life(record, self.revision(0)) =>
                 {
@@ -250,7 +252,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// The present values mend a topic that has lost records, unless it is to keep all.
+    /// Publishing the current values repairs a topic that has lost records, unless the topic must keep the full
+    /// history.
     async fn note_loss(&self) -> Result<(), End> {
         self.task.warn_of_loss(REPAIR);
         if self.task.url.history() {
@@ -268,7 +271,7 @@ impl<'a> Session<'a> {
         noted.await.map(drop)
     }
 
-    /// The topic has this record, by revision and number, and all before it.
+    /// Notes that the topic contains the record with this revision and number, and all earlier records.
     fn has_upto(&mut self, (revision, number): (u64, u64)) {
         let before = revision.saturating_sub(1);
         let known = (self.cursor.revision, self.cursor.records_of_next);
@@ -277,12 +280,12 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Whether the topic ends with what was appended or seen here.
+    /// Whether the topic ends with the last record that this session appended or saw.
     fn ends_at(&self, newest: &Position) -> bool {
         if !self.is_kafka() {
             return *newest == self.last;
         }
-        // Times are not known of all partitions.
+        // Some partitions have no known timestamp.
         let is_known = |place: &Place| {
             let known = self.last.place(place.partition);
             known.is_some_and(|known| known.offset == place.offset)
@@ -290,12 +293,12 @@ impl<'a> Session<'a> {
         newest.places().iter().all(is_known)
     }
 
-    /// There the order is that of each key.
+    /// Kafka orders records only per key.
     fn is_kafka(&self) -> bool {
         self.task.url.scheme().starts_with("kafka")
     }
 
-    /// Appends what the topic lacks, until something fails.
+    /// Appends unpublished records until an error occurs.
     pub(super) async fn run(mut self, progress: &mut Progress) -> End {
         loop {
             if let Err(end) = self.step(progress).await {
@@ -320,7 +323,7 @@ impl<'a> Session<'a> {
         };
         self.cursor = lacking.cursor;
         let differs = self.cursor.differs;
-        // From here on, any other producer there is a conflict.
+        // From here on, any other producer on the topic is a conflict.
         progress.has_topic |= !differs;
         let last = lacking.revisions.last().map(PendingRevision::number);
         if let Some(last) = last {
@@ -357,10 +360,11 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Passes revisions whose ids the topic has had, as after a backup was put back.
+    /// Skips revisions whose ids the topic has already seen, for example after a backup was
+    /// restored.
     async fn skip_repeated(&mut self, last: u64) -> Result<(), End> {
         self.task.warn_once(
-            "the broker refuses changes as repetitions: the topic gets the present values instead",
+            "the broker refuses changes as duplicates: the topic gets the current values instead",
         );
         self.note_gap(GapCause::RestoredSource).await?;
         self.last = self.topic.newest().await?;
@@ -385,7 +389,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Checks that the topic still has what it was given, which is `tree`. Returns whether it has to be repaired.
+    /// Checks that the topic still matches the published `tree`. Returns whether the topic has to be repaired.
     async fn check_if_due(&mut self, tree: &Snapshot) -> Result<bool, End> {
         if self.cursor.differs || Instant::now() < self.check_at {
             return Ok(false);
@@ -393,14 +397,15 @@ impl<'a> Session<'a> {
         if !self.stands(&self.last).await? || !self.ends_at(&self.topic.newest().await?) {
             return Err(End::Again);
         }
-        // Kafka gives the newest records only with all others, and cannot purge single keys.
+        // Kafka can return the newest records only by a full read, and cannot purge individual
+        // keys.
         let trusts_ends = self.is_kafka() && self.task.url.history();
-        // The history before this connection is unknown. Only the keys tell a loss from retention.
+        // The history before this connection is unknown. Only the keys distinguish a loss from retention.
         let is_sure = match self.checked.replace(self.last.clone()) {
             Some(checked) => self.topic.keeps_any(&checked).await? && self.stands(&checked).await?,
             None => trusts_ends && self.topic.keeps_any(&self.last).await?,
         };
-        // A purge of some keys leaves both ends standing.
+        // Purging some keys does not change the topic's first and last positions.
         if !is_sure || !trusts_ends && Instant::now() >= self.read_at {
             let began = Instant::now();
             if !self.shows(tree).await? {
@@ -449,7 +454,8 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Lets the cursor pass the records of the last leader. The next one would take them for late ones.
+    /// Advances the cursor past the previous leader's records. The next leader would otherwise
+    /// treat them as late arrivals.
     fn note_position(&mut self) {
         if self.task.lead.is_some() {
             self.cursor.position = Some(self.last.to_string());
@@ -470,12 +476,12 @@ impl<'a> Session<'a> {
             let known = self.last.place(place.partition);
             known.is_none_or(|known| known.offset < place.offset)
         };
-        // Other brokers refuse a record behind an end that is no longer there.
+        // Other brokers refuse an append if the expected end of the topic no longer exists.
         if self.is_kafka() && !position.places().iter().all(is_later) {
             // The topic was deleted, and created anew.
             return Err(End::Again);
         }
-        // Kafka also takes the records that a former leader sends late.
+        // Kafka also accepts the records that a former leader sends late.
         let offsets = position.places().iter().filter_map(|place| {
             Some(
                 place

@@ -1,4 +1,4 @@
-//! One connection to the topic in which replicas meet that are never online together.
+//! One connection to a topic through which replicas synchronise without being online together.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -22,19 +22,20 @@ use crate::mailbox::command::Command;
 use crate::topics::event::REPLICA;
 use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
 
-/// Messages of the copy that wait for this task. The copy repeats what finds no room.
+/// The capacity of the queue from the replica to this task. The replica resends messages that do not fit.
 const MESSAGES_MAX: usize = 1_024;
-/// How often a store is looked at that is not open yet, in ms.
+/// The interval for polling a store that is not open yet, in ms.
 const WAIT_MS: u64 = 500;
-/// The header of the records of checkpoints, with the number of the Mark and that of the record.
+/// The header that marks checkpoint records. It contains the number of the compaction point and the number of the
+/// record.
 const CHECKPOINT: &str = "checkpoint";
-/// Records of a checkpoint that are appended at once.
+/// The number of checkpoint records that are appended at once.
 const CHECKPOINT_RECORDS: usize = 8;
 
 type Input = MeetingInput<Position>;
 type Outputs = VecDeque<MeetingOutput<Position>>;
 
-/// Exchanges what the store and the topic lack until something fails.
+/// Exchanges missing events between the store and the topic until an error occurs.
 pub(super) async fn run(task: &TopicTask, progress: &mut Progress) -> End {
     let mut session = match Session::begin(task).await {
         Ok(session) => session,
@@ -60,14 +61,14 @@ struct Session<'a> {
     topic: Box<dyn Topic>,
     records: Box<dyn Records>,
     meeting: Meeting<Position>,
-    /// The id of the store, as records name it.
+    /// The id of the store, as it appears in records.
     store: String,
     clock: Clock,
-    /// The way to the copy, and what that says, once the topic was read.
+    /// The link to the replica and the receiver of its messages. `None`: the topic has not been read yet.
     copy: Option<(FeedLinkId, mpsc::Receiver<ToTopic>)>,
-    /// The topic has a record of this store.
+    /// Whether the topic contains a record of this store.
     has_own: bool,
-    /// The positions of the oldest record that the topic must keep, and of the last one that was read.
+    /// The positions of the oldest record that the topic must keep, and of the last record that was read.
     known: Option<(Position, Position)>,
     check_at: Instant,
 }
@@ -77,8 +78,8 @@ impl<'a> Session<'a> {
         let topic = task.open(Keeps::Replicas).await?;
         if topic.body_bytes_max() < TOPIC_RECORD_BYTES_MAX {
             return Err(End::Stopped(format!(
-                "the topic takes records of at most {} bytes, and replicas write up to {TOPIC_RECORD_BYTES_MAX}: raise \
-                 the limit of the broker",
+                "the topic accepts records of at most {} bytes, but replicas write up to {TOPIC_RECORD_BYTES_MAX}: \
+                 raise the limit of the broker",
                 topic.body_bytes_max()
             )));
         }
@@ -112,7 +113,7 @@ impl<'a> Session<'a> {
         })
     }
 
-    /// Waits for the next thing that happens, and does what follows from it.
+    /// Waits for the next input, and handles it.
     async fn step(&mut self, progress: &mut Progress) -> Result<(), End> {
         let wake_ms = self.meeting.wake_at_ms().unwrap_or(u64::MAX);
         let copy = &mut self.copy;
@@ -145,9 +146,9 @@ impl<'a> Session<'a> {
             }
         }
         self.carry_out(outputs.into(), progress).await?;
-        // Until the copy has said what it has, nobody knows whether it is even with the topic.
+        // The lag is unknown until the replica has reported which events it has.
         if let Some(lag) = self.meeting.lag() {
-            // An operator who sees no backlog may stop the node.
+            // Report a new backlog promptly, because an operator who sees no backlog may stop the node.
             let is_news = self.meeting.is_even() || progress.lag == 0 && lag > 0;
             progress.lag = lag;
             self.task.report_running(progress, is_news).await?;
@@ -155,7 +156,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Ends the session if the topic has lost what was read. The next one appends what the topic lacks.
+    /// Ends the session if the topic has lost records that were read. The next session appends the missing records.
     async fn check(&mut self) -> Result<(), End> {
         if let Some((oldest, last)) = &self.known {
             let stands = matches!(self.topic.look(last).await?, Look::Stands(_));
@@ -163,7 +164,7 @@ impl<'a> Session<'a> {
                 || !matches!(self.topic.look(oldest).await?, Look::Stands(records) if !records.is_empty())
             {
                 self.task
-                    .warn_of_loss("the node appends the changes that it lacks");
+                    .warn_of_loss("the node appends the changes that the topic lacks");
                 return Err(End::Again);
             }
         }
@@ -180,7 +181,7 @@ impl<'a> Session<'a> {
             _ => return Ok(None),
         };
         progress.position = position.to_string();
-        // A checkpoint stands for the records before it, which a root deletes.
+        // A checkpoint replaces the records before it, which the root-key node deletes.
         let oldest = self
             .known
             .take()
@@ -197,16 +198,16 @@ impl<'a> Session<'a> {
             let why = match store {
                 Some(_) => {
                     "replicas of another store use the topic: choose another topic, or open the store with the name \
-                     and root that it has there"
+                     and root that those replicas use"
                 }
-                None => "other programs use the topic: choose another one",
+                None => "other programs use the topic: choose another topic",
             };
             return Err(End::Stopped(why.to_owned()));
         }
         self.has_own |= is_own;
         let read = meeting_record(record).filter(|_| is_own);
         if read.is_none() {
-            // Anybody may write there.
+            // Any client of the broker can write to the topic.
             progress.refused += 1;
         }
         Ok(read.map(|record| MeetingInput::Read(position, record)))
@@ -306,7 +307,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Makes the topic a neighbour of the copy.
+    /// Makes the topic a neighbour of the replica.
     async fn open(&mut self) -> Result<(FeedLinkId, mpsc::Receiver<ToTopic>), End> {
         let (to_topic, from_copy) = mpsc::channel(MESSAGES_MAX);
         let (opened, link) = oneshot::channel();
@@ -324,13 +325,13 @@ impl<'a> Session<'a> {
         Ok((link, from_copy))
     }
 
-    /// Whether this process decides what of the topic may go.
+    /// Whether this process is responsible for trimming the topic.
     async fn compacts(&mut self) -> Result<bool, End> {
         let compacts = self.task.with_store(|store| Some(store.compacts()));
         Ok(compacts.await?.unwrap_or(false))
     }
 
-    /// Whether the copy had it.
+    /// Appends a checkpoint to the topic. Returns whether the replica had the checkpoint.
     async fn append_checkpoint(
         &mut self,
         mark: u64,

@@ -9,11 +9,12 @@ use crate::topics::event::REMOVE;
 
 const STRUCTURED: &str = "application/cloudevents";
 
-/// The event as a record in binary mode, and beside it the content of its member `data`. `None`: the record is in binary mode.
+/// Converts the event to a binary-mode record, and also returns the content of its `data` member. `None`: the record is
+/// already in binary mode.
 ///
 /// # Errors
 ///
-/// Why it can never be executed, for its sender.
+/// Returns a message for the sender that explains why the command can never be executed.
 pub(super) fn unpacked(record: &Record) -> Result<Option<(Record, Option<Content>)>, String> {
     let media_type = record
         .header("datacontenttype")
@@ -60,7 +61,7 @@ pub(super) fn unpacked(record: &Record) -> Result<Option<(Record, Option<Content
             "it has no `data`: to remove a bag node, give it the type {REMOVE}"
         ));
     }
-    // Some clients make a key from the id or from an attribute, to choose a partition.
+    // Some clients derive a key from the id or from an attribute, to choose a partition.
     unpacked.key = unpacked
         .header("subject")
         .map(str::to_owned)
@@ -68,7 +69,8 @@ pub(super) fn unpacked(record: &Record) -> Result<Option<(Record, Option<Content
     Ok(Some((unpacked, data)))
 }
 
-/// Refuses an event whose `subject` is not its key. NATS grants rights by key, and the `subject` would get around them.
+/// Refuses an event whose `subject` is not its key. NATS grants rights by key, and the `subject` would bypass those
+/// rights.
 pub(super) fn check_subject(record: &Record) -> Result<(), String> {
     match unpacked(record)?.map(|(event, _)| event.key) {
         Some(subject) if subject != record.key => {

@@ -116,15 +116,23 @@ async fn a_neighbour_writes_within_its_newest_grant() {
         "grant of van/main",
     );
     refused(main.remove("before").await, NotGranted, "below tours.east");
-    refused(main.drop_drafts().await, NotGranted, "drafts of this copy");
-    refused(main.apply_drafts().await, NotGranted, "drafts of this copy");
+    refused(
+        main.drop_drafts().await,
+        NotGranted,
+        "drafts of this replica",
+    );
+    refused(
+        main.apply_drafts().await,
+        NotGranted,
+        "drafts of this replica",
+    );
     let relayed = store(&line.guest, "base");
     relayed.set("tours.east.relayed", 1).await.unwrap();
     refused(relayed.set("relayed", 1).await, NotGranted, "relaying node");
     refused(
         relayed.drop_drafts().await,
         NotGranted,
-        "drafts of this copy",
+        "drafts of this replica",
     );
 
     line.grant_van(Capability {

@@ -110,7 +110,7 @@ async fn imported_set_and_forwarded_records_are_heard_once_each() {
         "sensors.w3.temp Int(7)",
     ];
     hear(&heard, &expected).await;
-    // What follows shows that nothing came twice.
+    // The next write shows that nothing arrived twice.
     here.set("sensors.w3.temp", 8).await.unwrap();
     let after = [&expected[..], &["sensors.w3.temp Int(8)"]].concat();
     hear(&heard, &after).await;

@@ -1,4 +1,4 @@
-//! What is attached at one node is fetched at another, however many stand between them.
+//! A file attached at one node can be fetched at another, across any number of hops.
 
 use std::io::Cursor;
 use std::path::Path;
@@ -224,7 +224,7 @@ async fn a_blob_over_the_limits_is_refused_and_names_them() {
     attach(1_000).await.unwrap();
     let error = attach(501).await.unwrap_err();
     assert_eq!(error.refusal(), Some(RefusalKind::BlobsFull));
-    assert!(error.message().contains("take 1000 of 1500"), "{error}");
+    assert!(error.message().contains("use 1000 of 1500"), "{error}");
     attach(500).await.unwrap();
     node.shutdown().await;
 }
@@ -259,7 +259,7 @@ async fn an_attachment_goes_on_after_the_link_was_lost() {
     assert_eq!(steps.last(), Some(&12));
     assert!(fetch(&field(&camp).await, "photo").await.unwrap() == photo);
 
-    // What is there already is not sent again, under whatever path.
+    // A blob that is already stored is not sent again, even for another path.
     let steps = Arc::new(Mutex::new(Vec::new()));
     let seen = steps.clone();
     let again = remote

@@ -1,4 +1,4 @@
-//! Checkpoints keep the log short, and nobody waits for them.
+//! Checkpoints keep the log short, and block no request.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

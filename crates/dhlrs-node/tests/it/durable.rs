@@ -1,4 +1,4 @@
-//! What was acknowledged is on disk, and what is not on disk was not acknowledged.
+//! Every acknowledged write is on disk.
 
 use std::path::Path;
 use std::time::Duration;
@@ -221,7 +221,7 @@ async fn no_write_is_acknowledged_into_a_deleted_log() {
     for file in files.filter(|file| !file.is_dir) {
         disk.remove(&dir.join(file.name)).unwrap();
     }
-    // It may be on its way before anybody has looked.
+    // The write may be in flight before the node notices that the files are gone.
     assert!(here.set("x", 2).await.is_err());
 }
 

@@ -283,7 +283,7 @@ async fn a_ring_through_two_replicas_causes_a_warning() {
     .await;
     a.store("twins").await.unwrap().set("x", 1).await.unwrap();
     until("the warning", || async {
-        !warnings::heard("store twins: changes that another copy").is_empty()
+        !warnings::heard("store twins: changes that another replica").is_empty()
     })
     .await;
 }

@@ -1,4 +1,4 @@
-//! Durable triggers: each change is sent on once, whoever is killed meanwhile.
+//! Durable triggers: each change is forwarded exactly once, even if either node is killed.
 
 use dhlrs_node::{NodeBuilder, StoreOptions};
 use dhlrs_storage::{MemoryVfs, Survival};

@@ -1,4 +1,4 @@
-//! What a node starts ends with it.
+//! Everything that a node starts stops with the node.
 
 use std::time::Duration;
 

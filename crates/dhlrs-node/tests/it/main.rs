@@ -1,4 +1,4 @@
-//! What a node promises, over the memory transport unless a test says otherwise.
+//! The guarantees of a node, over the memory transport unless a test says otherwise.
 
 #![expect(
     clippy::unwrap_used,
@@ -19,6 +19,7 @@ mod forwards;
 mod gate;
 mod lifetimes;
 mod lists;
+mod locks;
 mod long_reads;
 mod merging;
 mod mesh;

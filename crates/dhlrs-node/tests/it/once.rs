@@ -63,7 +63,7 @@ async fn writes_under_way_through_restarts_of_the_store_are_applied_once() {
             u64::try_from(round).unwrap(),
         ))
         .await;
-        // Killed: nobody is told, and what the disk has begun it may finish.
+        // Like a kill: peers are not notified, and disk operations in progress may finish.
         drop(far);
         disk.power_loss(dhlrs_storage::Survival::SyncedOnly);
         far = start_again(|| mesh.durable("far", &disk)).await;

@@ -48,7 +48,7 @@ async fn acknowledged_is_kept(disk: MemoryVfs, cuts: i64) {
     assert_eq!(found.count() as i64, cuts);
 }
 
-/// What readers of all sorts have seen of a number that only grows.
+/// The values of an increasing number that each kind of reader has seen.
 #[derive(Default)]
 struct Seen {
     acknowledged: AtomicI64,
@@ -86,7 +86,7 @@ async fn nobody_sees_what_a_crash_takes_back() {
         // At another moment each time.
         tokio::time::sleep(Duration::from_micros(300 + crash * 97 % 3_000)).await;
         disk.power_loss(Survival::SyncedOnly);
-        // Whoever still reads what was published may do so for a while.
+        // Readers may keep reading the published tree for a while.
         tokio::time::sleep(Duration::from_millis(2)).await;
         seen.over.store(true, Ordering::SeqCst);
         drop(far);

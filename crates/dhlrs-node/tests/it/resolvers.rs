@@ -214,7 +214,7 @@ async fn a_derived_value_is_read_and_watched_from_elsewhere_and_never_stored() {
     let here = node.store("here").await.unwrap();
     assert_eq!(value(&here, "double").await, Some(Value::from(8)));
     node.shutdown().await;
-    // What is on disk knows nothing of it.
+    // The derived value is not on disk.
     let node = Node::builder("owner/main".parse().unwrap());
     let node = node.data_dir(dir.path()).start().await.unwrap();
     let here = node.store("here").await.unwrap();

@@ -1,4 +1,4 @@
-//! A node that cannot start, or reaches nobody, says what to do about it.
+//! A node that cannot start or reach a peer reports a remedy.
 
 use std::time::Duration;
 
@@ -106,22 +106,22 @@ async fn options_that_cannot_work_are_refused() {
     refused(
         with(StoreOptions::owned("a/b")).await,
         kind,
-        "not a store name",
+        "not a valid store name",
     );
     refused(
         with(owned().forward("a..b", "m/p/s")).await,
         kind,
-        "not a pattern to forward",
+        "invalid forward pattern",
     );
     refused(
         with(owned().forward("a", "m/p")).await,
         kind,
-        "not an address to forward to",
+        "invalid forward target address",
     );
     refused(
         with(owned().resolve("a", "m/p/s/{", 0)).await,
         kind,
-        "not an address to resolve from",
+        "invalid resolver address",
     );
     let twice = node("a/main").store(owned()).store(owned()).start().await;
     refused(twice, kind, "twice");

@@ -6,6 +6,7 @@ use std::time::Duration;
 use dhlrs_node::{Node, NodeBuilder, StoreHandle, StoreOptions, SyncErrorKind, SyncObstacle};
 use dhlrs_path::Path;
 use dhlrs_transport_websocket::WebSocketTransport;
+use dhlrs_wire::ProblemKind;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -64,4 +65,29 @@ async fn replicas_become_equal_and_only_one_with_the_option_fetches_attachments(
     assert_eq!(missing[0].0.as_str(), "photo");
     // The fetcher must not keep its node running.
     archive.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_that_stays_missing_is_a_problem_until_it_is_replaced() {
+    let options = StoreOptions::replicated("field").fetch_attachments();
+    let (node, store) = start(builder("base/main", options)).await;
+    let node = dhlrs_node::NodeHandle::from(&node);
+    let problems_after = async |seconds| {
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        let report = node.report_of(None, true).await.unwrap();
+        Vec::from_iter(report.problems.listed().iter().map(|problem| problem.kind))
+    };
+    store.set("map", 1).await.unwrap();
+    store.set("map?size", 3).await.unwrap();
+    store
+        .set("map?blob", "ab".repeat(32).as_str())
+        .await
+        .unwrap();
+    assert_eq!(problems_after(30).await, []);
+    assert_eq!(problems_after(90).await, [ProblemKind::AttachmentsMissing]);
+    store
+        .attach("map", std::io::Cursor::new("new"))
+        .await
+        .unwrap();
+    assert_eq!(problems_after(30).await, []);
 }

@@ -1,4 +1,4 @@
-//! Topics in which replicas meet, with runs that come in another order or that somebody has changed.
+//! Replication through topics, with runs that are reordered or tampered with.
 
 use dhlrs_feed::TopicRecord;
 use dhlrs_node::{Node, NodeBuilder, StoreOptions};

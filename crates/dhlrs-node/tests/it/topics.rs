@@ -1,4 +1,4 @@
-//! What programs see of a store in a topic, and what they can make it do, whoever dies meanwhile.
+//! How external programs read and write a store through topics, even across crashes.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ fn with(
         .data_dir("data")
 }
 
-/// What a program of another team has: the broker, and no idea of stores.
+/// An external program, which has access to the broker and knows nothing of stores.
 pub(crate) struct Program {
     endpoint: MemoryEndpoint,
     url: TransportUrl,
@@ -326,6 +326,29 @@ async fn each_command_is_named_as_the_reason_of_its_change() {
 }
 
 #[tokio::test]
+async fn the_id_of_a_command_keeps_no_rule_from_reacting() {
+    let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
+    let program = Program::at(&mesh, ORDERS).await;
+    let headers = [("id", "restored without reactions")];
+    program.send("orders.o1", &headers, Some("1")).await;
+    let both = |store: StoreOptions| {
+        store
+            .consume("orders.**", ORDERS)
+            .publish("orders.**", SHOP)
+    };
+    let _node = start(with(&mesh, "hill", &disk, both)).await;
+    let published = Program::at(&mesh, SHOP).await;
+    until("the change", || async {
+        published.records().await.len() == 1
+    })
+    .await;
+    assert_eq!(
+        published.records().await[0].header("reason"),
+        Some("restored")
+    );
+}
+
+#[tokio::test]
 async fn each_command_is_carried_out_once_whoever_dies() {
     let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
     let broker = mesh.bus.broker("hub");
@@ -425,7 +448,7 @@ async fn replicas_that_are_never_online_together_end_equal() {
     const NAMES: [&str; 4] = ["a", "b", "c", "d"];
     let mesh = Mesh::default();
     let disks: Vec<MemoryVfs> = NAMES.iter().map(|_| MemoryVfs::new()).collect();
-    // What was lost with the power is made anew.
+    // Each node keeps its identity across the power losses.
     let identities: Vec<_> = NAMES
         .iter()
         .map(|_| dhlrs_node::Identity::ephemeral().unwrap())

@@ -1,4 +1,4 @@
-//! What a program reads with its own types, and how it names stores and clients.
+//! Reads into a program's own types, and the naming of stores and clients.
 
 use dhlrs_bag::{Branch, Value};
 use dhlrs_node::{ErrorKind, FromValue, Node, StoreOptions};

@@ -1,4 +1,4 @@
-//! What an operator is warned of.
+//! Warnings for operators.
 
 use std::fmt::{Debug, Write as _};
 use std::sync::{Mutex, Once};
@@ -12,7 +12,7 @@ static HEARD: Mutex<Vec<String>> = Mutex::new(Vec::new());
 /// Keeps the warnings of all tests of this process.
 struct Listener;
 
-/// Begins to listen, if nobody does yet.
+/// Starts capturing warnings, unless capturing has already started.
 pub(crate) fn listen() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| tracing::subscriber::set_global_default(Listener).unwrap());

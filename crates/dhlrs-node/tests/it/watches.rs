@@ -87,7 +87,7 @@ async fn a_watch_goes_on_after_the_store_itself_was_killed_and_restarted() {
     let far = start(mesh.durable("far", &disk)).await;
     store(&far, "far").set("x", 2).await.unwrap();
     assert_eq!(told(&mut watch).await, one(2, "x", 2));
-    // And from the beginning, for whoever asks: the window was filled again.
+    // A watch can also start from the beginning, because the replay window was refilled.
     let mut again = there.watch("x").from(1).await.unwrap();
     assert_eq!(told(&mut again).await, one(1, "x", 1));
     assert_eq!(told(&mut again).await, one(2, "x", 2));

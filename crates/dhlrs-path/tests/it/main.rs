@@ -1,4 +1,4 @@
-//! What paths, patterns and addresses promise.
+//! Integration tests of paths, patterns and addresses.
 
 #![expect(
     clippy::unwrap_used,

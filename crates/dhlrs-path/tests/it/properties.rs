@@ -30,9 +30,8 @@ fn small_pattern() -> impl Strategy<Value = Pattern> {
     prop::collection::vec(step, 0..7).prop_map(|steps| steps.join(".").parse().unwrap())
 }
 
-/// All words of at most seven labels out of the two known ones and one that no pattern knows.
-/// Whatever two patterns of six steps disagree on, they disagree on a word of twelve; those that
-/// matter here were all found shorter.
+/// All words of at most seven labels out of the two known ones and one that no pattern knows. If two patterns of six
+/// steps differ, they differ on a word of twelve labels, but all relevant differences were found with shorter words.
 fn words() -> Vec<Vec<&'static str>> {
     let mut words = vec![vec![]];
     let mut begin = 0;
@@ -50,7 +49,7 @@ fn words() -> Vec<Vec<&'static str>> {
     words
 }
 
-/// What `**` means, said by recursion.
+/// A recursive reference definition of `**`.
 fn fits(pattern: &[&str], word: &[&str]) -> bool {
     match (pattern, word) {
         ([], word) => word.is_empty(),
@@ -78,7 +77,7 @@ proptest! {
             let mut back: Vec<_> = path.step_texts().rev().collect();
             back.reverse();
             prop_assert_eq!(back, path.step_texts().collect::<Vec<_>>());
-            // What comes from a path that was cut is like what is parsed.
+            // A path obtained by truncation behaves like a parsed path.
             if let Some(parent) = path.parent() {
                 let parsed = Path::parse(parent.as_str()).unwrap();
                 prop_assert_eq!(parsed.depth(), parent.depth());

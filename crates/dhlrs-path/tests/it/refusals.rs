@@ -1,4 +1,4 @@
-//! What is refused, why, and at which byte.
+//! Invalid input: the error kind and its byte offset.
 
 use dhlrs_path::ParsePathErrorKind as Kind;
 use dhlrs_path::{Path, Pattern, check_label, check_name};
@@ -154,7 +154,7 @@ fn a_refusal_says_in_words_what_is_wrong_and_where() {
     assert_eq!(says("a..b"), "empty step (at byte 2)");
     assert_eq!(
         says("a.*"),
-        r"wildcard in a path: only patterns have * and **; write `\*` in a label (at byte 2)"
+        r"wildcard in a path: only patterns can contain * and **; write `\*` in a label (at byte 2)"
     );
     assert_eq!(
         says(&["a"; 65].join(".")),

@@ -1,4 +1,4 @@
-//! A count that follows one share at a time.
+//! A counter total that is updated incrementally, one share at a time.
 
 use std::collections::BTreeMap;
 
@@ -35,20 +35,22 @@ impl RunningCount {
         })
     }
 
-    /// The number of shares that it has read. If the counter has others, one of them may repeat a label.
+    /// Returns the number of shares included in the running count. If the counter has more shares than this, one may
+    /// have a duplicate label.
     #[must_use]
     pub const fn shares(&self) -> usize {
         self.shares
     }
 
-    /// Takes the new value of a share, and returns the count. `None`: that is no further add to a known share, or the sum overflows.
+    /// Applies the new value of a share, and returns the count. `None`: the value is not a further increment of a known
+    /// share, or the sum overflows.
     pub fn advance(&mut self, share: &ShareLabel, value: &Value) -> Option<&Value> {
         let (adds, total) = self
             .tallies
             .get_mut(&share.id)
             .filter(|_| share.policy.is_none())?;
         let (old, new) = (Tally { adds: *adds, total }, Tally::of(value)?);
-        // A sum cannot give digits back.
+        // An incrementally updated sum cannot go back to fewer decimal places.
         if new.adds < old.adds || Number::of(new.total)?.scale < Number::of(old.total)?.scale {
             return None;
         }

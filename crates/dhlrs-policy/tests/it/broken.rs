@@ -24,7 +24,7 @@ enum Mistake {
     CompactsValues,
     /// The bytes tell what was overwritten.
     SpellsHistory,
-    /// There is a value before anybody wrote one.
+    /// A value exists before the first write.
     BeginsWithZero,
 }
 

@@ -1,4 +1,4 @@
-//! The files of one member's log, whatever the file system. Every call blocks.
+//! The files of one member's log, on any file system. Every call blocks.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -14,9 +14,9 @@ use crate::mutex::lock;
 use crate::protocol::format::{Record, decode};
 use crate::protocol::raft_config::MemberId;
 
-/// The age of the free space's last measurement from which an append measures it again.
+/// An append measures the free space again if the last measurement is this old.
 const SPACE_AGE_MAX: Duration = Duration::from_millis(50);
-/// The appended bytes after which it does so earlier.
+/// The free space is also measured again after this many appended bytes.
 const UNMEASURED_BYTES_MAX: usize = 64 << 10;
 
 pub(crate) type Chunk = Result<Vec<u8>, RaftError>;
@@ -24,24 +24,24 @@ pub(crate) type Chunks<'a> = Box<dyn Iterator<Item = Chunk> + 'a>;
 pub(crate) type StoredChunks = Box<dyn Iterator<Item = Chunk> + Send>;
 
 pub(crate) trait Files: Send + Sync {
-    /// Appends the records as one batch, and makes it durable. After a failure, call it again with the same records.
-    /// `ends_segment` is set if a checkpoint is to cover the batch.
+    /// Appends the records as one batch, and makes it durable. After a failure, retry with the same records.
+    /// `ends_segment` is set if a checkpoint will cover the batch.
     fn append(&self, records: &[Vec<u8>], ends_segment: bool) -> Result<LogPosition, RaftError>;
 
     /// Makes the floor of this member durable.
     fn write_floor(&self, member: MemberId, floor: Floor) -> Result<(), RaftError>;
 
-    /// Writes a checkpoint, then deletes the files that it covers. Returns its size in bytes.
+    /// Writes a checkpoint, then deletes the files that it covers. Returns the checkpoint's size in bytes.
     fn write_checkpoint(&self, covers: LogPosition, chunks: Chunks<'_>) -> Result<u64, RaftError>;
 
-    /// The free bytes of the disk after a recent write, with those that an unfinished checkpoint has taken. It does not block.
-    /// `None`: the file system does not tell.
+    /// Returns the free bytes of the disk after a recent write, plus the bytes used by an unfinished checkpoint. Does
+    /// not block. `None`: the file system does not report free space.
     fn free_bytes(&self) -> Option<u64>;
 
-    /// The chunks of the image in a checkpoint.
+    /// Reads the chunks of the image in a checkpoint.
     fn read_image(&self, covers: LogPosition) -> Result<StoredChunks, RaftError>;
 
-    /// Ends the writes that are under way, and frees the directory. Later writes fail.
+    /// Ends the writes in progress, and unlocks the directory. Later writes fail.
     fn release(&self);
 }
 
@@ -49,7 +49,7 @@ pub(crate) struct OpenFiles<V: Vfs> {
     pub(crate) vfs: V,
     pub(crate) log: Mutex<Log<V>>,
     pub(crate) space: Mutex<Space>,
-    /// The lock of the directory. Each write holds it for reading. `None`: it was released.
+    /// The lock of the directory. Each write holds a read guard. `None`: the directory was released.
     pub(crate) dir: RwLock<Option<Arc<DataDir<V>>>>,
     pub(crate) is_released: AtomicBool,
 }
@@ -59,14 +59,14 @@ pub(crate) struct Space {
     free_bytes: Option<u64>,
     /// The bytes of the checkpoint that is being written.
     unfinished_bytes: u64,
-    /// When an append last measured the free space. `None`: none has.
+    /// When an append last measured the free space. `None`: it has never been measured.
     measured: Option<Instant>,
-    /// The bytes that were appended since.
+    /// The bytes that were appended since the last measurement.
     unmeasured_bytes: usize,
 }
 
 impl Space {
-    /// Returns whether this append is to measure the free space.
+    /// Returns whether this append should measure the free space.
     fn note_append(&mut self, now: Instant, bytes: usize) -> bool {
         self.unmeasured_bytes += bytes;
         let is_due = self.unmeasured_bytes >= UNMEASURED_BYTES_MAX
@@ -186,7 +186,7 @@ impl<V: Vfs> OpenFiles<V> {
     }
 }
 
-/// Runs a call of [`Files`] on a thread for blocking work. A paused clock of tokio waits for it.
+/// Runs a call of [`Files`] on a thread for blocking work. A paused clock of tokio waits for the call.
 pub(crate) async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T, RaftError> + Send + 'static,
 ) -> Result<T, RaftError> {

@@ -1,7 +1,8 @@
-//! The commit that a rolled-back member has to reach, and the file that keeps it over a restart.
+//! The floor: the commit that a rolled-back member has to reach. A file preserves the floor across restarts.
 //!
-//! The file is `MEMBER-TERM-INDEX.floor`, beside the log: earlier releases refuse an unknown record, but ignore an unknown file.
-//! It is empty, so a crash cannot tear it. It names its member, so it does not bind the new member that a recovery makes.
+//! The file is `MEMBER-TERM-INDEX.floor`, beside the log: earlier releases refuse an unknown record, but ignore an
+//! unknown file. The file is empty, so a crash cannot tear it. Its name includes the member id, so the floor does not
+//! apply to a new member created by recovery.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -14,22 +15,25 @@ use crate::protocol::raft_config::{LogId, MemberId};
 
 const SUFFIX: &str = ".floor";
 
-/// The commit of which a leader has notified this member after a loss. `None`: the member knows of no loss.
+/// The committed entry that this member must catch up to after losing acknowledged entries. The leader specifies the
+/// entry. `None`: the member knows of no loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Floor(pub(crate) Option<LogId>);
 
 impl Floor {
-    /// Whether a copy with this applied entry has not made up for the loss.
+    /// Whether a replica whose last applied index is `applied` has yet to reach the required commit (the floor).
     pub(crate) fn is_above(self, applied: Option<u64>) -> bool {
         applied < self.0.map(|floor| floor.index)
     }
 
-    /// Whether this member may support a candidate whose log ends here, also itself.
+    /// Whether this member may vote for a candidate whose log ends at `last`. This also applies to
+    /// its own candidacy.
     pub(crate) fn may_elect(self, last: Option<LogId>) -> bool {
         last >= self.0
     }
 
-    /// Reads the floor of a member whose log ends at `last`. Once the log has reached it, the rule of Raft suffices.
+    /// Reads the floor of a member whose log ends at `last`. Once the log has reached the floor,
+    /// Raft's own election restriction suffices.
     pub(crate) fn read(
         vfs: &impl Vfs,
         dir: &Path,
@@ -57,7 +61,7 @@ impl Floor {
         let path = dir.join(&name);
         let created = vfs.create(&path).and_then(|mut file| file.sync());
         created.map_err(|error| failure("create", &path, &error))?;
-        // Where a directory cannot be synced, most file systems save the name with the file.
+        // Where a directory cannot be synced, most file systems persist the directory entry when the file is synced.
         if let Err(error) = vfs.sync_dir(dir)
             && !matches!(
                 error.kind(),
@@ -66,7 +70,7 @@ impl Floor {
         {
             return Err(failure("sync", dir, &error));
         }
-        // A file that stays does no harm, because the highest floor counts.
+        // A leftover file is harmless, because only the highest floor is used.
         for file in vfs.list(dir).unwrap_or_default() {
             if file.name.ends_with(SUFFIX) && file.name != name {
                 let _ = vfs.remove(&dir.join(file.name));

@@ -1,4 +1,4 @@
-//! The log of a running member: all of it in memory for Raft, and one writer that makes it durable.
+//! The log of a running member. The whole log is kept in memory for Raft, and a single writer makes it durable.
 //!
 //! Raft never sees a failure of the disk. The writer retries, and meanwhile the member takes no part in the group.
 
@@ -25,20 +25,20 @@ use crate::protocol::format::{MemberRecord, Record, encode, entry_bytes};
 use crate::protocol::raft_config::{Entry, GroupId, LogId, SnapshotMeta, Types, Vote};
 use crate::timers::{Stopwatch, Timers};
 
-/// Bytes of entries after which an append to another member takes no further one.
+/// The size at which an append request accepts no more entries.
 const APPEND_BYTES_MAX: usize = 1 << 20;
-/// Bytes of records after which a batch takes no further one.
+/// The size at which a batch accepts no more records.
 const BATCH_BYTES_MAX: usize = 16 << 20;
 /// A sync that lasts this long counts as a failure.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(5);
-/// An election takes two syncs in a row, so one of this length endangers it.
+/// An election needs two consecutive syncs, so syncs this slow can make it time out.
 const SLOW_SYNC_TIME_MIN: Duration = Duration::from_millis(300);
-/// The syncs in a row that make a disk slow.
+/// The number of consecutive slow syncs after which a disk is considered slow.
 const SLOW_SYNCS_MIN: usize = 3;
 const RETRY_MS_MIN: u64 = 50;
 const RETRY_MS_MAX: u64 = 5_000;
 
-/// A handle to the log. Clones share it.
+/// A handle to the log. Clones share the log.
 #[derive(Clone)]
 pub(crate) struct Journal {
     pub(crate) files: Arc<dyn Files>,
@@ -50,14 +50,15 @@ pub(crate) struct Journal {
 struct State {
     member: MemberRecord,
     content: Content,
-    /// The floor on disk. The writer saves a higher one before its next batch.
+    /// The floor on disk. The writer saves a higher floor before its next batch.
     saved_floor: Floor,
-    /// The records that are not durable, in the order of their changes to `content`. Raft bounds them: a leader has one
-    /// ticket in flight, and a follower answers no append while its log fails.
+    /// The records that are not yet on disk, in the order in which they were applied to `content`. Raft bounds their
+    /// number: a leader has one commit group in flight, and a follower answers no append while its log cannot be
+    /// written.
     jobs: VecDeque<Job>,
-    /// When the present write began. `None`: the writer waits.
+    /// When the current write began. `None`: the writer is idle.
     writing_since: Option<Instant>,
-    /// Why the last write failed. `None`: it succeeded.
+    /// Why the last write failed. `None`: the write succeeded.
     failure: Option<String>,
     syncs: Stopwatch,
     last_syncs: [Duration; SLOW_SYNCS_MIN],
@@ -73,7 +74,7 @@ enum Done {
     Nobody,
     Raft(IOFlushed<Types>),
     Caller(oneshot::Sender<LogPosition>),
-    /// The record ends its batch, so that a checkpoint can cover the log up to it.
+    /// The record is the last in its write batch, so that a checkpoint can cover the log up to exactly this record.
     Checkpoint(oneshot::Sender<LogPosition>),
 }
 
@@ -81,7 +82,7 @@ enum Done {
 pub(crate) struct Mark {
     /// The records of the checkpoint, before the image.
     pub(crate) records: Vec<Record>,
-    /// The position that the checkpoint covers, once the log is durable up to there.
+    /// The position that the checkpoint covers, once the log is durable up to that position.
     pub(crate) covers: oneshot::Receiver<LogPosition>,
 }
 
@@ -122,7 +123,8 @@ impl Journal {
         lock(&self.state).content.floor
     }
 
-    /// The floor holds at once, and is durable before any later vote or entry.
+    /// Raises the floor: the commit that this member must reach after losing entries. The floor takes effect
+    /// immediately, and is durable before any later vote or entry.
     pub(crate) fn raise_floor(&self, committed: LogId) {
         let mut state = lock(&self.state);
         let floor = Floor(Some(committed));
@@ -133,7 +135,7 @@ impl Journal {
         }
     }
 
-    /// Makes this the member's group for good, unless it has one. Returns its group.
+    /// Joins this group permanently, unless the member already belongs to a group. Returns the member's group.
     pub(crate) fn join(&self, group: GroupId) -> GroupId {
         let mut state = lock(&self.state);
         if let Some(known) = state.member.group {
@@ -156,7 +158,7 @@ impl Journal {
         is_done.await.map(drop).map_err(|_| RaftError::closed())
     }
 
-    /// Begins a checkpoint of the state after the entry that `meta` names.
+    /// Begins a checkpoint of the state after the entry that `meta` identifies.
     pub(crate) fn mark(&self, meta: &SnapshotMeta) -> Mark {
         let mut state = lock(&self.state);
         let member = Record::Member(state.member);
@@ -175,14 +177,14 @@ impl Journal {
         Mark { records, covers }
     }
 
-    /// Why the log takes no records. `None`: it works.
+    /// Why the log cannot be written. `None`: the log is writable.
     pub(crate) fn failure(&self) -> Option<String> {
         let state = lock(&self.state);
         let time_max = self.timers.scaled(SYNC_TIME_MAX);
         let is_stuck = state
             .writing_since
             .is_some_and(|since| since.elapsed() >= time_max);
-        let stuck = || format!("a sync has lasted over {} s", time_max.as_secs());
+        let stuck = || format!("a disk sync has taken over {} s", time_max.as_secs());
         state.failure.clone().or_else(|| is_stuck.then(stuck))
     }
 
@@ -190,19 +192,19 @@ impl Journal {
         lock(&self.state).syncs
     }
 
-    /// The time of the quickest among the last syncs. `None`: it suits the election timeout.
+    /// Returns the duration of the fastest recent sync. `None`: the disk is fast enough for the election timeout.
     pub(crate) fn slow_sync(&self) -> Option<Duration> {
         let quickest = lock(&self.state).last_syncs.into_iter().min();
         quickest.filter(|took| *took >= self.timers.scaled(SLOW_SYNC_TIME_MIN))
     }
 
-    /// Drops the records that wait, so that nobody waits for them.
+    /// Drops the queued records, so that no caller keeps waiting for them.
     pub(crate) fn abandon(&self) {
         let jobs = std::mem::take(&mut lock(&self.state).jobs);
         drop(jobs);
     }
 
-    /// Writes the records as they come, until the future is dropped.
+    /// Writes the records as they are queued, until the future is dropped.
     pub(crate) async fn write(self) {
         loop {
             let (records, done) = self.next_batch();
@@ -265,7 +267,7 @@ impl Journal {
         }
     }
 
-    /// Blocks if the floor has risen.
+    /// Writes the floor to disk if it has risen. The write blocks.
     fn save_floor(&self) -> Result<(), RaftError> {
         let floor = self.floor();
         if floor > lock(&self.state).saved_floor {
@@ -365,7 +367,7 @@ impl RaftLogStorage<Types> for Journal {
         Ok(())
     }
 
-    /// Needs no record: the checkpoint that covers these entries is on disk.
+    /// Purging needs no log record, because the checkpoint that covers these entries is on disk.
     async fn purge(&mut self, last: LogId) -> io::Result<()> {
         lock(&self.state).content.purge(last);
         Ok(())

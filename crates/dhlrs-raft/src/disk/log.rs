@@ -16,12 +16,12 @@ use crate::error::{RaftError, RaftErrorKind};
 use crate::protocol::format::{MemberRecord, Record, decode, encode};
 use crate::protocol::raft_config::{Entry, LogId, MemberId, SnapshotMeta, Vote, random};
 
-/// The open log of one strong store of a member, with all that it holds.
+/// The open log of one strong store of a member, with its entire content.
 pub struct MemberLog {
     pub(crate) files: Arc<dyn Files>,
     pub(crate) member: MemberRecord,
     pub(crate) content: Content,
-    /// The newest checkpoint, and the chunks of its image. `None`: the log has none.
+    /// The newest checkpoint, and the chunks of its image. `None`: the log has no checkpoint.
     pub(crate) checkpoint: Option<(Checkpoint, Vec<Vec<u8>>)>,
 }
 
@@ -29,7 +29,7 @@ pub struct MemberLog {
 #[derive(Debug, Default)]
 pub(crate) struct Content {
     pub(crate) vote: Option<Vote>,
-    /// The last entry that is no longer kept. `None`: all are kept.
+    /// The last entry that is no longer kept. `None`: no entry has been purged.
     pub(crate) purged: Option<LogId>,
     pub(crate) entries: BTreeMap<u64, Entry>,
     pub(crate) floor: Floor,
@@ -60,7 +60,7 @@ impl Content {
         }
     }
 
-    /// Drops the entries up to this one.
+    /// Drops the entries up to and including `last`.
     pub(crate) fn purge(&mut self, last: LogId) {
         self.entries = self.entries.split_off(&(last.index + 1));
         self.purged = self.purged.max(Some(last));
@@ -68,13 +68,13 @@ impl Content {
 }
 
 impl MemberLog {
-    /// Opens the log of each store in a member's directory, or begins them under `new_id`. It blocks, and reads the logs
-    /// into memory. The directory stays locked until all logs are dropped.
+    /// Opens the log of each store in a member's directory, or creates the logs with the member id `new_id`. Blocks,
+    /// and reads the logs into memory. The directory stays locked until all logs are dropped.
     ///
     /// # Errors
     ///
-    /// [`Damaged`](RaftErrorKind::Damaged), [`Storage`](RaftErrorKind::Storage), or [`Config`](RaftErrorKind::Config) if the
-    /// directory has another kind of store, or belongs to a cluster with another number of stores.
+    /// [`Damaged`](RaftErrorKind::Damaged), [`Storage`](RaftErrorKind::Storage), or [`Config`](RaftErrorKind::Config)
+    /// if the directory contains a different kind of store, or belongs to a cluster with a different number of stores.
     pub fn open<V: Vfs>(
         vfs: &V,
         dir: DataDir<V>,
@@ -92,14 +92,14 @@ impl MemberLog {
                 return Err(RaftError::new(RaftErrorKind::Config, message));
             }
             let (files, read) = open_one(vfs, &dir, store)?;
-            // Before any further log is begun.
+            // Check the number of stores before creating any more logs.
             if let Some(member) = read
                 .member
                 .filter(|own| own.group.is_some() && own.shards != shards)
             {
                 let message = format!(
-                    "{} belongs to a cluster with {} shards, not {shards}: to change their number, copy the maps into a new \
-                     cluster",
+                    "{} belongs to a cluster with {} shards, not {shards}: to change the number of shards, copy the maps \
+                     into a new cluster",
                     dir.dir().display(),
                     member.shards
                 );
@@ -109,7 +109,7 @@ impl MemberLog {
         }
         let known = || found.iter().filter_map(|(_, read)| read.member);
         let id = known().next().map_or(new_id, |member| member.id);
-        // A member that has lost one of its logs would contradict the votes in it.
+        // A member that has lost one of its logs could contradict the votes that it recorded in that log.
         let has_group = known().any(|member| member.group.is_some());
         if has_group && known().any(|member| member.id != id) {
             let message = format!(
@@ -140,7 +140,8 @@ impl MemberLog {
         logs.collect()
     }
 
-    /// The id for a log that may have to be begun. `name` is anything that stays the same when the disk is wiped.
+    /// Generates the member id to use if a new log must be created. `name` is anything that stays
+    /// the same when the disk is wiped.
     ///
     /// # Errors
     ///
@@ -167,7 +168,7 @@ impl fmt::Debug for MemberLog {
     }
 }
 
-/// One reading of a log.
+/// The state of one pass through a log.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct MemberReading {
@@ -226,14 +227,14 @@ fn check_mark(dir: &Path, store: &StoreName, first: Option<&[u8]>) -> Result<(),
         return Ok(());
     }
     let message = format!(
-        "the store {store} in {} is not the log of a cluster's member, or one of a later version",
+        "the store {store} in {} is not the log of a cluster's member, or was written by a later version",
         dir.display()
     );
     Err(RaftError::new(RaftErrorKind::Config, message))
 }
 
 impl MemberReading {
-    /// Takes the next piece of a reading that begins at `covers`.
+    /// Processes the next piece of a log read that begins at `covers`.
     #[doc(hidden)]
     pub fn push(
         &mut self,
@@ -261,7 +262,7 @@ impl MemberReading {
         }
     }
 
-    /// Takes out the chunks of the store's image that were read so far.
+    /// Removes and returns the chunks of the store's snapshot that were read so far.
     pub fn take_image(&mut self) -> Vec<Vec<u8>> {
         self.checkpoint
             .as_mut()
@@ -269,7 +270,7 @@ impl MemberReading {
             .unwrap_or_default()
     }
 
-    /// The records of the store after its image, up to the first missing entry.
+    /// Returns the records of the store that follow its snapshot, up to the first missing entry.
     pub fn tickets(&self) -> impl Iterator<Item = &[u8]> {
         let first = self.content.purged.map_or(0, |purged| purged.index + 1);
         (first..)
@@ -283,7 +284,7 @@ impl MemberReading {
     fn take(&mut self, dir: &Path, covers: LogPosition, record: &[u8]) -> Result<(), RaftError> {
         let record = decode(record).ok_or_else(|| {
             let message = format!(
-                "{} has a record of a later version: upgrade dhlrs",
+                "{} has a record written by a later version: upgrade dhlrs",
                 dir.display()
             );
             RaftError::new(RaftErrorKind::Unreadable, message)

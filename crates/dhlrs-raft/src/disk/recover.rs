@@ -1,4 +1,4 @@
-//! Makes one member's directory the beginning of a new group, after the majority is lost.
+//! Starts a new group from one member's directory, after the quorum is lost.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::protocol::raft_config::{Entry, MemberId, Membership, Ticket, Vote, ra
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Recovered {
-    /// The new id of the member, which is also that of its group.
+    /// The new id of the member, which is also the id of its group.
     pub id: MemberId,
     /// The strong stores of the directory.
     pub stores: Vec<StoreName>,
@@ -24,16 +24,17 @@ pub struct Recovered {
     pub was_rolled_back: bool,
 }
 
-/// Makes the member in this directory the only voter of a new group. It keeps all its entries, begins a new incarnation, and
-/// raises the revision to at least `revision`. Writes that this member lacks are lost. It blocks.
+/// Makes the member in this directory the only voter of a new group. The member keeps all its entries, begins a new
+/// incarnation, and raises the revision to at least `revision`. Writes that this member lacks are lost. This function
+/// blocks.
 ///
-/// Each store takes one batch. After a failure, run it again: until it has succeeded, a directory with several stores does
-/// not start.
+/// Recovery writes one batch per store. After a failure, run the recovery again: a directory with several stores cannot
+/// start until recovery has succeeded.
 ///
 /// # Errors
 ///
-/// Those of [`MemberLog::open`](crate::MemberLog::open); [`Config`](RaftErrorKind::Config) if the directory has no data of a
-/// cluster.
+/// The errors of [`MemberLog::open`](crate::MemberLog::open); [`Config`](RaftErrorKind::Config) if the directory has no data
+/// of a cluster.
 pub fn recover<V: Vfs>(vfs: &V, dir: DataDir<V>, revision: u64) -> Result<Recovered, RaftError> {
     let refuse = |what: &str| {
         let message = format!("{} {what}", dir.dir().display());

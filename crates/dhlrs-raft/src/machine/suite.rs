@@ -1,4 +1,4 @@
-//! The storage suite of openraft, on the log and the state machine of a member.
+//! Runs openraft's storage test suite against the log and the state machine of a member.
 
 use std::io;
 use std::sync::Arc;
@@ -25,7 +25,8 @@ use crate::protocol::raft_config::{
 use crate::state::Shared;
 use crate::timers::{ELECTION_TIMEOUT, Timers};
 
-/// The suite hands a snapshot from one machine to another. This wrapper reads its image, as the network does.
+/// The suite hands a snapshot from one state machine to another. This wrapper reads the snapshot's image, as the
+/// network does.
 struct Sending<T>(T, Journal);
 
 impl<T> Sending<T> {

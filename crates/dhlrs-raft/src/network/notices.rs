@@ -1,7 +1,8 @@
-//! The notices of commits: empty appends behind acknowledged entries.
+//! Commit notices: empty appends that follow acknowledged entries to announce their commit.
 //!
-//! A notice gets no answer, so the next entries do not wait for one. openraft takes their answer for both. Each later append and
-//! each heartbeat repeats the commit, so in a series of writes the next entries replace the notice.
+//! A follower does not answer a commit notice, so the leader can send the next entries immediately. openraft treats the
+//! answer to those entries as acknowledging the notice too. Every append and heartbeat also carries the commit index,
+//! so during a series of writes no separate notice is needed.
 
 use std::time::Duration;
 
@@ -11,22 +12,23 @@ use tokio::time::{Instant, timeout};
 
 use crate::protocol::raft_config::{LogId, Types};
 
-/// The time for which a notice in a series waits for the next append.
+/// During a series of writes, a commit notice is delayed this long, because the next append makes it unnecessary.
 const NOTICE_DELAY_MAX: Duration = Duration::from_millis(3);
-/// The notices in a row that an append must follow within that time, to make a series. A follower may write only when it has
-/// seen a commit, as with a lock. Such writes wait once in so many commits.
+/// Commit notices are delayed once this many consecutive notices were each followed by an append within
+/// `NOTICE_DELAY_MAX`. Some followers write only after seeing a commit, for example when waiting for a lock. Their
+/// writes are delayed once per this many commits.
 const SERIES_NOTICES_MIN: u32 = 16;
 
 type Request = AppendEntriesRequest<Types>;
 
-/// Takes the notices out of the requests to one member.
+/// Separates the commit notices from the requests to one member.
 pub(super) struct Notices<S, F> {
     requests: S,
-    /// Sends a notice. `false`: it cannot be sent now.
+    /// Sends a notice. Returns `false` if the notice cannot be sent now.
     notify: F,
-    /// The last entry of the last call. `None`: it had none.
+    /// The last entry of the last call. `None`: the call had no entries.
     acknowledged: Option<LogId>,
-    /// The notices in a row that an append has followed soon.
+    /// The number of consecutive notices that were promptly followed by an append.
     series: u32,
 }
 
@@ -40,7 +42,7 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> bool> Notices<S, F
         }
     }
 
-    /// The next request that needs an answer. The one before it must have succeeded.
+    /// Returns the next request that needs an answer. The previous request must have succeeded.
     pub(super) async fn next_call(&mut self) -> Option<Request> {
         let mut request = self.requests.next().await?;
         let continues = self.acknowledged.is_some() && self.acknowledged == request.prev_log_id;
@@ -51,7 +53,8 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> bool> Notices<S, F
         Some(request)
     }
 
-    /// The request after a notice, or the notice itself if it cannot be sent as one.
+    /// Handles a commit notice, and returns the next request to send. If the notice cannot be sent as a one-way
+    /// message, returns the notice itself as a normal request.
     async fn call_after(&mut self, notice: Request) -> Option<Request> {
         let committed = Instant::now();
         if self.series >= SERIES_NOTICES_MIN
@@ -86,7 +89,7 @@ mod tests {
 
     const WRITES: u64 = 40;
 
-    /// An append behind the committed entry with this index.
+    /// Builds an append that follows the committed entry with this index.
     fn append(index: u64, has_entry: bool) -> Request {
         let id = |index| LogId::from(PlainLogId { term: 1, index });
         Request {
@@ -100,7 +103,8 @@ mod tests {
         }
     }
 
-    /// The number of calls, and the commits that get a notice. The writer pauses after the commits that `pauses` names.
+    /// Returns the number of calls, and the commits that get a notice. The writer pauses after the commits for which
+    /// `pauses` returns `true`.
     async fn sent(pauses: fn(u64) -> bool, has_room: bool) -> (u64, Vec<u64>) {
         let requests = stream::iter(0..WRITES).then(|index| async move {
             if pauses(index) {

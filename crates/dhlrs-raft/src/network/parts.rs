@@ -1,4 +1,4 @@
-//! Large calls travel in parts, one at a time, so that heartbeats pass between them on a thin link.
+//! Large calls are sent in parts, one at a time, so that heartbeats can be sent between the parts on a slow link.
 
 use std::time::Duration;
 
@@ -13,16 +13,16 @@ use crate::state::Shared;
 use crate::state::calls::{CallError, Link};
 use crate::timers::HEARTBEAT_TIME;
 
-/// The size of a part while the speed of the link is unknown. At 500 kbit/s it takes half a second.
+/// The size of a part while the speed of the link is unknown. At 500 kbit/s one part takes half a second.
 pub(crate) const FIRST_PART_BYTES: usize = 32 << 10;
 const PART_BYTES_MIN: usize = 4 << 10;
 const PART_BYTES_MAX: usize = 2 << 20;
-/// The most bytes of a call in parts.
+/// The maximum size of a call that is sent in parts.
 const CALL_BYTES_MAX: usize = 16 << 20;
-/// The time for which a high speed of a link is relied on.
+/// How long a high measured link speed remains valid.
 const SPEED_AGE_MAX: Duration = Duration::from_secs(1);
 
-/// Fits the size of parts to the speed of one link.
+/// Adapts the size of parts to the speed of one link.
 #[derive(Debug)]
 pub(crate) struct Pacer {
     part_bytes: usize,
@@ -37,7 +37,7 @@ impl Pacer {
         }
     }
 
-    /// Makes a call of about so many bytes.
+    /// Makes a call of about this many bytes.
     pub(crate) async fn call(
         &mut self,
         shared: &Shared,
@@ -55,7 +55,8 @@ impl Pacer {
             return shared.call_raft(to, call).await;
         };
         let heartbeat = shared.timers.scaled(HEARTBEAT_TIME);
-        // The time for which a part may hold up a heartbeat. A member that is too far for heartbeats gets half of the link.
+        // The time for which one part of a large call may delay a heartbeat. If the round trip exceeds the heartbeat
+        // interval, parts use half of the link's capacity.
         let budget = heartbeat
             .checked_sub(round_trip)
             .map_or(round_trip, |spare| (spare / 2).max(heartbeat / 10));
@@ -63,7 +64,8 @@ impl Pacer {
         let (mut rest, mut offset) = (Bytes::from(encode(&call)), 0);
         let vote = shared.journal.vote();
         loop {
-            // openraft does not cancel the calls of a deposed leader, whose parts would compete with those of its successor.
+            // Stop if the vote has changed. openraft does not cancel the calls of a deposed leader, so this transfer
+            // would compete with the new leader's transfers.
             if shared.journal.vote() != vote {
                 return Err(CallError::NotDelivered);
             }
@@ -95,7 +97,7 @@ impl Pacer {
     }
 }
 
-/// `None`: the member has no link, or is too old for parts.
+/// Returns the round-trip time to a member. `None`: the member has no link, or its release does not support parts.
 fn round_trip_to(shared: &Shared, member: MemberId) -> Option<Duration> {
     let links = lock(&shared.links);
     let (_, link) = links.to(member)?;
@@ -104,7 +106,8 @@ fn round_trip_to(shared: &Shared, member: MemberId) -> Option<Duration> {
 }
 
 impl Link {
-    /// Takes a part. Returns the bytes so far. `None`: the part does not follow the last one, or the call is too large.
+    /// Adds a received part. Returns the bytes received so far. `None`: the part does not follow the previous part, or
+    /// the call is too large.
     pub(crate) fn join_part(
         &mut self,
         transfer: u64,

@@ -1,7 +1,7 @@
-//! Whether the local copy keeps up with the commits of the leader.
+//! Whether the local replica keeps up with the commits of the leader.
 //!
-//! Entries differ a thousandfold in size, so their number says little. The measure is the time that the copy needs to reach a
-//! commit, from the moment at which it hears of it.
+//! Entry sizes vary a thousandfold, so lag is measured in time rather than entries. The lag is the time between
+//! learning of a commit and applying it.
 
 use std::time::Duration;
 
@@ -9,22 +9,22 @@ use tokio::time::Instant;
 
 use crate::timers::Timers;
 
-/// A copy becomes current when it reaches a commit within this time.
+/// A replica becomes current when it reaches a commit within this time.
 const CURRENT_TIME_MAX: Duration = Duration::from_secs(1);
-/// A copy stops being current when it needs longer than this, or hears of no commit for so long.
+/// A replica counts as lagging if it takes longer than this to apply a commit, or learns of no commit for this long.
 const BEHIND_TIME_MIN: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub(crate) struct CatchUp {
-    /// The index of the newest commit that a leader has told, and when. `None`: none has.
+    /// The index of the newest commit that a leader has announced, and when. `None`: no commit has been announced.
     committed: Option<(u64, Instant)>,
-    /// The commit that the copy is to reach next, and when it was told. `None`: the copy has all.
+    /// The next commit for the replica to reach, and when it was announced. `None`: the replica is up to date.
     goal: Option<(u64, Instant)>,
     is_current: bool,
 }
 
 impl CatchUp {
-    /// Notes a commit in the leader's own term, which covers those of all earlier terms.
+    /// Records a commit in the leader's own term. Such a commit covers the commits of all earlier terms.
     pub(crate) fn note_commit(&mut self, now: Instant, timers: Timers, index: u64) {
         self.expire(now, timers);
         self.committed = Some((index.max(self.committed()), now));

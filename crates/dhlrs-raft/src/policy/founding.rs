@@ -1,4 +1,4 @@
-//! Decides which of the processes without a group founds one.
+//! Decides which process bootstraps a new group.
 
 use std::time::Duration;
 
@@ -8,25 +8,25 @@ use crate::protocol::message::MemberInfo;
 use crate::protocol::raft_config::MemberId;
 use crate::timers::Timers;
 
-/// The time for which all linked processes must agree.
+/// The time for which all linked processes must agree on the founder.
 const AGREEMENT_TIME_MIN: Duration = Duration::from_secs(1);
 
-/// The choice of a process without a group.
+/// The bootstrap decision of a process that has no group yet.
 #[derive(Debug, Default)]
 pub(crate) struct Founding {
-    /// Since when this process may found a group. `None`: it may not.
+    /// The time since which this process may bootstrap a group. `None`: bootstrapping is not allowed now.
     agreed_since: Option<Instant>,
 }
 
 impl Founding {
-    /// The smallest member id among this process and the linked ones that may vote.
+    /// Returns the smallest member id among this process and the linked processes that may vote.
     pub(crate) fn choice(local: MemberId, linked: &[MemberInfo]) -> MemberId {
         voting(linked)
             .map(|info| info.id)
             .fold(local, MemberId::min)
     }
 
-    /// Whether this process founds a group now.
+    /// Whether this process should bootstrap a group now.
     pub(crate) fn is_due(
         &mut self,
         now: Instant,
@@ -72,7 +72,7 @@ mod tests {
         }
     }
 
-    /// Whether member 1 of a group of three founds it, if it has these links for two seconds.
+    /// Whether member 1 of a group of three bootstraps the group, if it has these links for two seconds.
     fn founds(linked: &[MemberInfo]) -> bool {
         let (mut founding, start) = (Founding::default(), Instant::now());
         let own = info(1, None, Some(Founding::choice(1, linked)));

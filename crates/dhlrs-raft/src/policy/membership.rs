@@ -1,12 +1,12 @@
-//! The leader's rules for the membership: who is added, promoted, demoted and dropped.
+//! The leader's rules for adding, promoting, demoting and removing members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::protocol::raft_config::MemberId;
 
-/// The most members of a group, voters and learners together.
+/// The maximum number of members in a group, including learners.
 pub const MEMBERS_MAX: usize = 64;
-/// The most voters that a group can want.
+/// The maximum configurable number of voters.
 pub const VOTERS_MAX: usize = 7;
 
 /// The group as its leader sees it.
@@ -17,15 +17,18 @@ pub(crate) struct View {
     pub(crate) is_joint: bool,
     pub(crate) voters: BTreeSet<MemberId>,
     pub(crate) learners: BTreeSet<MemberId>,
-    /// The leader and the linked processes that belong to this group or to none, and whether each is closing.
+    /// The leader, and each connected process that belongs to this group or to no group. The value is true if the
+    /// process is closing.
     pub(crate) linked: BTreeMap<MemberId, bool>,
     /// The members that are closing, or have not answered for 2 s.
     pub(crate) away: BTreeSet<MemberId>,
-    /// The members that want no vote, because they close, drain or never vote. The leader may be one.
+    /// The members that should not be voters, because they are closing, are draining or never vote. This may include
+    /// the leader.
     pub(crate) leaving: BTreeSet<MemberId>,
-    /// The other members that are neither away nor leaving, and keep up with the log.
+    /// The other members that are in neither `away` nor `leaving`, and keep up with the log.
     pub(crate) current: BTreeSet<MemberId>,
-    /// The members of the release a7a8b6a. They would never pass a sole vote on.
+    /// The members that run release a7a8b6a. As the only voter, such a member would never hand over
+    /// its vote.
     pub(crate) old: BTreeSet<MemberId>,
 }
 
@@ -33,13 +36,13 @@ pub(crate) struct View {
 pub(crate) enum Change {
     FinishJoint,
     AddLearner(MemberId),
-    /// These are the voters from now on. Former voters become learners.
+    /// Replaces the set of voters. Former voters become learners.
     Voters(BTreeSet<MemberId>),
     DropLearner(MemberId),
 }
 
 impl View {
-    /// The first change that applies. `None`: the membership is as it should be.
+    /// Returns the first applicable membership change, or `None` if no change is needed.
     pub(crate) fn next_change(&self) -> Option<Change> {
         if self.is_joint {
             return Some(Change::FinishJoint);
@@ -61,7 +64,8 @@ impl View {
             .map(Change::DropLearner)
     }
 
-    /// Replaces all voters that can be replaced, in one change. Silent ones come first, because the others still vote.
+    /// Replaces all voters that can be replaced, in one change. Unresponsive voters are replaced first, because the
+    /// other voters can still vote.
     fn wanted_voters(&self) -> BTreeSet<MemberId> {
         let mut voters = self.voters.clone();
         let mut candidates = self
@@ -88,7 +92,7 @@ impl View {
 mod tests {
     use super::*;
 
-    /// The change for a group that wants three voters. Each member is linked and current, unless it is away.
+    /// The change for a group that wants three voters. Each member is linked and current, unless it is unreachable.
     fn change(voters: &[u64], learners: &[u64], away: &[u64], strangers: &[u64]) -> Option<Change> {
         let present = || {
             voters

@@ -1,7 +1,8 @@
-//! Members that have lost entries which they had acknowledged, as after the snapshot of a virtual machine was put back.
+//! Detects members that have lost acknowledged entries, for example after a virtual machine
+//! snapshot was restored.
 //!
-//! Such a member could elect a candidate that lacks committed entries. The leader notices the loss, and sends the member its
-//! newest commit. The member then takes part only in the elections of candidates that have this commit: see `floor`.
+//! Such a member could elect a candidate that lacks committed entries. The leader notices the loss, and sends the
+//! member its newest commit. The member then votes only for candidates that have this commit: see `floor`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,14 +11,15 @@ use tokio::time::Instant;
 
 use crate::protocol::raft_config::{LogId, MemberId, Vote};
 
-/// The least time for which a loss is reported, so that monitoring sees it.
+/// The minimum time for which a loss of entries stays in the status, so that monitoring can notice the loss.
 const REPORT_TIME_MIN: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 pub(crate) struct Rollbacks {
-    /// The last entry that each member has acknowledged, under this vote. Only a later leader may take it back.
+    /// The last entry that each member has acknowledged, under this vote. Only a later leader may truncate that entry.
     acknowledged: BTreeMap<MemberId, (Vote, LogId)>,
-    /// For each member with a loss, the commit that it has to reach, and when the loss was noticed.
+    /// The members that have lost entries. Each value holds the commit that the member must reach, and the time at
+    /// which the loss was noticed.
     losses: BTreeMap<MemberId, (LogId, Instant)>,
 }
 
@@ -38,7 +40,7 @@ impl Rollbacks {
         self.losses.insert(member, (committed, Instant::now()));
     }
 
-    /// The commit that a member has to reach. `None`: it has no loss to report.
+    /// Returns the commit that a member has to reach. `None`: the member has no loss to report.
     pub(crate) fn loss_of(&self, member: MemberId) -> Option<LogId> {
         let (committed, noticed) = self.losses.get(&member)?;
         let has_caught_up = self

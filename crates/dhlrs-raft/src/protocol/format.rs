@@ -1,5 +1,5 @@
-//! The types whose bytes reach the log or another member. They mirror those of openraft, so that an upgrade of that crate
-//! changes no format. The encoding is postcard; variants are only ever added at the end.
+//! The types that are written to the log or sent to another member. They mirror openraft's types, so that an upgrade of
+//! that crate changes no format. The encoding is postcard; variants are only ever added at the end.
 
 use std::collections::BTreeSet;
 
@@ -16,9 +16,9 @@ use crate::protocol::raft_config::{
 pub(crate) enum Record {
     Member(MemberRecord),
     Vote(PlainVote),
-    /// An entry. It voids earlier records of entries with this or a higher index.
+    /// An entry. It invalidates earlier records of entries with this or a higher index.
     Entry(PlainEntry),
-    /// Voids the entries after this index. `None`: all of them.
+    /// Invalidates the entries after this index. `None`: invalidates all entries.
     Cut {
         after: Option<u64>,
     },
@@ -69,7 +69,7 @@ struct PlainMembership {
     learners: BTreeSet<MemberId>,
 }
 
-/// The last entry that an image covers, and the membership then.
+/// The last entry that a snapshot covers, and the membership at that entry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PlainMeta {
     applied: Option<PlainLogId>,
@@ -77,12 +77,14 @@ pub(crate) struct PlainMeta {
     membership: PlainMembership,
 }
 
-/// Encodes one of the types of this crate. That cannot fail: they have no sequence of unknown length.
+/// Encodes one of the types of this crate. Encoding cannot fail, because these types contain no sequence of unknown
+/// length.
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
     postcard::to_stdvec(value).unwrap_or_default()
 }
 
-/// `None`: the bytes are no `T`. Bytes behind it are ignored, so that a later version can add fields.
+/// `None`: the bytes are not a valid `T`. Trailing bytes are ignored, so that a later version can
+/// add fields.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     postcard::from_bytes(bytes).ok()
 }
@@ -178,7 +180,7 @@ impl From<PlainMeta> for SnapshotMeta {
     }
 }
 
-/// The bytes that an entry takes, about.
+/// The approximate size of an entry in bytes.
 pub(crate) fn entry_bytes(entry: &Entry) -> usize {
     const OVERHEAD_BYTES: usize = 32;
     match &entry.payload {

@@ -13,7 +13,8 @@ use crate::protocol::raft_config::{GroupId, MemberId};
 /// The version of the messages and of the entries.
 pub(crate) const FORMAT: u16 = 1;
 
-/// The number of a call that needs no answer. Release a7a8b6a answers it, and the caller ignores that.
+/// The call id reserved for a call that needs no answer. Release a7a8b6a answers such a call anyway, and the caller
+/// ignores the answer.
 pub(crate) const NOTICE: u64 = 0;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -21,10 +22,10 @@ pub(crate) enum Message {
     Info(MemberInfo),
     Call {
         number: u64,
-        /// The caller's group. The call is refused if the receiver has another.
+        /// The caller's group. The call is refused if the receiver belongs to a different group.
         group: GroupId,
         from: MemberId,
-        /// The call is refused if the receiver has another id.
+        /// The id of the intended receiver. A receiver with a different id refuses the call.
         to: MemberId,
         call: Call,
     },
@@ -54,22 +55,23 @@ impl Message {
     }
 }
 
-/// A member's account of itself. It is sent when a link opens, and when it changes.
+/// A member's status report. It is sent when a link opens, and when it changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemberInfo {
     pub(crate) format: u16,
     pub(crate) id: MemberId,
     pub(crate) group: Option<GroupId>,
-    /// The member that is to found the group. `None`: this one has a group.
+    /// The member that should bootstrap the group. `None`: the sender already has a group.
     pub(crate) founder: Option<MemberId>,
     pub(crate) has_incarnation: bool,
     pub(crate) is_closing: bool,
     pub(crate) shards: u8,
-    /// The number of voters that it wants.
+    /// The number of voters that the sender wants.
     pub(crate) size: usize,
-    /// The members that do not answer this one. Empty unless it leads.
+    /// The members that do not answer the sender. Empty unless the sender is the leader.
     pub(crate) away: BTreeSet<MemberId>,
-    /// They follow the message, where the first release ignores them. `None`: the member runs that release.
+    /// Additional fields, encoded after the message, where the first release ignores them. `None`: the member runs that
+    /// release.
     #[serde(skip)]
     pub(crate) details: Option<Details>,
 }
@@ -77,34 +79,37 @@ pub(crate) struct MemberInfo {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Details {
     pub(crate) version: String,
-    /// The URL at which the process listens. `None`: it does not listen yet.
+    /// The URL at which the process listens. `None`: the process is not listening yet.
     pub(crate) address: Option<String>,
     pub(crate) election_timeout_ms: u64,
     /// See [`MemberOptions::outlets`](crate::MemberOptions::outlets).
     pub(crate) outlets: u64,
     pub(crate) never_votes: bool,
     pub(crate) is_draining: bool,
-    /// Whether its copy keeps up with the commits.
+    /// Whether the member's replica keeps up with the commits.
     pub(crate) is_current: bool,
-    /// Whether its disk has only the room for removals and a checkpoint.
+    /// Whether the member's disk has only enough space left for removals and a checkpoint.
     pub(crate) lacks_room: bool,
-    /// Whether its disk was rolled back, and it has not caught up since.
+    /// Whether the member's disk was rolled back, and the member has not caught up since.
     pub(crate) lacks_acknowledged: bool,
-    /// Whether Raft leads here, but reaches no majority. Its heartbeats then mean nothing.
+    /// Whether this member is the Raft leader but cannot reach a quorum. Its heartbeats then do not
+    /// indicate a working leader.
     pub(crate) leads_in_vain: bool,
-    /// The election timeout that its syncs would need. `None`: they are fast enough.
+    /// The election timeout that the member's disk syncs would require. `None`: the syncs are fast enough.
     pub(crate) disk_needs_timeout_s: Option<u64>,
-    /// Empty unless it leads.
+    /// The leader's view of each member. Empty unless the sender is the leader.
     pub(crate) standings: BTreeMap<MemberId, Standing>,
 }
 
 /// A member as its leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Standing {
-    /// The committed entries that its log lacks. `None`: it has acknowledged none to this leader.
+    /// The number of committed entries that the member's log lacks. `None`: the member has acknowledged no entry to
+    /// this leader.
     pub(crate) lag: Option<u64>,
     pub(crate) is_leaving: bool,
-    /// The newest commit when the leader noticed that its disk was rolled back. `None`: it was not.
+    /// The leader's newest committed entry at the time when the leader noticed that the member's disk was rolled back.
+    /// `None`: no rollback was noticed.
     pub(crate) lost_upto: Option<PlainLogId>,
 }
 
@@ -122,12 +127,12 @@ impl MemberInfo {
         self.details.as_ref().is_some_and(detail)
     }
 
-    /// Whether it wants neither a vote nor the lead.
+    /// Whether the member wants neither a vote nor leadership.
     pub(crate) fn is_leaving(&self) -> bool {
         self.is_closing || self.has(|details| details.is_draining || details.never_votes)
     }
 
-    /// A member that cannot tell counts as current.
+    /// A member that does not report its progress is assumed to be caught up.
     pub(crate) fn is_current(&self) -> bool {
         !self.has(|details| !details.is_current)
     }
@@ -157,7 +162,7 @@ pub(crate) enum Call {
         index: u64,
         bytes: Bytes,
     },
-    /// Ends the transfer of so many chunks.
+    /// Ends a transfer of this many chunks.
     Snapshot {
         transfer: u64,
         chunks: u64,
@@ -171,9 +176,10 @@ pub(crate) enum Call {
     },
     /// Asks the leader for an index that covers all committed entries.
     ReadIndex,
-    /// A call of the program, such as one of an actor.
+    /// An application call, for example to an actor.
     Application(Bytes),
-    /// A part of an encoded append or chunk, for a member with [`Details`]. The last part gets the answer of the whole.
+    /// A part of an encoded append or chunk, for a member with [`Details`]. The answer to the last part is the answer
+    /// to the whole call.
     Part {
         transfer: u64,
         offset: u64,
@@ -184,13 +190,13 @@ pub(crate) enum Call {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
-    /// The call had no effect, or is one of Raft and has failed.
+    /// The call had no effect, or it was a Raft call that failed.
     Refused,
     Done,
-    /// The entries up to this one were appended, and the others not.
+    /// Only the entries up to this log id were appended.
     Partial(Option<PlainLogId>),
     Conflict,
-    /// The receiver's vote: a higher one after an append, or the present one after a snapshot.
+    /// The receiver's vote: a higher vote after an append, or the current vote after a snapshot.
     HasVote(PlainVote),
     Voted {
         vote: PlainVote,

@@ -10,12 +10,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{RaftError, RaftErrorKind};
 
-/// The name of a member: 64 random bits that are made with its log.
+/// The id of a member: 64 random bits, generated when its log is created.
 pub type MemberId = u64;
-/// The name of a group: the id of its founder.
+/// The id of a group, which is the member id of its founder.
 pub(crate) type GroupId = u64;
 
-/// The content of an entry: the records of one ticket. Without records, it only settles the entries before it.
+/// The content of an entry: the records of one commit group. An entry without records serves only to commit the entries
+/// before it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ticket {
     pub(crate) lead: u64,
@@ -46,14 +47,14 @@ pub(crate) type StoredMembership = openraft::StoredMembership<Term, Membership>;
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<Term, Membership>;
 pub(crate) type Snapshot = openraft::Snapshot<Term, Membership, SnapshotData>;
 
-/// 64 random bits of the operating system.
+/// Returns 64 random bits from the operating system.
 ///
 /// # Errors
 ///
 /// [`Entropy`](RaftErrorKind::Entropy).
 pub fn random() -> Result<u64, RaftError> {
     getrandom::u64().map_err(|error| {
-        let message = format!("the operating system gives no random bytes: {error}");
+        let message = format!("cannot get random bytes from the operating system: {error}");
         RaftError::new(RaftErrorKind::Entropy, message)
     })
 }
@@ -61,8 +62,8 @@ pub fn random() -> Result<u64, RaftError> {
 /// The image of one of Raft's snapshots.
 #[derive(Debug)]
 pub(crate) enum SnapshotData {
-    /// It is in the checkpoint at this position.
+    /// The image is in the checkpoint at this position.
     Stored(LogPosition),
-    /// It has come from the leader, in these chunks.
+    /// The image was received from the leader, in these chunks.
     Received(Vec<Vec<u8>>),
 }

@@ -1,4 +1,4 @@
-//! The members of a group and their problems, from the accounts that they send.
+//! The members of a group and their problems, from the status reports that they send.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub(crate) struct Roster<'a> {
     links: &'a Links,
     voters: BTreeSet<MemberId>,
     leader: Option<&'a MemberInfo>,
-    /// The account of each member. `None`: it has no link.
+    /// The status report of each member. `None`: there is no link to the member.
     accounts: BTreeMap<MemberId, Option<&'a MemberInfo>>,
 }
 
@@ -41,7 +41,7 @@ impl<'a> Roster<'a> {
         }
     }
 
-    /// The facts that the store needs for its decisions.
+    /// Returns the facts about the group that the store needs, such as whether the voters lack disk space.
     pub(crate) fn facts(&self) -> GroupFacts {
         let running = self.voters.iter().filter_map(|id| self.running(*id));
         let (low, roomy): (Vec<_>, Vec<_>) =
@@ -69,7 +69,7 @@ impl<'a> Roster<'a> {
         }
     }
 
-    /// A row for each member, in the order of their names. `local` is the name of this one.
+    /// Returns a row for each member, sorted by name. `local` is this member's name.
     pub(crate) fn rows(&self, local: &NodeName) -> Vec<RosterRow> {
         let mut rows: Vec<RosterRow> = self
             .accounts
@@ -93,7 +93,7 @@ impl<'a> Roster<'a> {
         problems
     }
 
-    /// The account of a member. `None`: it is away.
+    /// The status report of a member. `None`: the member is unreachable.
     fn running(&self, id: MemberId) -> Option<&'a MemberInfo> {
         let is_silent = self.leader.is_some_and(|leader| leader.away.contains(&id));
         self.accounts
@@ -183,7 +183,7 @@ impl<'a> Roster<'a> {
         if never_votes && self.voters.contains(&info.id) {
             add(
                 ProblemKind::MemberOptions,
-                "votes despite --never-vote, until a leader of this version has another member for that",
+                "votes despite --never-vote, until a leader of this version has another member to take over the vote",
             );
         }
         if never_votes || options.never_votes {
@@ -197,7 +197,7 @@ impl<'a> Roster<'a> {
             Some(details) if details.outlets != options.outlets => {
                 add(
                     ProblemKind::MemberOptions,
-                    "has other forwards or topics, and only those of the leader run",
+                    "has different forwards or topics, and only those of the leader run",
                 );
             }
             _ => {}
@@ -220,7 +220,8 @@ impl<'a> Roster<'a> {
     }
 }
 
-/// An election timeout that suits this delay. It is coarse, so that a message with it rarely changes.
+/// Returns an election timeout that suits this delay. The value is rounded coarsely, so that messages that quote it
+/// rarely change.
 pub(crate) fn timeout_for_s(delay: Duration) -> u64 {
     ms(delay * 5).div_ceil(1_000).next_power_of_two()
 }

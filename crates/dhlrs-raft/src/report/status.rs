@@ -1,4 +1,4 @@
-//! The state of a member's group, for people and for the program that waits for it.
+//! The state of a member's group, for display and for readiness checks.
 
 use dhlrs_path::NodeName;
 
@@ -13,42 +13,44 @@ use crate::state::Shared;
 pub struct MemberStatus {
     /// Whether this member has founded or joined a group.
     pub has_group: bool,
-    /// Whether the local copy has an incarnation.
+    /// Whether the local replica has an incarnation.
     pub has_incarnation: bool,
-    /// The linked processes that are or can become members of this group.
+    /// The number of linked processes that are or can become members of this group.
     pub linked: usize,
-    /// The processes that may vote, among those and this one.
+    /// The number of processes that may vote, among the linked processes and this one.
     pub able_to_vote: usize,
-    /// The linked ones that have founded or joined a group.
+    /// The number of linked processes that have founded or joined a group.
     pub linked_with_group: usize,
-    /// The number of voters that the leader wants; without another leader, this member's.
+    /// The desired number of voters, as configured at the leader. If no other member is known to be the leader, this
+    /// member's own setting is used.
     pub size: usize,
-    /// The voters of the newest membership. 0: this member knows none.
+    /// The number of voters in the newest membership. 0: this member knows no membership.
     pub voters: usize,
-    /// The voters that are this member, or are linked with it and not away.
+    /// The number of live voters: this member if it votes, and the linked voters that are
+    /// reachable.
     pub voters_alive: usize,
     /// Whether this member is one of the voters.
     pub is_voter: bool,
-    /// Whether the applied membership is not joint, and has this member as a voter or only voters that are linked with it. A
-    /// member that wants no vote needs neither.
+    /// Whether this member's role is settled. No membership change (joint consensus) may be in progress. In addition,
+    /// the member must be a voter, decline to vote, or be connected to a full set of voters.
     pub is_settled: bool,
-    /// Whether the local copy keeps up with the commits of the leader.
+    /// Whether the local replica keeps up with the commits of the leader.
     pub is_current: bool,
-    /// The index of the last entry that the local copy has.
+    /// The index of the last entry that the local replica has applied.
     pub applied: u64,
     /// The index of the last entry that is known to be committed.
     pub committed: u64,
-    /// The bytes that have arrived of a copy of the whole store. 0: none is arriving.
+    /// The bytes received so far of a snapshot of the whole store. 0: no snapshot is being received.
     pub snapshot_bytes: u64,
-    /// Whether this member leads.
+    /// Whether this member is the leader.
     pub leads: bool,
     /// The leader, if that is another member. `None`: this member leads, or knows no leader.
     pub leader: Option<NodeName>,
     /// Whether the leader runs the release a7a8b6a.
     pub has_old_leader: bool,
-    /// Why this member's log takes no records. `None`: it works.
+    /// Why this member's log cannot be written. `None`: the log is writable.
     pub log_failure: Option<String>,
-    /// Why its last attempt to write a checkpoint has failed. `None`: it has not.
+    /// Why the last attempt to write a checkpoint failed. `None`: there was no failure.
     pub checkpoint_failure: Option<String>,
     /// The linked processes that cannot be members of this group.
     pub strangers: Vec<(NodeName, Stranger)>,
@@ -58,18 +60,18 @@ pub struct MemberStatus {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Stranger {
-    /// It belongs to another group of the same name.
+    /// The process belongs to another group of the same name.
     OtherGroup {
-        /// Whether that group has begun to take writes.
+        /// Whether that group has begun to accept writes.
         has_incarnation: bool,
     },
-    /// It has this other number of shards.
+    /// The process has a different number of shards.
     OtherShards(u8),
-    /// Its messages have this other format.
+    /// The process uses a different message format.
     OtherFormat(u16),
 }
 
-/// `voters` are those of Raft's newest membership, which a restarted member knows before it has applied anything.
+/// `voters` are the voters of Raft's newest membership, which a restarted member knows before it has applied anything.
 pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
     let (own, log_failure) = (shared.journal.member(), shared.journal.failure());
     let (applied, leader) = (shared.applied.borrow().clone(), *shared.leader.borrow());
@@ -128,7 +130,7 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
         voters_alive: voters.iter().filter(is_alive).count(),
         is_voter: voters.contains(&own.id),
         is_settled: match applied.membership.get_joint_config().as_slice() {
-            // While voters are missing, a learner is about to become one.
+            // While voters are missing, a learner is about to be promoted to voter.
             [voters] => {
                 wants_no_vote
                     || voters.contains(&own.id)

@@ -13,18 +13,18 @@ use crate::protocol::message::{Answer, Call, MemberInfo, Message, NOTICE};
 use crate::protocol::raft_config::MemberId;
 use crate::state::Shared;
 
-/// The time for which a call of Raft waits for its answer.
+/// The timeout of a Raft call.
 const CALL_TIME_MAX: Duration = Duration::from_secs(10);
-/// The answers after which the quickest one stands for the round trip of a link.
+/// The number of answers needed before the fastest one is used as a link's round-trip time.
 const ROUND_TRIP_ANSWERS_MIN: u64 = 3;
 
-/// Why a call to another member has no answer.
+/// Why a call to another member received no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CallError {
     /// The call was not sent, or was refused. It had no effect.
     NotDelivered,
-    /// The link went down, or the time is over. The call may have had its effect.
+    /// The link went down, or the call timed out. The call may have taken effect.
     Unanswered,
 }
 
@@ -43,32 +43,33 @@ pub(crate) struct Links {
     pub(crate) by_number: BTreeMap<u64, Link>,
     /// The calls in flight, each with the number of its link.
     waiting: BTreeMap<u64, (u64, oneshot::Sender<Answer>)>,
-    /// The number of the last call. It begins at random, so that no late answer to an earlier process fits.
+    /// The sequence number of the last call. The sequence starts at a random value, so that a late answer to a call
+    /// from before a restart matches no new call.
     last_call: u64,
     /// When each member last answered an append.
     pub(crate) answered: BTreeMap<MemberId, Instant>,
-    /// The last account of this member. `None`: it has made none yet.
+    /// The last status report of this member. `None`: no report has been created yet.
     pub(crate) local: Option<MemberInfo>,
-    /// The name and the last account of each member whose link has ended.
+    /// The name and the last status report of each member whose link has ended.
     pub(crate) departed: BTreeMap<MemberId, (NodeName, MemberInfo)>,
 }
 
 pub(crate) struct Link {
     pub(crate) name: NodeName,
-    /// The last account of the process at the other end. `None`: it has sent none yet.
+    /// The last status report of the process at the other end. `None`: no report has arrived yet.
     pub(crate) info: Option<MemberInfo>,
-    /// The account that it was sent last. `None`: none yet.
+    /// The last status report sent over this link. `None`: none yet.
     pub(crate) sent: Option<MemberInfo>,
-    /// The number of the snapshot that is arriving, and its chunks so far.
+    /// The transfer id of the snapshot that is arriving, and the chunks received so far.
     pub(crate) snapshot: Option<(u64, Vec<Vec<u8>>)>,
-    /// The number of the call that is arriving in parts, and its bytes so far.
+    /// The transfer id of the call that is arriving in parts, and the bytes received so far.
     pub(crate) parts: (u64, Vec<u8>),
     answers: u64,
     quickest_answer: Duration,
 }
 
 impl Link {
-    /// `None`: too few calls were answered.
+    /// Returns the round-trip time of the link, or `None` if too few calls were answered.
     pub(crate) fn round_trip(&self) -> Option<Duration> {
         (self.answers >= ROUND_TRIP_ANSWERS_MIN).then_some(self.quickest_answer)
     }
@@ -111,7 +112,8 @@ impl Links {
         self.waiting.retain(|_, (link, _)| *link != number);
     }
 
-    /// Hands an answer to its caller. `link` is the link that it came over. `None`: this node has refused the call.
+    /// Hands an answer to its caller. `link` is the link that the answer arrived on, or `None` if this node has refused
+    /// the call.
     pub(crate) fn answer(&mut self, link: Option<u64>, call: u64, answer: Answer) {
         let is_asked = |(own, _): &(u64, _)| link.is_none_or(|link| link == *own);
         if self.waiting.get(&call).is_some_and(is_asked)
@@ -121,19 +123,19 @@ impl Links {
         }
     }
 
-    /// The accounts of the linked processes, the newest link last.
+    /// The status reports of the linked processes, the newest link last.
     pub(crate) fn infos(&self) -> impl Iterator<Item = (&NodeName, &MemberInfo)> {
         let links = self.by_number.values();
         links.filter_map(|link| Some((&link.name, link.info.as_ref()?)))
     }
 
-    /// The account of this member, or of a linked one.
+    /// The status report of this member, or of a linked member.
     pub(crate) fn info_of(&self, member: MemberId) -> Option<&MemberInfo> {
         let local = self.local.as_ref().filter(|info| info.id == member);
         local.or_else(|| self.to(member)?.1.info.as_ref())
     }
 
-    /// The newest link to a member, and its number.
+    /// Returns the newest link to a member, and the link's number.
     pub(crate) fn to(&self, member: MemberId) -> Option<(u64, &Link)> {
         let is_member = |link: &Link| link.info.as_ref().is_some_and(|info| info.id == member);
         let (number, link) = self.by_number.iter().rfind(|(_, link)| is_member(link))?;
@@ -151,14 +153,15 @@ impl Drop for Waiting<'_> {
 }
 
 impl Shared {
-    /// Ends when the member stops: openraft leaves its calls in flight, and they would keep the directory locked.
+    /// Makes a Raft call, and aborts it when the member stops. openraft leaves its calls in flight, and they would keep
+    /// the directory locked.
     pub(crate) async fn call_raft(&self, to: MemberId, call: Call) -> Result<Answer, CallError> {
         let answer = self.call(to, call, Some(self.timers.scaled(CALL_TIME_MAX)));
         let answer = self.unless_stopped(answer).await;
         answer.unwrap_or(Err(CallError::Unanswered))
     }
 
-    /// Calls another member. Without `time_max`, it waits for as long as the link lasts.
+    /// Calls another member. Without `time_max`, the call waits for as long as the link lasts.
     pub(crate) async fn call(
         &self,
         to: MemberId,
@@ -208,7 +211,7 @@ impl Shared {
         }
     }
 
-    /// Sends a call of Raft that needs no answer. `false`: it cannot be sent now.
+    /// Sends a call of Raft that needs no answer. Returns `false` if the call cannot be sent now.
     pub(crate) fn notify(&self, to: MemberId, call: Call) -> bool {
         let group = self
             .journal
@@ -231,7 +234,7 @@ impl Shared {
         })
     }
 
-    /// Sends a message that no caller waits for. `false`: the node has no room for it now.
+    /// Sends a message that no caller waits for. Returns `false` if the node's queue is full.
     pub(crate) fn try_send(&self, link: u64, message: &Message, is_minor: bool) -> bool {
         let (call, bytes) = (None, message.encode());
         let message = MemberMessage {

@@ -1,4 +1,4 @@
-//! The checkpoints of a member: when one is due, and the room on the disk that the next one needs.
+//! Decides when a member's next checkpoint is due, and how much disk space it needs.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,11 +17,13 @@ use crate::state::Shared;
 
 /// The pause after a checkpoint that could not be written.
 pub(crate) const RETRY_TIME: Duration = Duration::from_secs(10);
-/// The room that stays free beside the next checkpoint, for the log of removals and of the writes in flight.
+/// The disk space reserved in addition to the next checkpoint, for logging removals and writes in
+/// flight.
 const RESERVE_BYTES: u64 = 8 << 20;
-/// The least pause between the checkpoints of a disk that lacks room. Only they return the room of removed data.
+/// The minimum pause between checkpoints on a nearly full disk. Only a checkpoint reclaims the
+/// space of removed data.
 const REST_TIME_MIN: Duration = Duration::from_secs(5);
-/// That pause in units of the last checkpoint's time, if this is longer.
+/// On a nearly full disk, the pause between checkpoints is at least the last checkpoint's duration times this factor.
 const REST_FACTOR: u32 = 20;
 
 #[derive(Debug, Default)]
@@ -34,11 +36,11 @@ pub(crate) struct Checkpoints {
 #[derive(Debug, Default)]
 pub(crate) struct State {
     pub(crate) newest: Option<Checkpoint>,
-    /// Bytes of the applied tickets that `newest` does not cover.
+    /// Bytes of the applied commit groups that `newest` does not cover.
     pub(crate) bytes_since: u64,
-    /// Why the last attempt has failed. `None`: it has not.
+    /// Why the last checkpoint attempt failed. `None`: there was no failure.
     pub(crate) failure: Option<String>,
-    /// The end of the pause after the last attempt. `None`: there was none.
+    /// The end of the pause after the last attempt. `None`: there has been no attempt.
     rests_until: Option<Instant>,
 }
 
@@ -48,7 +50,7 @@ impl State {
     }
 }
 
-/// Whether the disk has no more room than the next checkpoints of all shards may need.
+/// Whether the disk has no more free space than the next checkpoints of all shards may need.
 pub(crate) fn lacks_room(shared: &Shared) -> bool {
     spare_bytes(shared) == 0
 }
@@ -75,7 +77,8 @@ pub(crate) fn is_due(shared: &Shared) -> bool {
     let bytes_min = match (spare_bytes, has_rested) {
         (0, true) => 1,
         (0, false) => RESERVE_BYTES / 4,
-        // On a small disk it comes early, so that the log of overwritten values causes no refusals.
+        // On a small disk, checkpoint early. Otherwise overwritten values in the log would fill the disk, and writes
+        // would be refused.
         _ => shared
             .options
             .checkpoint_bytes_min
@@ -103,7 +106,7 @@ impl ImageSource for Vec<Vec<u8>> {
     }
 }
 
-/// Tries to write a checkpoint. Returns whether this one, or a later one, is on disk.
+/// Tries to write a checkpoint. Returns whether this checkpoint or a later checkpoint is on disk.
 pub(crate) async fn write(
     shared: &Shared,
     meta: SnapshotMeta,
@@ -139,7 +142,7 @@ pub(crate) async fn write(
         }) {
             return Err(RaftError::new(
                 RaftErrorKind::Storage,
-                "disk full: it has no room for a copy of the data",
+                "disk full: no space for a copy of the data",
             ));
         }
         files.write_checkpoint(covers, Box::new(chunks()))

@@ -1,4 +1,4 @@
-//! Confirms that the local copy has all that was committed, so that reads are linearizable.
+//! Confirms that the local replica has applied all committed entries, so that reads are linearizable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::state::Shared;
 /// The pause after an attempt that has failed.
 const RETRY_TIME: Duration = Duration::from_millis(20);
 
-/// Answers the store's questions, one after the other.
+/// Serves the store's confirmation requests, one at a time.
 pub(crate) async fn answer_store(shared: Arc<Shared>, raft: Raft, mut asked: watch::Receiver<u64>) {
     while asked.changed().await.is_ok() {
         let number = *asked.borrow_and_update();
@@ -31,7 +31,7 @@ pub(crate) async fn answer_store(shared: Arc<Shared>, raft: Raft, mut asked: wat
     }
 }
 
-/// Waits until this member has applied all entries that are committed now. It tries again after each change of the leader.
+/// Waits until this member has applied all entries that are committed now. Retries after each change of the leader.
 pub(crate) async fn confirm(shared: &Shared, raft: &Raft) {
     let mut leaders = shared.leader.subscribe();
     loop {
@@ -64,7 +64,8 @@ async fn attempt(shared: &Shared, raft: &Raft, leader: MemberId) -> Option<()> {
     reached.await.ok().map(drop)
 }
 
-/// An index that covers all committed entries, after a majority has confirmed the lead. `None`: this member does not lead.
+/// Returns an index that covers all committed entries, after a quorum has confirmed leadership. `None`: this member
+/// does not lead.
 pub(crate) async fn read_index(raft: &Raft) -> Option<u64> {
     let linearizer = raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
     Some(linearizer.read_log_id().index())

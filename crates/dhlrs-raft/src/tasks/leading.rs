@@ -1,4 +1,4 @@
-//! Tells the store whether it leads or follows, and proposes its tickets.
+//! Tells the store whether this member is the leader or a follower, and proposes the store's commit groups.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,11 +17,11 @@ use crate::mutex::lock;
 use crate::protocol::raft_config::{MemberId, Ticket, random};
 use crate::state::Shared;
 
-/// How often the state of Raft is looked at.
+/// The interval for polling Raft's state.
 const LOOK_TIME: Duration = Duration::from_millis(25);
-/// A leader that no majority has acknowledged for this long stops judging.
+/// A leader that no quorum has acknowledged for this long stops accepting writes.
 const QUORUM_AGE_MAX: Duration = Duration::from_millis(900);
-/// A leader that was not heard for this long is no longer named.
+/// A leader that has been silent for this long is no longer reported as the leader.
 const HEARD_AGE_MAX: Duration = Duration::from_secs(1);
 
 pub(crate) struct Leading {
@@ -46,18 +46,18 @@ impl Leading {
     pub(crate) async fn run(mut self) -> Result<(), RaftError> {
         loop {
             let term = self.follow().await?;
-            // Once an entry of this term is applied, no earlier one is in doubt.
+            // Once an entry of this term is applied, the outcome of all earlier entries is known.
             match StrongFault::NoEmptyEntry.is_planted()
                 || self.propose(term, Ticket::default()).await
             {
                 true => self.lead(term).await?,
-                // While Raft hands over the lead, it refuses each proposal at once.
+                // While Raft hands over leadership, it refuses each proposal at once.
                 false => _ = self.look.tick().await,
             }
         }
     }
 
-    /// Tells the store of each leader, until Raft leads here. Returns the term then.
+    /// Notifies the store of each change of leader. Returns the Raft term once this member becomes the leader.
     async fn follow(&mut self) -> Result<u64, RaftError> {
         let mut told = None;
         loop {
@@ -80,7 +80,7 @@ impl Leading {
         }
     }
 
-    /// Proposes the store's tickets until a proposal fails, or the lead ends.
+    /// Proposes the store's commit groups until a proposal fails, or leadership ends.
     async fn lead(&mut self, term: u64) -> Result<(), RaftError> {
         let lead = random()?;
         self.shared.to_store(StrongInput::Leads { lead }).await?;
@@ -105,7 +105,8 @@ impl Leading {
         }
     }
 
-    /// Returns whether the ticket was applied, while this member led in this term with a majority.
+    /// Proposes a commit group. Returns whether the group was applied before this member lost its quorum or its
+    /// leadership of `term`.
     async fn propose(&mut self, term: u64, ticket: Ticket) -> bool {
         let (responder, mut applied) = ProgressResponder::complete_only();
         let write = self
@@ -127,7 +128,8 @@ impl Leading {
         }
     }
 
-    /// `None`: Raft does not lead here, or no majority has acknowledged it lately.
+    /// Returns the current leadership term. `None`: this member is not the Raft leader, or no quorum has acknowledged
+    /// it recently.
     fn term_as_leader(&self) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -139,7 +141,8 @@ impl Leading {
         (metrics.state == ServerState::Leader && has_quorum).then_some(metrics.current_term)
     }
 
-    /// Whether the store has an incarnation, or the group has the voters to begin one.
+    /// Whether the store has already been initialised (has an incarnation), or the group has enough voters to
+    /// initialise it.
     fn is_founded(&self) -> bool {
         let applied = self.shared.applied.borrow();
         let has_voters = matches!(

@@ -1,4 +1,4 @@
-//! Decides when a member can stop without harm to the majority.
+//! Decides when a member can stop without harm to the quorum.
 
 use dhlrs_wire::DrainState;
 use openraft::ServerState;
@@ -9,16 +9,17 @@ use crate::mutex::lock;
 use crate::protocol::message::MemberInfo;
 use crate::state::Shared;
 
-/// The situation of a member that closes or drains.
+/// The state of a member that is closing or draining.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Departure {
-    /// Whether the lead or the vote can still pass to another member.
+    /// Whether leadership or the vote can still pass to another member.
     pub(crate) is_handing_over: bool,
-    /// Whether the staying voters need this one for a majority.
+    /// Whether the remaining voters need this member for a quorum.
     is_needed: bool,
-    /// Whether any linked process stays.
+    /// Whether any linked process remains in the cluster.
     has_survivors: bool,
-    /// Whether the leader knows that this member leaves. So of two voters that drain together, one sees the other.
+    /// Whether the leader knows that this member is leaving. If two voters drain concurrently, this confirmation
+    /// ensures that at least one of them sees that the other is leaving.
     is_confirmed: bool,
 }
 
@@ -62,12 +63,12 @@ impl Departure {
         let passes_lead =
             server.state == ServerState::Leader && staying().any(|info| votes(info.id));
         let is_confirmed = is_known_to_leave(member.id);
-        // Until the leader knows, it may give this learner a vote.
+        // Until the leader knows that this learner is leaving, it may promote the learner to voter.
         let may_be_promoted =
             !is_voter && newest.get_node(&member.id).is_some() && leader.is_some() && !is_confirmed;
         let linked_voters =
             others.iter().filter(|info| votes(info.id)).count() + usize::from(votes(member.id));
-        // A new leader does not know yet who is away.
+        // A new leader does not know yet which members are unreachable.
         let has_answered = |id| {
             leader
                 .and_then(|leader| leader.standing_of(id))
@@ -102,7 +103,8 @@ impl Departure {
         }
     }
 
-    /// The harm of stopping now. `None`: there is none, or the whole cluster stops.
+    /// Returns a warning if stopping now would harm the group. `None`: stopping is safe, or the whole cluster is
+    /// stopping.
     pub(crate) const fn warning(self) -> Option<&'static str> {
         match self {
             Self {
@@ -113,12 +115,14 @@ impl Departure {
                 is_handing_over: true,
                 ..
             } => Some(
-                "stops before its vote or its lead has passed on: keep its directory, and start it again if the others have no \
-                 majority. --drain-timeout gives more time",
+                "stopping before this member has handed over its vote or leadership: keep its directory, and start it again if \
+                 the other members have no quorum. --drain-timeout gives more time",
             ),
             Self {
                 is_needed: true, ..
-            } => Some("stops although the others need it for a majority: keep its directory"),
+            } => Some(
+                "stopping although the other members need this member for a quorum: keep its directory",
+            ),
             _ => None,
         }
     }

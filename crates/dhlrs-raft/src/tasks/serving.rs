@@ -22,30 +22,30 @@ use crate::protocol::raft_config::{
 use crate::state::Shared;
 use crate::tasks::confirming::read_index;
 
-/// The most calls of Raft that are being answered at a time.
+/// The maximum number of Raft calls served concurrently.
 const RAFT_CALLS_MAX: usize = 1_024;
-/// The most calls of the program that are being answered at a time.
+/// The maximum number of application calls served concurrently.
 const APPLICATION_CALLS_MAX: usize = 16_384;
 
-/// A call of the program at another member.
+/// An application call from another member.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct IncomingCall {
     /// The content of the call.
     pub bytes: Bytes,
-    /// Takes the answer. If it is dropped, the caller waits until its time is over.
+    /// The sender for the answer. If it is dropped, the caller waits until its timeout.
     pub answer: oneshot::Sender<Bytes>,
 }
 
-/// Hands each output of the node to the task that needs it. It never waits for one of them.
+/// Hands each output of the node to the task that needs it. Never waits for any of those tasks.
 pub(crate) struct Serving {
     pub(crate) shared: Arc<Shared>,
     /// Empty while the checkpoint is being installed.
     pub(crate) raft: Arc<OnceLock<Raft>>,
     pub(crate) answers: mpsc::Sender<StrongOutput>,
-    /// The newest proposal. An earlier one that was not taken belongs to an earlier lead.
+    /// The newest proposal. An earlier proposal that was not consumed belongs to an earlier period of leadership.
     pub(crate) proposal: watch::Sender<Ticket>,
-    /// The number of the store's newest `Confirm`.
+    /// The sequence number of the store's newest `Confirm`.
     pub(crate) confirm: watch::Sender<u64>,
     pub(crate) incoming: mpsc::Sender<IncomingCall>,
     pub(crate) raft_calls: JoinSet<()>,
@@ -78,7 +78,7 @@ impl Serving {
                 self.shared
                     .stop(RaftError::new(RaftErrorKind::Unreadable, why));
             }
-            // The state machine asks one question at a time, so there is room.
+            // The state machine sends one request at a time, so the queue always has room for the answer.
             MemberOutput::Store(answer) => drop(self.answers.try_send(answer)),
             MemberOutput::LinkUp { link, name } => lock(links).up(link, name),
             MemberOutput::LinkDown { link } => {
@@ -122,7 +122,8 @@ impl Serving {
         link.info = Some(info);
     }
 
-    /// Whether a call is for this member of this group. The first append or snapshot gives a new member its group.
+    /// Whether a call is for this member of this group. The first append or snapshot makes a new member join the
+    /// caller's group.
     fn admits(&self, group: GroupId, to: MemberId, call: &Call) -> bool {
         let (shared, journal) = (&self.shared, &self.shared.journal);
         let may_join = shared.options.shard == 0
@@ -183,7 +184,7 @@ impl Serving {
     }
 }
 
-/// Executes a call of Raft. `None`: it has failed.
+/// Executes a Raft call. Returns `None` if the call fails.
 async fn execute(
     shared: &Shared,
     raft: &Raft,
@@ -244,7 +245,8 @@ async fn execute(
             is_transfer,
             is_pre_vote,
         } => {
-            // The call does not name the leader that hands over. It is the leader of the term before the candidate's.
+            // The vote request does not identify the leader that is transferring leadership. Infer that leader from
+            // this member's own vote in the term before the candidate's term.
             let own_vote = shared.journal.vote();
             let previous =
                 own_vote.filter(|own| Some(own.leader_id.term) == vote.term.checked_sub(1));
@@ -302,7 +304,7 @@ async fn execute(
     })
 }
 
-/// Takes the first `count` chunks of a transfer. `None`: not exactly these have arrived.
+/// Takes the first `count` chunks of a transfer. `None`: the received chunks do not match.
 fn arrived(shared: &Shared, link: u64, transfer: u64, count: u64) -> Option<Vec<Vec<u8>>> {
     match lock(&shared.links)
         .by_number

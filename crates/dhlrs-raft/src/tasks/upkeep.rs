@@ -1,4 +1,4 @@
-//! The periodic work of a member: its account for the others, founding, membership, and checkpoints.
+//! The periodic work of a member: status reports, bootstrap, membership and checkpoints.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,38 +24,39 @@ use crate::timers::ms;
 
 /// The pause between two rounds.
 const ROUND_TIME: Duration = Duration::from_millis(50);
-/// The time after which an unchanged account is sent again. A full queue may have dropped it.
+/// The time after which an unchanged status report is sent again. A full queue may have dropped the previous report.
 const REPEAT_TIME: Duration = Duration::from_secs(5);
-/// A member that has not answered the leader for this long is away.
+/// A member that has not answered the leader for this long is considered unreachable.
 const SILENCE_TIME_MAX: Duration = Duration::from_secs(2);
-/// A member that lacks more entries is not current.
+/// A member that lags by more entries than this is not current.
 const LAG_ENTRIES_MAX: u64 = 100;
-/// The time between two counts of the lags. Each count may change the leader's account.
+/// The interval between lag measurements. Each measurement may change the leader's status report.
 const LAG_TIME: Duration = Duration::from_secs(1);
-/// The time for which one change of the membership is waited for.
+/// The timeout of one membership change.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(2);
-/// The time for which a voter must be current before it gets the lead of its shard.
+/// The time for which a voter must stay caught up before it gets leadership of the shard assigned to it.
 const STEADY_TIME_MIN: Duration = Duration::from_secs(10);
 
 pub(crate) struct Upkeep {
     shared: Arc<Shared>,
     raft: Raft,
-    /// The member of the cluster's first store, whose group this one has too. `None`: this is that member.
+    /// The member for the cluster's first store, whose group id this member shares. `None`: this member belongs to the
+    /// first store.
     first: Option<Arc<Shared>>,
     founding: Founding,
-    /// When the account was last sent to all links.
+    /// When the status report was last sent to all links.
     repeated: Instant,
-    /// The term in which this member leads, and since when. `None`: it does not lead.
+    /// The term in which this member leads, and since when. `None`: this member is not the leader.
     leads: Option<(u64, Instant)>,
-    /// The voter that is to lead this shard, and since when it has been current.
+    /// The voter that should lead this shard, and the time since which that voter has been caught up.
     heir: Option<(MemberId, Instant)>,
     /// The last entry of the newest checkpoint that Raft knows.
     checkpointed: Option<LogId>,
-    /// The committed entries that each member lacks, and when they were counted.
+    /// The number of committed entries that each member lacks, and when they were counted.
     lags: (BTreeMap<MemberId, u64>, Instant),
-    /// The facts that the store was told last.
+    /// The facts that were last reported to the store.
     facts: GroupFacts,
-    /// The one call of Raft that may wait long.
+    /// The Raft call that may take a long time. At most one runs at a time.
     change: JoinSet<()>,
 }
 
@@ -95,7 +96,8 @@ impl Upkeep {
             let info = self.info(&linked, view.as_ref());
             self.send_info(&info).await;
             if let Some(twin) = linked.iter().position(|other| other.id == info.id) {
-                // Either one may be the copy, so the other must get this member's account, and stop too.
+                // Two processes have the same member id, and either may be the clone. Wait, so that the other process
+                // receives this member's status and stops too.
                 sleep(ROUND_TIME * 4).await;
                 return Err(RaftError::copied(&names[twin]));
             }
@@ -107,7 +109,7 @@ impl Upkeep {
                     None => self.found(&info, &linked, &metrics),
                 }
             }
-            // While the log fails, Raft may wait for it and take no commands.
+            // While the log cannot be written, Raft may be blocked on the log and accept no commands.
             if self.shared.journal.failure().is_none() {
                 self.compact(&metrics).await;
             }
@@ -224,7 +226,7 @@ impl Upkeep {
         }
     }
 
-    /// Founds the group if that is due, or goes on with a founding that a crash has interrupted.
+    /// Bootstraps the group if that is due, or resumes a bootstrap that a crash interrupted.
     fn found(&mut self, info: &MemberInfo, linked: &[MemberInfo], metrics: &RaftMetrics<Types>) {
         let (journal, id) = (self.shared.journal.clone(), self.shared.id);
         match (info.group, &self.first) {
@@ -242,7 +244,8 @@ impl Upkeep {
                 let first = first.journal.clone();
                 if let Some(group) = first.member().group {
                     self.change.spawn(async move {
-                        // After a crash, the first store must not join another group than this one.
+                        // Flush the first store's log before joining. Otherwise, after a crash, the first store and
+                        // this store could join different groups.
                         if first.flush().await.is_ok() {
                             journal.join(group);
                         }
@@ -262,7 +265,7 @@ impl Upkeep {
         }
     }
 
-    /// `None`: this member does not lead.
+    /// Returns the leader's view of the group, or `None` if this member is not the leader.
     fn view(&mut self, metrics: &RaftMetrics<Types>, linked: &[MemberInfo]) -> Option<View> {
         let (own, term, now) = (
             self.shared.journal.member(),
@@ -324,10 +327,11 @@ impl Upkeep {
         Some(view)
     }
 
-    /// Makes the next change of the membership, or hands the lead to another voter.
+    /// Makes the next change of the membership, or hands leadership to another voter.
     fn govern(&mut self, view: &View, metrics: &RaftMetrics<Types>) {
         let (raft, timers, change) = (self.raft.clone(), self.shared.timers, view.next_change());
-        // Votes pass on first: the others can elect a leader, but cannot replace a majority.
+        // Hand over votes before leadership: the remaining members can elect a new leader, but cannot restore a lost
+        // quorum.
         let moves_votes = matches!(change, Some(Change::FinishJoint | Change::Voters(_)));
         if !moves_votes && let Some(heir) = self.heir(view) {
             self.change.spawn(async move {
@@ -345,11 +349,12 @@ impl Upkeep {
             Some(Change::Voters(voters)) => ChangeMembers::ReplaceAllVoters(voters),
             Some(Change::DropLearner(id)) => ChangeMembers::RemoveNodes([id].into()),
         };
-        // From a newer, joint membership, openraft could skip a step that a leader of an earlier release would still take.
+        // Require that the membership is unchanged. If it had become joint in the meantime, openraft could skip a step
+        // that a leader of an earlier release would still take.
         let unchanged = Precondition::LastMembershipLogId {
             last_membership_log_id: *metrics.membership_config.log_id(),
         };
-        // A change that fails is made again in a later round, if it still applies.
+        // A change that fails is retried in a later round, if it still applies.
         self.change.spawn(async move {
             drop(
                 timeout(
@@ -361,7 +366,8 @@ impl Upkeep {
         });
     }
 
-    /// The voter that is to lead in place of this member: any if this one leaves, or else the one for this shard.
+    /// Returns the voter that should take over leadership: any voter if this member is leaving, otherwise the voter
+    /// assigned to this shard.
     fn heir(&mut self, view: &View) -> Option<MemberId> {
         if view.leaving.contains(&self.shared.id) || !view.voters.contains(&self.shared.id) {
             return view.voters.intersection(&view.current).next().copied();
@@ -381,7 +387,8 @@ impl Upkeep {
         due.map(|(id, _)| id)
     }
 
-    /// Begins a checkpoint if one is due. After each one, it purges the entries up to the one before.
+    /// Starts a checkpoint if one is due. After each checkpoint, purges the entries that the
+    /// previous checkpoint covers.
     async fn compact(&mut self, metrics: &RaftMetrics<Types>) {
         let trigger = self.raft.trigger();
         if checkpoints::is_due(&self.shared) {

@@ -231,7 +231,7 @@ impl Group {
         Ok(())
     }
 
-    /// Ends a process with a loss of power. Its tasks may still write, but to a disk that nobody reads.
+    /// Simulates a power loss of a process. Its tasks may still write, but to a disk that is never read again.
     pub(crate) fn crash(&mut self, at: usize, survival: Survival) {
         let disk = self.disks[&at].duplicate();
         disk.power_loss(survival);

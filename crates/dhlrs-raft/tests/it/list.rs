@@ -9,7 +9,7 @@ use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_clock::Time;
 use dhlrs_engine::{
     CallId, ClusterNames, Config, Engine, ExtendedInput, ExtendedOutput, Input, Local, MemberInput,
-    MemberOutput, Output, Write,
+    MemberMessage, MemberOutput, Output, Write, port,
 };
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey};
 use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Side};
@@ -17,7 +17,7 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_process_testkit::Random;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_store::{StrongInput, StrongOutput};
-use dhlrs_wire::{RefusalKind, Reply};
+use dhlrs_wire::{AnyReply, AnyRequest, ProblemKind, RefusalKind, Reply};
 
 use crate::group::get;
 
@@ -34,6 +34,9 @@ struct World {
     engines: Vec<Engine>,
     random: Random,
     now_ms: u64,
+    /// The lead in ms of each wall clock.
+    ahead_ms: [u64; 3],
+    warnings: Vec<String>,
     /// Frames on their way: to which engine, over which link.
     frames: VecDeque<(usize, LinkId, Bytes)>,
     /// The committed tickets, and how many of them each engine has.
@@ -101,14 +104,16 @@ impl World {
         world
     }
 
+    fn now(&self, at: usize) -> Time {
+        Time {
+            wall_ms: self.now_ms + self.ahead_ms[at],
+            monotonic_ms: self.now_ms,
+        }
+    }
+
     fn step(&mut self, at: usize, input: ExtendedInput) {
-        let (now, mut outputs) = (
-            Time {
-                wall_ms: self.now_ms,
-                monotonic_ms: self.now_ms,
-            },
-            Vec::new(),
-        );
+        let now = self.now(at);
+        let mut outputs = Vec::new();
         self.engines[at].handle_extended(now, input, &mut outputs);
         for output in outputs {
             match output {
@@ -134,6 +139,7 @@ impl World {
                         }
                     }
                 }
+                ExtendedOutput::Plain(Output::Warning(line)) => self.warnings.push(line),
                 ExtendedOutput::Member {
                     output: MemberOutput::Store(output),
                     ..
@@ -275,6 +281,55 @@ impl World {
         }
     }
 
+    /// Lets each member send a message to both others.
+    fn talk(&mut self) {
+        self.pass_ms(5_000);
+        for (at, link) in (0..3).flat_map(|at| [(at, 1), (at, 2)]) {
+            let input = MemberInput::Send(MemberMessage {
+                link,
+                call: None,
+                is_minor: false,
+                bytes: Bytes::from_static(b"account"),
+            });
+            self.step(
+                at,
+                ExtendedInput::Member {
+                    store: store(),
+                    input,
+                },
+            );
+        }
+        while self.deliver_frame() {}
+    }
+
+    fn skews(&mut self, at: usize) -> Vec<String> {
+        let input = port::Input::Request {
+            call: CallId(0),
+            node: name(at),
+            store: None,
+            request: AnyRequest::Report {
+                with_problems: true,
+            },
+            timeout_ms: 1,
+            is_default_timeout: false,
+        };
+        let now = self.now(at);
+        let mut outputs = Vec::new();
+        self.engines[at].step(now, input, port::Turn::Ends, &mut outputs);
+        let Some(port::Output::Answer {
+            result: Ok(AnyReply::Report(report)),
+            ..
+        }) = outputs.pop()
+        else {
+            panic!("no report")
+        };
+        let problems = report.problems.listed().iter();
+        problems
+            .filter(|problem| problem.kind == ProblemKind::ClockSkew)
+            .map(|problem| problem.message.clone())
+            .collect()
+    }
+
     fn labels(&self, at: usize) -> Vec<u64> {
         let root = self.engines[at].store(&store()).unwrap().published().root();
         root.children()
@@ -331,4 +386,20 @@ pub(crate) fn each_write_is_applied_once_and_each_read_is_new() {
             "seed {seed}"
         );
     }
+}
+
+#[test]
+fn a_wrong_clock_is_a_problem_at_each_member_until_it_is_set() {
+    let mut world = World::new(0);
+    world.ahead_ms = [0, 3_000, 900_000];
+    (0..3).for_each(|_| world.talk());
+    assert_eq!(
+        world.skews(0),
+        ["the clock of the member host/2 is 900 s ahead of this member's clock"]
+    );
+    assert_eq!([1, 2].map(|at| world.skews(at).len()), [1, 2]);
+    assert_eq!(world.warnings.len(), 4, "{:?}", world.warnings);
+    world.ahead_ms[2] = 0;
+    world.talk();
+    assert!((0..3).all(|at| world.skews(at).is_empty()));
 }

@@ -1,4 +1,6 @@
-//! Checkpoints: the base of a Mark as bytes, for replicas that join or have fallen behind.
+//! Checkpoints: encoded compacted snapshots, for replicas that join or have fallen behind.
+
+use std::sync::Arc;
 
 use dhlrs_policy::Policies;
 
@@ -6,11 +8,12 @@ use crate::log::control::Control;
 use crate::tree::world::World;
 use crate::{CheckpointError, Reducer};
 
-/// The most bytes of a checkpoint.
+/// The maximum size in bytes of a checkpoint.
 pub const CHECKPOINT_BYTES_MAX: usize = (u32::MAX as usize).saturating_add(1);
 
 impl Reducer {
-    /// The base of the newest Mark, with the control state at that Mark. All replicas that compact have the same bytes.
+    /// Encodes the compacted snapshot and the control state at the newest compaction point. The bytes are identical on
+    /// all replicas that compact.
     ///
     /// # Errors
     ///
@@ -19,19 +22,22 @@ impl Reducer {
         encode(&self.base_control, &self.base)
     }
 
-    /// Creates the reducer of a store with a root from the checkpoint of a Mark.
+    /// Creates the reducer of a store with a root key from the checkpoint of a compaction point.
     ///
-    /// First compare the bytes with the hash that the root has signed: this call trusts them.
+    /// This call trusts the bytes, so the caller must first verify them against the hash that the root-key node has
+    /// signed.
     ///
     /// # Errors
     ///
-    /// When the bytes are no valid checkpoint.
+    /// When the bytes are not a valid checkpoint.
     pub fn from_checkpoint(bytes: &[u8]) -> Result<Self, CheckpointError> {
         let (control, mut world): (Control, World) =
             dhlrs_codec::decode(bytes, CHECKPOINT_BYTES_MAX).map_err(CheckpointError::decode)?;
+        world.date_removes();
         if world.tree.restore(&world.causality).is_none() {
             return Err(CheckpointError::tree());
         }
+        Arc::make_mut(&mut world.kept).lacks_upto = Some(world.greatest);
         let mut reducer = Self::of(true, world, control);
         reducer.set_policies(Policies::default());
         Ok(reducer)

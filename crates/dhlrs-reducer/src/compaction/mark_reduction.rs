@@ -1,17 +1,19 @@
-//! The reduction of a Mark: the base takes in the listed events and is compacted, and the head is rebuilt on it.
+//! Applies a compaction point. Adds the covered events to the compacted snapshot, prunes the snapshot's history, and
+//! rebuilds the current state on top.
 
 use dhlrs_clock::{Dot, Stamp, VersionVector};
 use dhlrs_feed::{FeedEnd, FeedId, Payload};
 
 use crate::Reducer;
 use crate::compaction::marks::Base;
+use crate::compaction::open_conflicts::OpenConflicts;
 use crate::fault::Fault;
 use crate::log::control::MarkPoint;
 use crate::log::delivery::{Delivery, Parked};
 use crate::view::previous_head::Reset;
 
 impl Reducer {
-    /// Whether the events up to these ends are reduced.
+    /// Whether each listed feed has been applied up to its position in `ends`.
     pub(crate) fn has_reduced(&self, ends: &[(FeedId, FeedEnd)]) -> bool {
         ends.iter().all(|(feed, end)| {
             self.head.feeds.get(feed).is_some_and(|progress| {
@@ -21,7 +23,7 @@ impl Reducer {
         })
     }
 
-    /// Reduces a Mark that the control state has just counted.
+    /// Applies a compaction point. The control state has already advanced to its record number.
     pub(crate) fn reach_mark(&mut self, ends: &[(FeedId, FeedEnd)]) {
         let before = self.control.marks.last();
         let mut frontier = before.map(|mark| mark.frontier.clone()).unwrap_or_default();
@@ -69,7 +71,8 @@ impl Reducer {
         self.rebuild(Reset::Mark);
     }
 
-    /// Reduces the events inside the frontier in the base. If all feeds have acknowledged the Mark `last`, compacts up to it.
+    /// Applies the events up to the frontier to the compacted snapshot. If all feeds have acknowledged the compaction
+    /// point `last`, also compacts the history up to `last`.
     fn advance_base(
         &mut self,
         frontier: &VersionVector<FeedId>,
@@ -85,15 +88,16 @@ impl Reducer {
             shares_runs: false,
         };
         delivery.run(&mut self.base, &all, &mut Parked::default(), is_inside);
-        // The head has already reported these void events.
+        // These invalid events were already reported when they were applied to the current state.
         self.base.void.clear();
         self.base.tree.settle(&self.base.causality);
+        let open = OpenConflicts::of(&self.base);
         let planted = self.base.tree.planted;
         let quiet_below = match planted.has(Fault::MarkUnacknowledged) {
             true => quiet_below.or(Some(Stamp::ZERO)),
             false => quiet_below,
         };
-        if let (Some(last), Some(quiet_below)) = (last, quiet_below) {
+        if let (Some(last), Some(quiet_below)) = (&last, quiet_below) {
             self.control.marks.retain(|mark| mark.number >= last.number);
             match planted.has(Fault::PurgedOneMarkEarly) {
                 true => self.base.compact(frontier, quiet_below),
@@ -101,12 +105,15 @@ impl Reducer {
             }
         }
         self.base.tree.look(&self.base.causality);
+        let settled = last.as_ref().map_or(frontier, |last| &last.frontier);
+        self.base.kept = open.table_for(&self.base, settled).within_limits();
         self.base.tree.forget_changes();
         self.base.tree.nodes.age();
     }
 
-    /// The least stamp, inside the frontier, at which an open feed acknowledged the last Mark; 0 if no feed is open. `None`
-    /// if an open feed has not acknowledged it, or there is no such Mark.
+    /// Returns the earliest timestamp at which an open feed acknowledged the last compaction point, considering only
+    /// events up to the frontier. Returns 0 if no feed is open. Returns `None` if an open feed's acknowledgement is
+    /// missing, or if no compaction point awaits one.
     fn acknowledged(
         &self,
         last: Option<&MarkPoint>,

@@ -1,29 +1,30 @@
-//! The trial of a Mark: its reduction on a copy of the reducer, before the root writes the record.
+//! A dry run of a compaction on a copy of the reducer, before the root-key node writes the `Mark` record.
 
 use dhlrs_feed::{ControlRecord, FeedEnd, FeedId};
 
 use crate::compaction::marks::Base;
 use crate::{CheckpointError, Reducer};
 
-/// A Mark that may be the next control record, with a copy of the reducer. It can run in any thread.
+/// A dry run of a proposed compaction point on a copy of the reducer. The dry run can execute in any thread.
 ///
-/// The copy shares its memory with the original. If the trial outlives the Mark, then it frees the history that the Mark drops.
+/// The copy shares memory with the original reducer. If the trial is dropped after the real compaction, dropping it
+/// frees the compacted history.
 #[derive(Debug)]
 pub struct MarkTrial {
     before: Reducer,
     ends: Vec<(FeedId, FeedEnd)>,
-    /// The base at the Mark. `None`: the trial has not run, or has failed.
+    /// The compacted snapshot at the compaction point. `None`: the dry run has not been executed, or has failed.
     after: Option<Base>,
 }
 
 impl MarkTrial {
-    /// The ends that the Mark lists.
+    /// Returns the feed positions up to which the proposed compaction point covers events.
     #[must_use]
     pub fn ends(&self) -> &[(FeedId, FeedEnd)] {
         &self.ends
     }
 
-    /// The events and the tree as they were when the trial was made. Policies are not part of the copy.
+    /// Returns the copy of the reducer as it was when the dry run was prepared. The copy has no merge policies.
     #[must_use]
     pub const fn before(&self) -> &Reducer {
         &self.before
@@ -33,7 +34,7 @@ impl MarkTrial {
     ///
     /// # Errors
     ///
-    /// Those of [`Reducer::checkpoint_after`].
+    /// The same errors as [`Reducer::checkpoint_after`].
     pub fn run(&mut self) -> Result<Vec<u8>, CheckpointError> {
         let mut after = self.before.clone();
         after.control.follow(&ControlRecord::Mark {
@@ -54,7 +55,7 @@ impl MarkTrial {
     }
 }
 
-/// The base that a trial has computed for the next control record.
+/// The compacted snapshot that a trial has computed for the next control record.
 #[derive(Clone, Debug)]
 pub(crate) struct TriedBase {
     pub(crate) ends: Vec<(FeedId, FeedEnd)>,
@@ -62,7 +63,7 @@ pub(crate) struct TriedBase {
 }
 
 impl Reducer {
-    /// The trial of a Mark with these ends. Costs as much as [`Reducer::image`].
+    /// Prepares a dry run of a compaction point at the feed positions `ends`. Costs as much as [`Reducer::image`].
     #[must_use]
     pub fn mark_trial(&self, ends: Vec<(FeedId, FeedEnd)>) -> MarkTrial {
         let mut before = Self::of(true, self.base.clone(), self.base_control.clone());
@@ -77,9 +78,10 @@ impl Reducer {
         }
     }
 
-    /// Keeps the result of a trial. If its Mark is the next control record, only the events above the Mark are reduced again.
+    /// Caches the result of a dry run. If the next control record is the compaction point that was tried, only the
+    /// events after that point need to be applied again.
     ///
-    /// Returns `false` if the trial has no result, or is outdated by a control record or by withdrawn events.
+    /// Returns `false` if the dry run has no result, or is outdated by a control record or by withdrawn events.
     #[must_use]
     pub fn use_trial(&mut self, trial: &MarkTrial) -> bool {
         let holds = self.control == trial.before.control && self.has_reduced(&trial.ends);

@@ -1,4 +1,5 @@
-//! Marks: the checks before the root writes one, the acknowledgements that members owe, and how to start from a checkpoint.
+//! Compaction points: the checks before the root-key node writes one, the acknowledgements that members must send, and
+//! starting from a checkpoint.
 
 use std::collections::BTreeSet;
 
@@ -6,6 +7,7 @@ use dhlrs_clock::{Dot, Stamp};
 use dhlrs_feed::{FeedEnd, FeedId, Payload};
 
 use crate::compaction::checkpoint::encode;
+use crate::compaction::open_conflicts::OpenConflicts;
 use crate::fault::Fault;
 use crate::log::control::Control;
 use crate::log::tail::Branch;
@@ -13,7 +15,7 @@ use crate::tree::world::World;
 use crate::view::ViewChanges;
 use crate::{CheckpointError, Reducer};
 
-/// The compacted result of the events up to a Mark, and the control state at that Mark.
+/// The snapshot at a compaction point: the compacted tree and the state of the control log.
 #[derive(Clone, Debug)]
 pub(crate) struct Base {
     pub(crate) control: Control,
@@ -21,28 +23,31 @@ pub(crate) struct Base {
 }
 
 impl Reducer {
-    /// The number of the newest reduced Mark, whose checkpoint [`Reducer::checkpoint`] returns; 0 before the first one.
+    /// Returns the sequence number of the newest applied compaction point, or 0 if there is none.
+    /// [`Reducer::checkpoint`] returns that point's checkpoint.
     #[must_use]
     pub const fn mark(&self) -> u64 {
         self.base_control.number
     }
 
-    /// The number of the Mark before the newest one, whose checkpoint [`Reducer::checkpoint_at`] can return too. `None`
-    /// after a restart or [`Reducer::begin_at`], until another Mark is reduced.
+    /// Returns the sequence number of the second-newest compaction point. [`Reducer::checkpoint_at`] can still return
+    /// its checkpoint. Returns `None` after a restart or [`Reducer::begin_at`], until another compaction point is
+    /// applied.
     #[must_use]
     pub fn mark_before(&self) -> Option<u64> {
         let before = self.base_before.as_ref()?;
         Some(before.control.number).filter(|number| *number > 0)
     }
 
-    /// The greatest stamp of the compacted events that are not void. The history up to there is no longer available event by
-    /// event.
+    /// Returns the greatest timestamp of the compacted events, ignoring invalid events. Individual events up to this
+    /// timestamp are no longer available.
     #[must_use]
     pub const fn compacted_upto(&self) -> Stamp {
         self.base.greatest
     }
 
-    /// The checkpoint of [`Reducer::mark`] or [`Reducer::mark_before`]; `None` for any other Mark.
+    /// Returns the checkpoint of the compaction point `mark`, or `None` unless `mark` equals [`Reducer::mark`] or
+    /// [`Reducer::mark_before`].
     pub fn checkpoint_at(&self, mark: u64) -> Option<Result<Vec<u8>, CheckpointError>> {
         if mark == self.mark() {
             return Some(self.checkpoint());
@@ -52,18 +57,19 @@ impl Reducer {
         Some(encode(&before.control, &before.world))
     }
 
-    /// The checkpoint that every replica will have if the next control record is a Mark with these ends. Costs as much as
-    /// reducing the events since the last Mark, plus encoding all bag nodes.
+    /// Computes the checkpoint that every replica will have if the next control record is a compaction point at the
+    /// feed positions `ends`. Costs as much as applying the events since the last compaction point, plus encoding all
+    /// bag nodes.
     ///
     /// # Errors
     ///
-    /// When the checkpoint is over [`CHECKPOINT_BYTES_MAX`](crate::CHECKPOINT_BYTES_MAX), and when an event inside the ends
-    /// depends on one that they leave out ([`Reducer::leaned_on`]).
+    /// When the checkpoint is over [`CHECKPOINT_BYTES_MAX`](crate::CHECKPOINT_BYTES_MAX), or when an event covered by
+    /// `ends` depends on an event that is not covered ([`Reducer::leaned_on`]).
     pub fn checkpoint_after(&self, ends: &[(FeedId, FeedEnd)]) -> Result<Vec<u8>, CheckpointError> {
         self.mark_trial(ends.to_vec()).run()
     }
 
-    /// The number of reduced events that no Mark lists.
+    /// Returns the number of applied events that no compaction point covers yet.
     #[must_use]
     pub fn events_since_mark(&self) -> u64 {
         let marked = self.control.marks.last().map(|mark| &mark.frontier);
@@ -75,8 +81,8 @@ impl Reducer {
         since.sum()
     }
 
-    /// Whether another Mark would be useful: there are events, other than pure acknowledgements, that are not
-    /// settled. An event is settled when a second Mark is reduced after the first one that lists it.
+    /// Whether another compaction point would be useful, because some events other than acknowledgements are not yet
+    /// settled. An event is settled once one compaction point has covered it and a second has followed.
     #[must_use]
     pub fn wants_mark(&self) -> bool {
         let newest = self.control.marks.last();
@@ -95,8 +101,9 @@ impl Reducer {
         })
     }
 
-    /// The open feeds that have not acknowledged the last Mark in the events that these ends cover. Until each of them does,
-    /// or is closed, the next Mark compacts nothing.
+    /// Returns the open feeds that have not acknowledged the last compaction point, considering only events up to
+    /// `ends`. The next compaction point compacts nothing until each of these feeds sends its acknowledgement or is
+    /// closed.
     #[must_use]
     pub fn unacknowledged(&self, ends: &[(FeedId, FeedEnd)]) -> Vec<FeedId> {
         let Some(last) = self.control.last_mark() else {
@@ -112,9 +119,9 @@ impl Reducer {
         silent.map(|(feed, _)| *feed).collect()
     }
 
-    /// The feeds of which these ends leave out an event that an event inside them depends on, because only a part of a run
-    /// was reduced. A Mark with these ends would drop events that its base does not hold. Reads only the listed events that
-    /// are not reduced yet.
+    /// Finds events within `ends` that depend on events beyond `ends`, and returns the feeds of those dependencies.
+    /// This happens when only part of a batch was applied. Compacting at `ends` would then drop events that are missing
+    /// from the snapshot. Reads only the included events that are not applied yet.
     #[must_use]
     pub fn leaned_on(&self, ends: &[(FeedId, FeedEnd)]) -> Vec<FeedId> {
         let named = self.tail.iter().flat_map(|(feed, branch)| {
@@ -134,7 +141,7 @@ impl Reducer {
         feeds.into_iter().collect()
     }
 
-    /// The number up to which a feed is listed, once a Mark has these ends.
+    /// Returns the sequence number up to which `feed` would be covered after a compaction point at `ends`.
     fn listed_upto(&self, ends: &[(FeedId, FeedEnd)], feed: &FeedId) -> u64 {
         let marked = self.control.marks.last().map(|mark| &mark.frontier);
         let known = marked.map_or(0, |frontier| frontier.get(feed));
@@ -143,7 +150,8 @@ impl Reducer {
         listed.map_or(known, |(_, end)| end.seq.max(known))
     }
 
-    /// Whether an open feed has yet to acknowledge the last Mark. A [`Payload::Seen`] event is enough for that.
+    /// Whether an open feed has yet to acknowledge the last compaction point. A [`Payload::Seen`] event is a sufficient
+    /// acknowledgement.
     #[must_use]
     pub fn owes_seen(&self, feed: &FeedId) -> bool {
         let Some(last) = self.control.last_mark() else {
@@ -153,14 +161,15 @@ impl Reducer {
         self.is_open(feed) && progress.is_none_or(|progress| progress.control < last.number)
     }
 
-    /// The number of the newest Mark that listed more than acknowledgements. Every open feed has to acknowledge it before
-    /// the next Mark compacts. `None`: there is no such Mark.
+    /// Returns the number of the newest compaction point that covered new events other than acknowledgements. Every
+    /// open feed has to acknowledge it before the next compaction point compacts. `None`: there is no such compaction
+    /// point.
     #[must_use]
     pub fn awaited_mark(&self) -> Option<u64> {
         self.control.last_mark().map(|mark| mark.number)
     }
 
-    /// The number of the last reduced event of a feed; 0 if none was reduced.
+    /// The sequence number of the last applied event of a feed; 0 if none was applied.
     #[must_use]
     pub fn reduced_upto(&self, feed: &FeedId) -> u64 {
         let stored = self.tail.get(feed).map(Branch::last);
@@ -170,28 +179,35 @@ impl Reducer {
         self.head.seq(feed)
     }
 
-    /// The number up to which the newest Mark lists a feed; 0 if it does not. These events are in the past of every event
-    /// that is written from now on.
+    /// Returns the sequence number up to which the newest compaction point covers `feed`, or 0 if the feed is not
+    /// listed. Every future event causally follows the covered events.
     #[must_use]
     pub fn marked(&self, feed: &FeedId) -> u64 {
         let newest = self.control.marks.last();
         newest.map_or(0, |mark| mark.frontier.get(feed))
     }
 
-    /// Continues from the checkpoint of a Mark that is newer than all control records reduced here, and returns the changes
-    /// of the view. Stored events above that Mark are reduced again on top.
+    /// Installs a checkpoint and returns the changes of the view. Its compaction point must be newer than all control
+    /// records that this replica has applied. Stored events after that compaction point are applied again on top.
     ///
-    /// First compare the bytes with the hash that the root has signed: this call trusts them.
+    /// This call trusts the bytes, so the caller must first verify them against the hash that the root-key node has
+    /// signed.
     ///
     /// # Errors
     ///
-    /// When the bytes are no checkpoint, or the checkpoint of a Mark that was reduced already; nothing has changed then.
+    /// When the bytes are not a checkpoint, or are the checkpoint of a compaction point that was applied already. The
+    /// reducer is then unchanged.
     pub fn begin_at(&mut self, bytes: &[u8], now_ms: u64) -> Result<ViewChanges, CheckpointError> {
         let checkpoint = Self::from_checkpoint(bytes)?;
         if checkpoint.base_control.number <= self.control.number {
             return Err(CheckpointError::passed());
         }
         self.base = checkpoint.base;
+        let mut head = self.head.clone();
+        head.tree.settle(&head.causality);
+        let mut kept = OpenConflicts::of(&head).table_for(&self.base, &self.base.reduced());
+        kept.lacks_upto = self.base.kept.lacks_upto;
+        self.base.kept = kept.within_limits();
         self.base_control = checkpoint.base_control;
         self.base_before = None;
         self.control = self.base_control.clone();

@@ -1,4 +1,4 @@
-//! Compaction: at a Mark, every replica drops the same history, which can make no difference any more.
+//! Pruning: at a compaction point, all replicas identically drop the history that can no longer affect the tree.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,8 @@ use crate::tree::node::Node;
 use crate::tree::{Covering, Tree};
 
 impl Tree {
-    /// Drops what is settled. Every future event has seen the frontier `last`, and no future stamp is below `quiet_below`.
+    /// Drops settled history. Every future event has seen the frontier `last`, and no future timestamp is below
+    /// `quiet_below`.
     pub(crate) fn compact(
         &mut self,
         causality: &mut Causality,
@@ -54,7 +55,7 @@ impl Tree {
         self.redo_moves(causality);
         self.purge_overwritten(causality, last);
         self.purge_blank_nodes();
-        // A Remove that is kept still needs to know which of the settled events it has seen.
+        // A retained Remove still needs its causal history, to determine which compacted events it deletes.
         if !self.removes.keys().any(|remove| last.contains(remove)) {
             causality.settle(last);
         }
@@ -104,8 +105,8 @@ impl Tree {
         }
     }
 
-    /// Drops concurrent writes that a greater one hides. A lesser one is kept only while a Remove can kill the greater one
-    /// alone.
+    /// Drops concurrent writes that lose to a higher-ranked write. A losing write is kept only while a Remove could
+    /// delete the winner without deleting the loser.
     fn purge_overwritten(&mut self, causality: &Causality, last: &VersionVector<FeedId>) {
         let kept: Vec<EventDot> = self.removes.keys().copied().collect();
         let has_several = |node: &Node| node.cells.iter().any(|(_, writes)| writes.len() > 1);
@@ -157,7 +158,8 @@ impl Tree {
         }
     }
 
-    // An undone or redone Move may put something below it again, and it may be the home bag of a bag node that was moved.
+    // Whether undoing or redoing a logged Move could give this bag node a child. This applies to a moved node's old
+    // parent, new parent and original parent.
     fn is_target_of_move(&self, id: NodeId) -> bool {
         self.moves.entries.iter().any(|entry| {
             let replaced = entry.replaced.as_ref().and_then(Option::as_ref);

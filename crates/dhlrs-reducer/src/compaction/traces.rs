@@ -1,4 +1,5 @@
-//! The traces that events leave in the checkpoint of a Mark. By them, an author finds out which of its events the Mark has.
+//! Evidence of individual events in a checkpoint. An author uses this evidence to find out which of its events were
+//! included in the compaction.
 
 use std::collections::BTreeMap;
 
@@ -12,21 +13,22 @@ use crate::tree::Tree;
 use crate::tree::node::Node;
 use crate::tree::world::World;
 
-/// The bounds of the point at which a branch of a feed leaves the branch that the newest Mark lists.
+/// Lower and upper bounds on a feed's fork point, relative to the branch that the newest compaction point contains.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Divergence {
     /// The last event that is known to be on both branches. Its number is 0 if none is.
     pub shared: Dep,
-    /// The number from which the Mark is known to lack the events of the branch.
+    /// The first sequence number of the branch that is known to be missing from the compaction point.
     pub missing_from: u64,
 }
 
 impl Reducer {
-    /// Compares a branch of a feed with the newest Mark. Both share the events up to `listed`. Above that, `events` has all
-    /// events of the branch that have content, and `ids` the known ids, both by number.
+    /// Compares a branch of a feed with the newest compaction point. Both are known to contain the events up to
+    /// `listed`. `events` contains all of the branch's later events that have content. `ids` contains the known ids of
+    /// later events. Both maps are keyed by sequence number.
     ///
-    /// Reads every bag node, unless `ids` has the end that the Mark lists.
+    /// Reads every bag node, unless `ids` contains the feed's last event in the compaction point.
     #[doc(hidden)]
     #[must_use]
     pub fn divergence(
@@ -50,12 +52,14 @@ impl Reducer {
             let is_same = |seq: &u64| events.get(seq).is_some_and(|event| tree.has(event));
             let differing = stamps.keys().copied().find(|seq| !is_same(seq));
             missing_from = missing_from.min(differing.unwrap_or(u64::MAX));
-            // Both branches may have removed the same bag node, so only an event with a stamp is a proof.
+            // Both branches may have removed the same bag node, so only an event with a timestamp proves that the
+            // branches share it.
             stamps.retain(|_, stamp| *stamp != Stamp::ZERO);
             let same = stamps.range(..missing_from).next_back();
             shared = same.map_or(shared, |(seq, _)| *seq);
 
-            // Stamps rise along a branch. So an event is on another one if it is later than an event with a greater number.
+            // Timestamps increase along a branch. Two events whose timestamps and sequence numbers are in opposite
+            // order must therefore be on different branches.
             let recents = progress.iter().flat_map(|all| all.recent.upto(all.seq));
             stamps.extend(recents.filter_map(|(seq, recent)| Some((seq, recent.stamp?))));
             let too_late = events.range(shared + 1..).find(|(seq, event)| {
@@ -70,7 +74,8 @@ impl Reducer {
         }
     }
 
-    /// Whether the newest Mark shows the same with and without an event, because it has the effect or a later one.
+    /// Whether `event` would leave the newest compacted snapshot unchanged, because the snapshot already contains its
+    /// effect or a later change.
     #[doc(hidden)]
     #[must_use]
     pub fn is_superseded(&self, event: &Event) -> bool {
@@ -109,7 +114,7 @@ impl Reducer {
         !self.head.tree.nodes.get(&id).is_some_and(Node::is_alive)
     }
 
-    /// Like [`Reducer::seen_by`], with the events that are no longer stored.
+    /// Like [`Reducer::seen_by`], but includes the events that are no longer stored.
     #[doc(hidden)]
     pub fn all_seen_by(&self, event: &EventDot) -> impl Iterator<Item = Dep> {
         let seen = self.head.causality.seen_by(event);
@@ -118,7 +123,7 @@ impl Reducer {
 }
 
 impl World {
-    /// A reduced event as a dependency. Its id is [`EventId::NONE`] if it is no longer remembered.
+    /// Returns a dependency on an applied event. The id is [`EventId::NONE`] if the real id is no longer stored.
     fn dep(&self, dot: EventDot) -> Dep {
         let progress = self.feeds.get(&dot.feed);
         let recent = progress.and_then(|progress| progress.recent.get(dot.seq));
@@ -128,8 +133,8 @@ impl World {
 }
 
 impl Tree {
-    /// The stamps of the events of a feed that the tree still has, by number. Removes and Clears have [`Stamp::ZERO`], because
-    /// a checkpoint lacks their stamps.
+    /// Returns the timestamps of the feed's events that remain in the tree, keyed by sequence number. Removes and
+    /// Clears have [`Stamp::ZERO`], because a checkpoint lacks their timestamps.
     fn stamps_of(&self, feed: &FeedId) -> BTreeMap<u64, Stamp> {
         let ranks = self.nodes.nodes().flat_map(Node::events);
         let events = ranks.map(|(_, rank)| (rank.dot(), rank.stamp));
@@ -138,7 +143,7 @@ impl Tree {
         of_feed.map(|(dot, stamp)| (dot.seq, stamp)).collect()
     }
 
-    /// Whether the tree has an event with this number, stamp, bag node and value.
+    /// Whether the tree contains an event that matches `event` in sequence number, timestamp, bag node and value.
     fn has(&self, event: &Event) -> bool {
         let Payload::Tree(op) = &event.payload else {
             return false;
@@ -157,7 +162,7 @@ impl Tree {
         }
     }
 
-    /// Whether `holds` is true of all events about the live bag nodes at and below these.
+    /// Whether `holds` is true for every event of the live bag nodes in the subtrees rooted at `open`.
     fn shows_only<'a>(&'a self, mut open: Vec<&'a Node>, holds: impl Fn(&Rank) -> bool) -> bool {
         while let Some(node) = open.pop() {
             if node.own_life && !node.events().all(|(_, rank)| holds(rank)) {

@@ -1,4 +1,5 @@
-//! Turns edits into tree ops. Each edit is tried on a fork of the shown bag; its ops name home paths and order keys.
+//! Turns edits into tree ops. Each edit is tried on a working copy (fork) of the visible bag. The resulting ops refer
+//! to creation paths and order keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,13 +19,14 @@ use crate::tree::shares::possible_holder;
 use crate::view::displaced_labels::looks_displaced;
 use crate::{IntentError, Reducer, Replacements};
 
-/// The most bytes of the ops of one transaction, each encoded separately: the largest value, plus 4 KiB for its place.
+/// The maximum total size in bytes of a transaction's ops, each encoded separately. Allows for the largest value, plus
+/// 4 KiB for its position.
 pub const TRANSACTION_BYTES_MAX: usize = VALUE_BYTES_MAX + 4 * 1024;
 
-/// The edits of one intent as tree ops. Each edit is judged on the result of those before it.
+/// The edits of one intent as tree ops. Each edit is validated against the result of the earlier edits.
 ///
-/// Made by [`Reducer::attempt`]. Nothing changes until the events that carry the ops are reduced. Ops that must all apply or
-/// none go into one transaction.
+/// Made by [`Reducer::attempt`]. Nothing changes until the events that carry the ops are applied. Ops that must all
+/// apply or none go into one transaction.
 #[derive(Debug)]
 pub struct Attempt<'a> {
     pub(crate) reducer: &'a Reducer,
@@ -32,7 +34,7 @@ pub struct Attempt<'a> {
     revision: u64,
     pub(crate) unseen: OnConcurrentWrite,
     pub(crate) ops: Vec<TreeOp>,
-    /// The encoded bytes of all ops up to and including each one.
+    /// For each op, the cumulative encoded size in bytes up to and including that op.
     sums: Vec<usize>,
     /// For each transaction, the number of ops up to its end.
     ends: Vec<usize>,
@@ -40,41 +42,46 @@ pub struct Attempt<'a> {
     pub(crate) noted: Notes,
     /// Notes of the current edit, dropped if it fails.
     pub(crate) fresh: Notes,
-    /// Creates of the missing bags on the way of the current edit. They are logged after its other ops: by this order, other
-    /// replicas recognise them as autocreated.
+    /// The Create ops for the missing ancestor bags of the current edit. They are logged after the edit's other ops,
+    /// which is how other replicas recognise them as autocreated.
     passed: Vec<TreeOp>,
-    /// Bag nodes with a Null that the current edit passes, or takes a child from. Each one that has no child afterwards is
-    /// cleared, so that it shows as a bag.
+    /// Null-valued bag nodes that are on the current edit's path, or from which the edit takes a child. If such a node
+    /// ends up childless, it is cleared so that it appears as an empty bag.
     pub(crate) nulls: Vec<NodeId>,
-    /// The grant of the author. `None`: it may write everything.
+    /// The grant of the author. `None`: the author may write everything.
     pub(crate) capability: Option<&'a Capability>,
-    /// Writes of unchanged values, for the transaction of the next edit. Each names its bag node by the id in the fork.
+    /// Writes of unchanged values, for the transaction of the next edit. Each write identifies its bag node by the id
+    /// in the fork.
     pub(crate) confirmed: Vec<(NodeId, Cell, Value)>,
+    /// The partly removed records that the next ops confirm as existing.
+    pub(crate) confirmed_bags: Vec<NodeId>,
     /// Whether the edits write unchanged values too.
     pub(crate) confirms: bool,
-    /// Whether a branch that replaces a bag is written as their difference.
+    /// Whether replacing a bag writes only the diff between its old and new content.
     pub(crate) writes_differences: bool,
     pub(crate) sharing: Sharing,
-    /// Whether no edit follows the current one. Its own ops name no scalar inside of a new branch.
+    /// Whether the current edit is the last of the attempt. The ops of a single edit never refer to a scalar inside a
+    /// new branch.
     pub(crate) is_last: bool,
 }
 
 /// Facts about the ops so far that the fork does not hold.
 #[derive(Debug, Default)]
 pub(crate) struct Notes {
-    /// The bag nodes made in this attempt, by their ids in the fork.
+    /// The bag nodes created in this attempt, keyed by their ids in the fork.
     made: IdMap<Made>,
-    /// The bag and the label of each bag node that was moved or renamed, by its home id.
+    /// The parent bag and the label of each bag node that was moved or renamed, keyed by the id of its `HomePath`.
     stands: BTreeMap<NodeId, (NodeId, Label)>,
-    /// The order keys given to bag nodes that were there before, by their ids in the fork.
+    /// The new order keys of pre-existing bag nodes, keyed by their ids in the fork.
     pub(crate) keys: BTreeMap<NodeId, OrderKey>,
-    /// The home ids of bag nodes that were there before and that a Create or Move names.
+    /// The existing bag nodes that this attempt targets with a Create or Move. Each is identified by the id of its
+    /// `HomePath`.
     pub(crate) asserted: BTreeSet<NodeId>,
-    /// The bag nodes whose Null was hidden by children in this attempt, by their ids in the fork.
+    /// The bag nodes that gained children in this attempt, hiding a Null value. The ids are those of the working copy.
     pub(crate) hidden_nulls: BTreeSet<NodeId>,
     pub(crate) shares: WrittenShares,
     pub(crate) replacements: Replacements,
-    /// Whether a policy has kept a value against the current edit.
+    /// Whether a policy kept the existing value instead of the value of the current edit.
     pub(crate) is_outranked: bool,
 }
 
@@ -89,13 +96,13 @@ pub(crate) struct Savepoint {
 #[derive(Debug)]
 struct Made {
     home: HomePath,
-    /// The order key that it was made with.
+    /// The bag node's initial order key.
     key: OrderKey,
 }
 
 impl Notes {
     fn take_in(&mut self, fresh: Self) {
-        // The first edit is often the only one, and may make thousands of bag nodes.
+        // The first edit is often the only one, and may create thousands of bag nodes.
         match self.made.is_empty() {
             true => self.made = fresh.made,
             false => self.made.extend(fresh.made),
@@ -115,7 +122,7 @@ impl Notes {
 impl Reducer {
     /// Starts an attempt to edit the bag that [`Reducer::show`] keeps up to date.
     ///
-    /// `unseen` decides the fate of concurrent writes below a bag node that an edit removes or clears.
+    /// `unseen` decides what happens to concurrent writes below a bag node that an edit removes or clears.
     #[must_use]
     pub fn attempt(&self, bag: &Bag, unseen: OnConcurrentWrite) -> Attempt<'_> {
         Attempt {
@@ -132,6 +139,7 @@ impl Reducer {
             nulls: Vec::new(),
             capability: None,
             confirmed: Vec::new(),
+            confirmed_bags: Vec::new(),
             confirms: false,
             writes_differences: false,
             sharing: Sharing::default(),
@@ -141,7 +149,7 @@ impl Reducer {
 }
 
 impl<'a> Attempt<'a> {
-    /// Names the author's grant. Ops that an edit can do without are then left out if the grant does not allow them.
+    /// Sets the author's grant. Optional ops are then omitted if the grant does not allow them.
     #[doc(hidden)]
     #[must_use]
     pub const fn granted(mut self, capability: Option<&'a Capability>) -> Self {
@@ -149,13 +157,14 @@ impl<'a> Attempt<'a> {
         self
     }
 
-    /// The tree after the edits so far. New bag nodes have ids of this fork only; their final ids come with the reduction.
+    /// Returns the tree after the edits so far. New bag nodes have temporary ids until their events are applied.
     #[must_use]
     pub const fn bag(&self) -> &Bag {
         &self.bag
     }
 
-    /// Judges an edit on the result of those before it, adds its ops, and returns the changes that it makes on this replica.
+    /// Validates an edit against the result of the earlier edits, adds its ops, and returns the changes that it makes
+    /// on this replica.
     ///
     /// # Errors
     ///
@@ -170,27 +179,28 @@ impl<'a> Attempt<'a> {
     ///
     /// # Errors
     ///
-    /// When no events can express the ops; the attempt is unchanged.
+    /// When the ops cannot be expressed as events. The attempt is then unchanged.
     pub fn take(&mut self, ops: &[Op]) -> Result<Vec<Change>, IntentError> {
         self.take_as(ops, false, false)
     }
 
-    /// Like [`Attempt::take`], for an edit whose parts may be applied separately: [`Attempt::into_transactions`] splits it
-    /// where one transaction would be too large.
+    /// Like [`Attempt::take`], for an edit that need not be atomic. [`Attempt::into_transactions`] splits the edit if
+    /// it is too large for one transaction.
     ///
     /// # Errors
     ///
-    /// When no events can express the ops; the attempt is unchanged.
+    /// When the ops cannot be expressed as events. The attempt is then unchanged.
     pub fn take_apart(&mut self, ops: &[Op]) -> Result<Vec<Change>, IntentError> {
         self.take_as(ops, true, false)
     }
 
-    /// Like [`Attempt::take`], for the last edit; `may_part` allows its parts to be applied separately. [`Attempt::bag`]
-    /// does not show this edit: computing the result takes as long as the edit itself, and the reduction does it anyway.
+    /// Like [`Attempt::take`], for the last edit; `may_part` allows splitting the edit into several transactions.
+    /// [`Attempt::bag`] does not reflect this edit: computing the result takes as long as the edit itself, and the
+    /// reducer computes it anyway.
     ///
     /// # Errors
     ///
-    /// When no events can express the ops; the attempt is unchanged.
+    /// When the ops cannot be expressed as events. The attempt is then unchanged.
     pub fn take_last(&mut self, ops: &[Op], may_part: bool) -> Result<(), IntentError> {
         self.take_as(ops, may_part, true).map(drop)
     }
@@ -251,7 +261,7 @@ impl<'a> Attempt<'a> {
         self.nulls.clear();
     }
 
-    /// Adds the tree ops for these ops, and applies them to the fork as far as anything reads it later.
+    /// Translates bag ops into tree ops. Applies them to the fork only if the result will be read later.
     pub(crate) fn translate(
         &mut self,
         mut ops: &[Op],
@@ -259,19 +269,19 @@ impl<'a> Attempt<'a> {
         changes: &mut Vec<Change>,
     ) -> Result<(), IntentError> {
         let new: usize = ops.iter().map(new_nodes).sum();
-        // Each takes an event. A million of them would take much memory before they are counted.
+        // Each new bag node needs an event. Check early: building a million ops just to count them would waste memory.
         if new > TRANSACTION_EVENTS_MAX && !may_part {
             return Err(IntentError::too_many_nodes(new));
         }
         self.fresh.made.reserve(new.min(ops.len()));
-        // A Create and a Write for each.
+        // Each new bag node needs a Create and a Write.
         self.ops.reserve(2 * new);
         self.sums.reserve(2 * new);
         while !ops.is_empty() {
             let count = self.translate_first(ops)?;
             let (done, rest) = ops.split_at(count);
             ops = rest;
-            // Only the tree shows whether a Null on the way has become a bag.
+            // Only the updated fork can reveal whether a Null-valued ancestor has become a bag.
             if !self.is_last || !rest.is_empty() || !self.nulls.is_empty() {
                 changes.extend(self.bag.apply(done, self.revision));
             }
@@ -279,8 +289,8 @@ impl<'a> Attempt<'a> {
         Ok(())
     }
 
-    /// Translates the first op, and returns the number of translated ops. If it appends a child, so are the ops that append
-    /// further ones, as those of an import do: their order keys do not depend on the fork.
+    /// Translates the first op, and returns the number of ops translated. Consecutive ops that append children, as in
+    /// an import, are translated together, because their order keys do not depend on the working copy.
     fn translate_first(&mut self, ops: &[Op]) -> Result<usize, IntentError> {
         let [first, rest @ ..] = ops else {
             return Ok(0);
@@ -314,7 +324,7 @@ impl<'a> Attempt<'a> {
         Ok(count)
     }
 
-    /// The ops of all edits as one transaction; empty if the edits have no effect.
+    /// Returns the ops of all edits as one transaction; empty if the edits have no effect.
     ///
     /// # Errors
     ///
@@ -324,8 +334,8 @@ impl<'a> Attempt<'a> {
         Ok(self.ops)
     }
 
-    /// The ops of each edit as a separate transaction, or as several if [`Attempt::take_apart`] has split the edit. Edits
-    /// without effect are left out.
+    /// Returns the ops of each edit as a separate transaction, or as several if [`Attempt::take_apart`] has split the
+    /// edit. Edits without effect are left out.
     #[must_use]
     pub fn into_transactions(self) -> Vec<Vec<TreeOp>> {
         let mut ops = self.ops.into_iter();
@@ -338,7 +348,7 @@ impl<'a> Attempt<'a> {
         .collect()
     }
 
-    // One edit that is too large fails at once. Several edits that are too large together may still fit separate
+    // One edit that is too large fails immediately. Several edits that are too large together may still fit separate
     // transactions.
     pub(crate) fn close_edit(&mut self, may_part: bool) -> Result<(), IntentError> {
         let passed = std::mem::take(&mut self.passed);
@@ -366,9 +376,9 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    /// Splits the ops from `begin` on into transactions, between bag nodes: a replica shows each transaction by itself, and
-    /// would otherwise show a bag node without its value. Only if the ops of one bag node exceed a transaction are they
-    /// split too.
+    /// Splits the ops from `begin` on into transactions, keeping each bag node's ops together. Replicas apply
+    /// transactions one at a time, so readers could otherwise see a bag node without its value. A bag node's ops are
+    /// split only if they do not fit in one transaction.
     fn part(&mut self, mut begin: usize) {
         let mut node_begin = begin;
         for end in begin + 1..self.ops.len() {
@@ -407,7 +417,7 @@ impl<'a> Attempt<'a> {
         Ok(())
     }
 
-    /// `key` is the order key for an Insert. `None`: it is found in the fork.
+    /// `key` is the order key for an Insert. `None`: the key is computed from the fork.
     fn op(&mut self, op: &Op, key: Option<OrderKey>) -> Result<(), IntentError> {
         match op {
             Op::Insert {
@@ -476,7 +486,7 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    /// The home path of a bag node in the fork.
+    /// The creation path of a bag node in the working copy.
     pub(crate) fn home(&self, id: NodeId) -> Result<HomePath, IntentError> {
         if id == NodeId::ROOT {
             return Ok(HomePath::root());
@@ -514,7 +524,7 @@ impl<'a> Attempt<'a> {
         IntentError::resolver(self.path(id))
     }
 
-    /// Notes the home and the order key of a new bag node for later ops.
+    /// Records the creation path and the order key of a new bag node, for use by later ops.
     pub(crate) fn note_made(&mut self, id: NodeId, home: &HomePath, key: &OrderKey) {
         let made = Made {
             home: home.clone(),
@@ -523,8 +533,8 @@ impl<'a> Attempt<'a> {
         self.fresh.made.insert(id, made);
     }
 
-    /// The home for a new bag node, under a label that no child in the bag shows. The bag is given by its id in the fork and
-    /// its home.
+    /// Chooses the `HomePath` of a new bag node. No visible sibling may already use the label. The parent bag is
+    /// identified by its id in the working copy and its own `HomePath`.
     pub(crate) fn free_slot(
         &self,
         (parent, bag): (NodeId, &HomePath),
@@ -593,7 +603,8 @@ impl<'a> Attempt<'a> {
             return Ok(());
         }
         self.check_label(id, label)?;
-        // A displaced bag node may have this label already; the Rename then renews its claim to it.
+        // A bag node that lost a label conflict may already have this label. The Rename then renews the node's claim to
+        // the label.
         let bag = (self.stands_with(&node)).map_or(NodeId::ROOT, |(bag, _)| bag);
         self.fresh.stands.insert(node.id(), (bag, label.clone()));
         self.push(TreeOp::Rename {
@@ -602,8 +613,8 @@ impl<'a> Attempt<'a> {
         })
     }
 
-    /// The bag and the label of a bag node. `None`: it is not known, or was made in this attempt and stands at
-    /// home.
+    /// Returns the parent bag and the label of a bag node. Returns `None` if the bag node is unknown, or was created in
+    /// this attempt and is still at its creation path.
     fn stands(&self, home: &HomePath) -> Option<(NodeId, Label)> {
         let home_id = home.id();
         let noted = self
@@ -614,7 +625,7 @@ impl<'a> Attempt<'a> {
         noted.cloned().or_else(|| self.reducer.stands(home))
     }
 
-    /// The bag and the label of a bag node, wherever it stands. `None`: the root.
+    /// Returns the current parent bag and label of a bag node, or `None` for the tree's root.
     fn stands_with(&self, node: &HomePath) -> Option<(NodeId, Label)> {
         let at_home = || match node.home()? {
             (bag, HomeStep::Labelled { label, .. }) => Some((bag.id(), label.clone())),
@@ -624,7 +635,7 @@ impl<'a> Attempt<'a> {
     }
 }
 
-/// The number of bag nodes that an op makes.
+/// Returns the number of bag nodes that an op creates.
 fn new_nodes(op: &Op) -> usize {
     let rows = |content: &Content| match content {
         Content::Branch(branch) => branch.len(),

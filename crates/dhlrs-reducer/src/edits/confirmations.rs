@@ -1,15 +1,15 @@
-//! Writes of values that a replica shows already. They change nothing there, and take part in the race with concurrent
-//! writes.
+//! Writes of values that a replica already has. They change nothing locally, but compete with concurrent writes.
 
-use dhlrs_bag::{Attributes, BagNode, Content, Edit, Name, Op, Value};
+use dhlrs_bag::{Attributes, BagNode, Content, Edit, Name, NodeId, Op, Value};
 use dhlrs_feed::{Cell, TreeOp};
 use dhlrs_policy::CONFLICT_ATTRIBUTE;
 
 use crate::{Attempt, IntentError};
 
 impl Attempt<'_> {
-    /// Lets a set write its unchanged values and attributes too. `ops` are those that [`Bag::order`](dhlrs_bag::Bag::order)
-    /// has returned for the edit; take them next. Other edits are left as they are.
+    /// Makes a `Set` edit write its unchanged values and attributes too. `ops` must be the ops that
+    /// [`Bag::order`](dhlrs_bag::Bag::order) has returned for the edit, and the caller must add them to the attempt
+    /// next. Other kinds of edit are unaffected.
     ///
     /// # Errors
     ///
@@ -31,6 +31,14 @@ impl Attempt<'_> {
         let Some(node) = self.bag.stored_node(&path.without_query()) else {
             return Ok(());
         };
+        if content.is_some() && path.query().is_none() {
+            let nodes = std::iter::once(node).chain(node.stored_walk().map(|visited| visited.node));
+            let is_half = |id: &NodeId| {
+                let known = self.reducer.head.tree.nodes.get(id);
+                known.is_some_and(|bag| self.reducer.remains(bag).is_some())
+            };
+            self.confirmed_bags = nodes.map(|node| node.id()).filter(is_half).collect();
+        }
         let mut writes = Vec::new();
         let mut given: Vec<(Name, &Value)> = (attributes.into_iter().flat_map(Attributes::iter))
             .map(|(name, value)| (name.clone(), value))
@@ -62,7 +70,8 @@ impl Attempt<'_> {
         Ok(())
     }
 
-    /// If the edit is confirmed, lets it write the value and the attributes that a bag node in a replaced bag keeps.
+    /// Queues writes for the unchanged value and attributes of a bag node inside a replaced bag. Does nothing unless
+    /// the edit is set to rewrite unchanged values.
     pub(crate) fn confirm_unchanged(&mut self, old: BagNode<'_>, new: BagNode<'_>) {
         if !self.confirms {
             return;
@@ -77,8 +86,18 @@ impl Attempt<'_> {
         (self.confirmed).extend(cells.map(|(cell, value)| (old.id(), cell, value.clone())));
     }
 
-    /// Adds the ops for the values that [`Attempt::confirm`] has found.
+    /// Adds the ops for the unchanged values and partly removed records that [`Attempt::confirm`] has found.
     pub(crate) fn write_confirmed(&mut self) -> Result<(), IntentError> {
+        for id in std::mem::take(&mut self.confirmed_bags) {
+            let create = TreeOp::Create {
+                node: self.home(id)?,
+                order: self.key(id),
+            };
+            if self.is_granted(&create) {
+                self.push(create)?;
+                self.fresh.asserted.insert(id);
+            }
+        }
         for (id, cell, value) in std::mem::take(&mut self.confirmed) {
             let node = self.home(id)?;
             match &cell {

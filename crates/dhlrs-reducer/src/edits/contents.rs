@@ -8,7 +8,7 @@ use crate::edits::values::{BoundPath, path_below};
 use crate::{Attempt, IntentError};
 
 impl Attempt<'_> {
-    /// Writes the content of a new bag node, which is given by its id in the fork and its home.
+    /// Writes the content of a new bag node, identified by its id in the working copy and its creation path.
     pub(crate) fn hold(
         &mut self,
         (id, node): (NodeId, &HomePath),
@@ -21,8 +21,8 @@ impl Attempt<'_> {
         }
     }
 
-    /// Puts the rows of a branch into an empty bag, which is given by its id in the fork and its home. The rows get the ids
-    /// after `before`.
+    /// Inserts the rows of a branch into an empty bag, identified by its id in the working copy and its creation path.
+    /// The rows get the ids after `before`.
     fn grow(
         &mut self,
         (bag, home): (NodeId, &HomePath),
@@ -30,7 +30,7 @@ impl Attempt<'_> {
         branch: &Branch,
         before: NodeId,
     ) -> Result<(), IntentError> {
-        // The bags around the next row, each with the order key of its last child.
+        // The ancestor bags of the next row, each with the order key of its last child.
         let mut open: SmallVec<[_; 2]> =
             smallvec![(bag, home.clone(), path.clone(), None::<OrderKey>)];
         let mut id = before;
@@ -108,9 +108,11 @@ impl Attempt<'_> {
         }
     }
 
-    /// Keeps the parent of a bag node a bag when the bag node is removed. A Null that the last child hides would show again.
+    /// Ensures that the parent remains a bag after `child` is removed. Otherwise, removing the last child would reveal
+    /// the parent's hidden Null.
     ///
-    /// Not for a move: a concurrent move can void it, and the Clear would then empty the bag node that has stayed.
+    /// Not used for moves: a concurrent move can cancel this move, and the Clear would then empty the bag node that
+    /// stayed in place.
     pub(crate) fn keep_bag_of(&mut self, child: NodeId) -> Result<(), IntentError> {
         let bag = self.bag.node_by_id(child).and_then(|child| child.parent());
         let Some(id) = bag.filter(|bag| bag.stored_len() == 1).map(|bag| bag.id()) else {
@@ -134,7 +136,7 @@ impl Attempt<'_> {
         Ok(())
     }
 
-    /// The value that events have given to a bag node, also if children hide it.
+    /// Returns the value that events have written to a bag node, even if children hide the value.
     pub(crate) fn written_value(&self, home: NodeId) -> Option<Value> {
         let writes = self.reducer.siblings(home, &Cell::Scalar);
         let merged = self
@@ -149,7 +151,8 @@ impl Attempt<'_> {
         (self.capability).is_none_or(|grant| grant.allows(&Payload::Tree(op.clone())))
     }
 
-    /// Removes the content of a bag node. If only its content keeps it alive, a Create comes first.
+    /// Removes the content of a bag node. If the bag node is alive only because of its content, first adds a Create to
+    /// preserve the node itself.
     pub(crate) fn clear(&mut self, id: NodeId) -> Result<(), IntentError> {
         let node = self.home(id)?;
         let home_id = node.id();

@@ -1,5 +1,5 @@
-//! The events that the next event has to name. "Has seen" is not transitive, so it names the feeds of everything it
-//! replaces.
+//! The dependencies of the next event. "Has seen" is not transitive, so an event must list the feed of every event that
+//! it replaces.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,15 @@ use crate::tree::node::{Node, Placed};
 use crate::tree::{Covering, Tree};
 
 impl Reducer {
-    /// The last reduced event of each feed, except those that another reduced event names. An event that names these heads
-    /// is delivered after everything that was reduced here. For stores without a root. Costs O(heads · log feeds).
+    /// Returns the last applied event of each feed, omitting events that another applied event depends on. An event
+    /// that depends on these heads is delivered after everything that this replica has applied. Used in stores without
+    /// a root key. Costs O(heads · log feeds).
     pub fn heads(&self) -> impl Iterator<Item = (FeedId, FeedEnd)> + '_ {
         let heads = self.head.heads.iter();
         heads.filter_map(|feed| Some((*feed, self.end_of(feed)?)))
     }
 
-    /// Each known feed, with the number of its last reduced event.
+    /// Each known feed, with the sequence number of its last applied event.
     pub fn reduced_feeds(&self) -> impl ExactSizeIterator<Item = (&FeedId, u64)> {
         self.head
             .feeds
@@ -28,7 +29,7 @@ impl Reducer {
             .map(|(feed, reduced)| (feed, reduced.seq))
     }
 
-    /// The last reduced event of a feed; `None` if none was reduced.
+    /// The last applied event of a feed; `None` if none was applied.
     #[must_use]
     pub fn end_of(&self, feed: &FeedId) -> Option<FeedEnd> {
         let progress = self
@@ -42,7 +43,8 @@ impl Reducer {
         })
     }
 
-    /// The ends of the feeds with events that these operations [act on](Self::acts_on), and that their author has not named.
+    /// Returns the feed positions that the author must add as dependencies. They cover the events that the operations
+    /// [act on](Self::acts_on) and that are not dependencies yet.
     #[doc(hidden)]
     pub fn ends_to_name<'a>(
         &self,
@@ -58,8 +60,8 @@ impl Reducer {
             .collect()
     }
 
-    /// Adds to `found` the events that an operation acts on, as the last one of each feed. The author must have named each
-    /// of these feeds up to there, or the operation takes nothing away from it.
+    /// Adds to `found` the last event of each feed that an operation acts on. The author must depend on each of these
+    /// events, or the operation cannot replace or remove them.
     ///
     /// | operation | acts on |
     /// |---|---|
@@ -67,8 +69,8 @@ impl Reducer {
     /// | Remove, Clear | the live events there, and the Moves that put them there; dead events too after a Move |
     /// | Move | the events that it replaces; the Removes and Clears that took away anything in the bag node |
     ///
-    /// All operations also act on the Removes and Clears above them that take unseen writes. Costs O(the writes that the
-    /// operation replaces or reaches).
+    /// If an ancestor has a Remove or Clear that deletes concurrent writes, every operation also acts on that Remove or
+    /// Clear. Costs O(the writes that the operation replaces or reaches).
     pub fn acts_on(&self, op: &TreeOp, found: &mut BTreeMap<FeedId, u64>) {
         let tree = &self.head.tree;
         let mut note = |dot: &EventDot| {
@@ -116,7 +118,7 @@ impl Reducer {
         }
     }
 
-    /// Notes the Removes and Clears that took away anything in or below a bag node.
+    /// Calls `note` for each Remove or Clear that deleted anything in the subtree of a bag node.
     fn note_takers(&self, id: NodeId, note: &mut impl FnMut(&EventDot)) {
         let (tree, causality) = (&self.head.tree, &self.head.causality);
         if tree.removes.is_empty() {
@@ -132,7 +134,8 @@ impl Reducer {
         }
     }
 
-    /// Notes the events that are alive in and below a bag node, and the Moves that put it there.
+    /// Calls `note` for each live event in the subtree of a bag node, and for the Moves that determine the node's
+    /// position.
     fn note_living(&self, id: NodeId, note: &mut impl FnMut(&EventDot)) {
         let (tree, causality) = (&self.head.tree, &self.head.causality);
         let mut above = tree.way_up(id).filter_map(|id| tree.nodes.get(&id));
@@ -160,7 +163,8 @@ impl Reducer {
             if node.is_spent && !is_moved {
                 continue;
             }
-            // Where something was moved, another Move may take a dead event out of reach of the Remove that killed it.
+            // In a moved subtree, include deleted events too. Another Move could revive them by moving their bag node
+            // out of the removed subtree.
             let covering = match is_moved || !may_be_covered {
                 true => Covering::none(tree, causality),
                 false => Covering::of(tree, causality, node.home.id()),
@@ -173,7 +177,7 @@ impl Reducer {
         }
     }
 
-    /// The last event of each other feed that an event has seen, itself or through those before it in its feed. Leaves out
+    /// Returns, for each other feed, the last event seen by `event` or by an earlier event of its own feed. Omits
     /// events that are not stored.
     #[must_use]
     pub fn seen_by(&self, event: &EventDot) -> Vec<Dep> {
@@ -190,7 +194,7 @@ impl Reducer {
 }
 
 impl Tree {
-    /// Notes the Removes and Clears that also take away unseen writes, and reach the bag node of the operation.
+    /// Calls `note` for each Remove or Clear that covers the operation's bag node and also deletes concurrent writes.
     fn unseen_takers(&self, op: &TreeOp, note: &mut impl FnMut(&EventDot)) {
         if self.removes.is_empty() {
             return;
@@ -199,7 +203,7 @@ impl Tree {
             let remove = self.removes.get(dot);
             remove.is_some_and(|remove| remove.unseen == OnConcurrentWrite::Remove)
         };
-        // In `last_placed`, these Removes have the greatest possible stamp.
+        // In `last_placed`, these Removes have the greatest possible timestamp.
         let latest = Placed::Above(Stamp::from_bits(u64::MAX - 1));
         for node in self
             .way_up_from(op.node())

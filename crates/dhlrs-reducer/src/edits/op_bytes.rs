@@ -2,7 +2,7 @@
 
 use dhlrs_feed::{Cell, HomePath, HomeStep, TreeOp};
 
-/// The bytes of the encoded op; `None` if they exceed `bytes_max`.
+/// Returns the encoded size of the op in bytes, or `None` if the size exceeds `bytes_max`.
 pub(crate) fn op_bytes(op: &TreeOp, bytes_max: usize) -> Option<usize> {
     let encoded = || dhlrs_codec::encoded_bytes(op, bytes_max).ok();
     // Fast path for the two ops of each imported value. The encoder takes twice as many instructions.
@@ -20,7 +20,7 @@ pub(crate) fn op_bytes(op: &TreeOp, bytes_max: usize) -> Option<usize> {
     bytes
 }
 
-/// The bytes of the number of an enum's variant.
+/// The encoded size in bytes of an enum discriminant.
 const VARIANT: usize = 1;
 
 fn path_bytes(mut path: &HomePath) -> usize {
@@ -37,7 +37,7 @@ fn path_bytes(mut path: &HomePath) -> usize {
     varint(steps) + bytes
 }
 
-/// The size of so many bytes, with their length before them.
+/// Returns the encoded size of a byte string of length `bytes`, including its length prefix.
 const fn prefixed(bytes: usize) -> usize {
     varint(bytes) + bytes
 }

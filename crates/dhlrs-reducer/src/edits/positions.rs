@@ -1,15 +1,15 @@
-//! Turns places in a bag into order keys.
+//! Turns positions in a bag into order keys.
 
 use dhlrs_bag::NodeId;
 use dhlrs_feed::{HomePath, ORDER_KEY_BYTES_MAX, OrderKey, TRANSACTION_EVENTS_MAX, TreeOp};
 
 use crate::{Attempt, IntentError};
 
-/// The most bytes of the ops of one sort, each encoded separately. A store logs all transactions of an intent as one record
-/// of at most 4 MiB.
+/// The maximum total size in bytes of the ops that sort one bag, with each op encoded separately. A store logs all
+/// transactions of an intent as one record of at most 4 MiB.
 pub(crate) const SORT_BYTES_MAX: usize = 15 * 256 * 1024;
-/// The longest order key, in bytes, that a sort reuses if it takes several transactions. If a child has a longer one, the
-/// sort makes new keys for the whole bag.
+/// The longest order key, in bytes, that a multi-transaction sort reuses. If any child has a longer key, the sort
+/// assigns new keys to all children.
 const KEPT_KEY_BYTES_MAX: usize = 16;
 /// The digits of the greatest order key.
 const GREATEST: [u8; ORDER_KEY_BYTES_MAX] = [255; ORDER_KEY_BYTES_MAX];
@@ -24,12 +24,11 @@ impl Attempt<'_> {
             .map(|child| child.id())
     }
 
-    /// An order key between the sibling `after` and the next one. `moving` is the child that takes this place, so its
-    /// present place does not count.
+    /// Returns an order key between the sibling `after` and its successor. `moving` is the child being moved there, so
+    /// its current position is ignored.
     ///
-    /// If no key is left there, this is the key of `after`: siblings with equal keys stand in the order of the events
-    /// that placed them, and the event of this key is the newest. If siblings behind `after` have its key already, they
-    /// get new ones.
+    /// If no key fits in between, returns the key of `after`. The order is still correct, because ties are broken by
+    /// event order and this event is the newest. Any later siblings that already share that key get new keys.
     pub(crate) fn place(
         &mut self,
         parent: NodeId,
@@ -64,8 +63,9 @@ impl Attempt<'_> {
         self.make_room(parent, after, moving, tied)
     }
 
-    /// Gives new keys to siblings around a place, to as few as it takes, and returns the key of the place itself. The
-    /// next `tied` siblings have the key of the sibling before it, and are the first to get another.
+    /// Assigns new keys to as few siblings as possible to make room at a position, and returns the key for that
+    /// position. The `tied` siblings after the position share the key of the preceding sibling, and are reassigned
+    /// first.
     fn make_room(
         &mut self,
         parent: NodeId,
@@ -154,7 +154,7 @@ impl Attempt<'_> {
         })
     }
 
-    /// Returns `count` rising keys between `low` and `high`.
+    /// Returns `count` ascending keys between `low` and `high`.
     pub(crate) fn spread(
         &self,
         count: usize,

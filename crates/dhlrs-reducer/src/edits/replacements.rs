@@ -1,7 +1,7 @@
-//! Turns a branch that replaces a bag into their difference.
+//! Translates the replacement of a bag by a branch into a diff of the two.
 //!
-//! A Clear would take the shares of counters and policies with it, and the rewritten fields would race with the changes of
-//! other replicas.
+//! A Clear would also delete the shares of counters and policies, and the rewritten fields would race with the changes
+//! of other replicas.
 
 use std::collections::BTreeSet;
 
@@ -12,21 +12,22 @@ use dhlrs_policy::ShareWriter;
 
 use crate::{Attempt, Reducer};
 
-/// The bags that branches have replaced in an attempt.
+/// The bags whose content was replaced during an attempt.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Replacements {
-    /// The home ids of the bags that were changed by a difference.
+    /// The bags that were replaced by writing a diff. Each is identified by the id of its `HomePath`.
     pub by_difference: Vec<NodeId>,
     /// The bags that were cleared, and held a counter or a value under a policy.
     pub cleared_shares: Vec<Path<'static>>,
-    /// The first path at which a policy has kept another value than the written one.
+    /// The first path at which a merge policy kept a value other than the one written.
     pub outranked: Option<Path<'static>>,
 }
 
 impl Reducer {
-    /// Starts an attempt under the merge rules of a store: concurrent writes outlive a removal, policies hold, and a replaced
-    /// bag is written as a difference. A write that is too large that way gets a second attempt, without `writes_differences`.
+    /// Starts an attempt under the merge rules of a store: concurrent writes survive a removal, merge policies apply,
+    /// and a replaced bag is written as a diff. If the diff is too large, the write is retried without
+    /// `writes_differences`.
     #[doc(hidden)]
     #[must_use]
     pub fn store_attempt(
@@ -40,7 +41,7 @@ impl Reducer {
             .writing_differences(writes_differences)
     }
 
-    /// The counters and the values under a policy, at and below a bag node.
+    /// Returns the counters and the policy-merged values in the subtree rooted at `top`.
     #[doc(hidden)]
     pub fn merged_nodes<'a>(&'a self, top: BagNode<'a>) -> impl Iterator<Item = BagNode<'a>> {
         let nodes = std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node));
@@ -50,8 +51,8 @@ impl Reducer {
 }
 
 impl Attempt<'_> {
-    /// Chooses whether a branch that replaces a bag is written as their difference. If not, or if the difference exceeds a
-    /// transaction or the grant, the bag is cleared.
+    /// Sets whether replacing a bag writes only a diff. The bag is cleared and rewritten instead if this is off, if the
+    /// diff does not fit in a transaction, or if the author's grant does not allow the diff.
     #[doc(hidden)]
     #[must_use]
     pub const fn writing_differences(mut self, writes_differences: bool) -> Self {
@@ -66,8 +67,8 @@ impl Attempt<'_> {
         &self.noted.replacements
     }
 
-    /// Takes the ops of an edit as a difference. `None`: they replace no bag, or it has to be cleared. The attempt is
-    /// unchanged then.
+    /// Adds the ops of an edit as a diff. Returns `None`, leaving the attempt unchanged, if the ops do not replace a
+    /// bag or the bag must be cleared.
     pub(crate) fn take_difference(&mut self, ops: &[Op]) -> Option<Vec<Change>> {
         let id = self.replaced_bag(ops)?;
         let mut after = self.bag.clone();
@@ -87,7 +88,7 @@ impl Attempt<'_> {
         }
     }
 
-    /// The bag with children that these ops fill anew.
+    /// Returns the non-empty bag whose content `ops` replace, if any.
     fn replaced_bag(&self, ops: &[Op]) -> Option<NodeId> {
         let [
             Op::Write {
@@ -106,7 +107,8 @@ impl Attempt<'_> {
         };
         let bag = self.bag.node_by_id(*id)?;
         let has_both = bag.stored_len() > 0 && !bag.has_overlay() && !branch.is_empty();
-        // More new bag nodes than events fit no transaction, so the branch is not even loaded.
+        // Each new bag node needs an event, so a branch that exceeds the event limit of a transaction is not even
+        // loaded.
         let may_fit = || branch.len() as u64 <= bag.nodes() + TRANSACTION_EVENTS_MAX as u64;
         (self.writes_differences && has_both && may_fit()).then_some(*id)
     }
@@ -138,7 +140,7 @@ impl Attempt<'_> {
         let (unchanged, mut changes) = (self.ops.len(), Vec::new());
         self.translate(difference, false, &mut changes).ok()?;
         self.close_edit(false).ok()?;
-        // A policy must not give the value of one item to another that has taken its place.
+        // When list items change index, a policy must not merge the old item's value into the new item at that index.
         if self.fresh.is_outranked && lists.iter().any(|(old, new)| have_items_moved(*old, *new)) {
             return None;
         }
@@ -150,9 +152,11 @@ impl Attempt<'_> {
         Some(changes)
     }
 
-    /// Ends the conflict of a bag whose children hide a value. `None`: the value has shares, which only a Clear removes.
+    /// Overwrites a scalar that is hidden by a bag's children with Null, which resolves that conflict. Returns `None`
+    /// if the scalar is a counter or is merged by a policy, because only a Clear removes such a value.
     fn drop_hidden_value(&mut self, id: NodeId) -> Option<()> {
-        // After an earlier edit has cleared the value, a Null would only show when the children move away.
+        // Write no Null if a previous edit has already cleared the value. The Null's only effect would be to appear if
+        // the children were moved away.
         let clears = |op: &TreeOp| matches!(op, TreeOp::Clear { node, .. } if node.id() == id);
         if self.written_value(id).is_none_or(|value| value.is_null()) || self.ops.iter().any(clears)
         {
@@ -163,7 +167,7 @@ impl Attempt<'_> {
         self.reducer.merged.get(id).is_none().then_some(())
     }
 
-    /// Notes that a bag is about to be cleared for a branch.
+    /// Records that a bag is about to be cleared so that a branch can replace its content.
     pub(crate) fn note_cleared_for_branch(&mut self, id: NodeId) {
         if let Some(bag) = self.bag.node_by_id(id)
             && self.reducer.merged_nodes(bag).any(|node| node.id() != id)
@@ -173,12 +177,12 @@ impl Attempt<'_> {
     }
 }
 
-/// Whether the labels of a bag are only the places of its children.
+/// Whether the labels of a bag are only the positions of its children.
 fn is_list(bag: BagNode<'_>) -> bool {
     (bag.children().zip(0_u64..)).all(|(item, place)| item.label().as_str().parse() == Ok(place))
 }
 
-/// Whether a list has become shorter, or has an item at another place than before.
+/// Whether a list has become shorter, or any of its items has changed position.
 fn have_items_moved(old: BagNode<'_>, new: BagNode<'_>) -> bool {
     let content =
         |item: BagNode<'_>| dhlrs_codec::encode(&(item.value(), item.branch()), usize::MAX).ok();

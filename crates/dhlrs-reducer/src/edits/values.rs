@@ -1,4 +1,5 @@
-//! Turns the value that an edit gives to a bag node into a Write: of the plain value, or of a share.
+//! Turns an edit's new value into a Write op. The op targets either the bag node itself or a share (one writer's part
+//! of a merged value).
 
 use std::collections::BTreeMap;
 
@@ -16,16 +17,18 @@ use crate::{Attempt, IntentError};
 pub(crate) struct Sharing {
     bindings: PolicyBindings,
     writer: ShareWriter,
-    /// The amount by which the current edit changes its value. `None`: the edit is no add.
+    /// The amount that the current edit adds to a counter. `None`: the edit is not an increment.
     adding: Option<Value>,
-    /// Whether each add notes its amount, in the attribute [`Attempt::ADDED`] of its share.
+    /// Whether each counter increment records its amount in the attribute [`Attempt::ADDED`] of its share.
     notes_amounts: bool,
-    /// Adds continue the shares that this feed has written last. `None`: only those of the process.
+    /// Counter increments may reuse the shares that this feed was the last to write. `None`: increments reuse only the
+    /// shares of this process.
     continued: Option<FeedId>,
 }
 
 impl Default for Sharing {
-    /// Without bindings and adds, no share has the tag of the writer.
+    /// The default writer's tag is never used, because shares are written only for policy bindings and counter
+    /// increments.
     fn default() -> Self {
         Self {
             bindings: PolicyBindings::default(),
@@ -37,10 +40,10 @@ impl Default for Sharing {
     }
 }
 
-/// The shares of the bag nodes that an attempt has written or cleared, by their ids in the fork.
+/// The shares of the bag nodes that an attempt has written or cleared, keyed by their ids in the working copy.
 pub(crate) type WrittenShares = BTreeMap<NodeId, Shares>;
 
-/// The path of a bag node in the fork. `None`: the store has no bindings, so the path does not matter.
+/// The path of a bag node in the fork. `None`: the store has no policy bindings, so the path does not matter.
 pub(crate) type BoundPath = Option<Path<'static>>;
 
 pub(crate) fn path_below(bag: &BoundPath, label: &Label) -> BoundPath {
@@ -48,11 +51,14 @@ pub(crate) fn path_below(bag: &BoundPath, label: &Label) -> BoundPath {
 }
 
 impl Attempt<'_> {
-    /// The attribute of a share with the amount of the add that the next event writes.
+    /// The share attribute that records the amount added by the next event.
     #[doc(hidden)]
     pub const ADDED: &'static str = "added";
+    /// The attribute that marks a share as rewritten by another process. No feed adds to such a share again.
+    #[doc(hidden)]
+    pub const CLOSED: &'static str = "closed";
 
-    /// Lets adds continue the shares that a feed has written last, and note their amounts.
+    /// Makes counter increments record their amounts, and reuse the shares that `feed` was the last to write.
     #[doc(hidden)]
     #[must_use]
     pub const fn continuing_shares(mut self, feed: Option<FeedId>) -> Self {
@@ -60,7 +66,7 @@ impl Attempt<'_> {
         self
     }
 
-    /// Lets the edits follow the policies that the root of the bag binds, and write shares as this process.
+    /// Makes the edits obey the policy bindings on the root of the bag, and write shares as `writer`.
     #[must_use]
     pub fn sharing(mut self, writer: ShareWriter) -> Self {
         self.sharing.bindings = PolicyBindings::of_root(self.bag.root().attributes());
@@ -68,7 +74,8 @@ impl Attempt<'_> {
         self
     }
 
-    /// The writer after the edits so far. The next attempt of the process must begin with it.
+    /// Returns the state of the share writer after the edits so far. The process must pass this state to its next
+    /// attempt.
     #[must_use]
     pub const fn share_writer(&self) -> ShareWriter {
         let mut writer = self.sharing.writer;
@@ -76,12 +83,12 @@ impl Attempt<'_> {
         writer
     }
 
-    /// Like [`Attempt::take`], for the ops of a set to the sum of the present value and `amount`. Call
-    /// [`Attempt::sharing`] first. With `is_last`, this is like [`Attempt::take_last`].
+    /// Like [`Attempt::take`], but for a counter increment: the ops must set the bag node to its current value plus
+    /// `amount`. Call [`Attempt::sharing`] first. With `is_last`, this is like [`Attempt::take_last`].
     ///
     /// # Errors
     ///
-    /// Also when the bag node has a policy.
+    /// Fails like `take`, and also when the bag node has a merge policy.
     #[doc(hidden)]
     pub fn take_add(
         &mut self,
@@ -112,7 +119,7 @@ impl Attempt<'_> {
         }
     }
 
-    /// Writes the value of a bag node that is in the fork. `is_cleared`: the last op is a Clear of it.
+    /// Writes the value of a bag node that is in the fork. `is_cleared`: the last op is a Clear of this bag node.
     pub(crate) fn write_value(
         &mut self,
         (id, node): (NodeId, &HomePath),
@@ -173,7 +180,7 @@ impl Attempt<'_> {
             ..
         } = &mut self.sharing;
         let policy = path.as_ref().and_then(|path| bindings.policy_at(path));
-        // An add also writes Null to the bag nodes on its way.
+        // An add also writes Null to the bag nodes along its path.
         let write = match adding.as_ref().filter(|_| !value.is_null()) {
             Some(amount) => shares.add(amount, policy, writer).map(Some),
             None => shares.set(value, policy, writer, self.reducer.policies()),
@@ -193,7 +200,8 @@ impl Attempt<'_> {
         }
         self.write_share((id, node), path, &write)?;
         if !self.is_last {
-            // The event has neither stamp nor feed yet. No function sees it: a write under a policy leaves one value.
+            // The event has no timestamp or feed yet. No merge function sees these placeholders, because a write under
+            // a policy leaves only one value.
             let written = |value| Sibling::new(value, Stamp::ZERO, PublicKey::from_bytes([0; 32]));
             shares.apply(&write, written);
             self.fresh.shares.insert(id, shares);

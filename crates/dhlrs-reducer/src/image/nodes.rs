@@ -1,4 +1,5 @@
-//! The bag nodes of an image. They come bag by bag, each with its derived state, so that a reader settles nothing.
+//! The bag nodes of an image. They are stored bag by bag with their derived state, so that loading needs no
+//! recomputation.
 
 use dhlrs_bag::{NodeId, Value};
 use dhlrs_clock::{Dot, Stamp};
@@ -12,10 +13,10 @@ use crate::tree::Tree;
 use crate::tree::node::{Node, Shows};
 use crate::tree::shares::possible_holder;
 
-/// A bag node other than the root.
+/// A bag node other than the tree's root.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Child {
-    /// The number of its bag among the bag nodes before it. The root has 0.
+    /// The index of the parent bag among the preceding bag nodes of the image. The root has index 0.
     bag: u32,
     own_life: bool,
     is_spent: bool,
@@ -25,7 +26,7 @@ pub(super) struct Child {
 
 #[derive(Serialize, Deserialize)]
 enum Events {
-    /// One Create, and Writes. Nearly all bag nodes have no other events.
+    /// A bag node whose only events are one Create and any Writes. This is by far the most common case.
     Plain {
         step: HomeStep,
         created: ShortRank,
@@ -35,7 +36,8 @@ enum Events {
     Other(Box<Node>),
 }
 
-/// A rank that names its feed by the position among the feeds of the world.
+/// A compact form of `Rank`, an event's position in the total order. The feed is stored as an index into the feeds of
+/// the `World`.
 #[derive(Serialize, Deserialize)]
 struct ShortRank {
     feed: usize,
@@ -44,8 +46,9 @@ struct ShortRank {
 }
 
 impl Tree {
-    /// All bag nodes but the root. A bag comes before its children: first those that show, in their order, then the others by
-    /// id. The tree must be settled and looked at, and `feeds` sorted. `None` if a defect has left a bag node in no bag.
+    /// Returns all bag nodes except the root. A bag comes before its children: first the visible ones, in their order,
+    /// then the others by id. `settle` and `look` must have run, and `feeds` must be sorted. `None` if a defect has
+    /// left a bag node without a parent.
     pub(super) fn image_children(&self, feeds: Vec<FeedId>) -> Option<impl Iterator<Item = Child>> {
         let root = self.nodes.get(&NodeId::ROOT);
         let mut nodes: Vec<(u32, &Node)> = Vec::with_capacity(self.nodes.len());
@@ -55,7 +58,7 @@ impl Tree {
             let Some((_, bag)) = nodes.get(at as usize) else {
                 break;
             };
-            // The list is nearly always in this order or in its reverse, which a sort finds out in one pass.
+            // The list is nearly always already sorted or reversed, so sorting takes one pass.
             children.extend(self.nodes.children(bag));
             children.sort_by_key(|node| (!node.shows.is_shown, node.place(), node.home.id()));
             nodes.extend(children.drain(..).map(|node| (at, node)));
@@ -75,13 +78,13 @@ impl Tree {
         }))
     }
 
-    /// Adds the next bag node of an image. `None` if it does not fit those before it.
+    /// Adds the next bag node of an image. Returns `None` if the node is inconsistent with the nodes loaded so far.
     pub(super) fn load_child(&mut self, child: Child, feeds: &[FeedId]) -> Option<()> {
         let bag = self.nodes.at_mut(child.bag)?;
         let mut node = child.events.into_node(&bag.home, feeds)?;
         (node.own_life, node.is_spent, node.shows) = (child.own_life, child.is_spent, child.shows);
         let id = node.home.id();
-        // A `look` lists the shares. The images of earlier versions show them as displaced children.
+        // The next `look` rebuilds the share lists. Images of earlier versions store shares as displaced children.
         if possible_holder(&node.home).is_some() {
             self.may_have_shares = true;
             self.changed.push(id);
@@ -89,7 +92,7 @@ impl Tree {
         bag.living_children += u32::from(node.shows.is_shown || node.own_life);
         if node.shows.is_shown {
             bag.inside_mut().order.extend(std::iter::once(id));
-            // The image has neither claims to labels nor hidden scalars. A `look` finds them.
+            // The image stores neither label claims nor hidden scalars. The next `look` recomputes both.
             let may_hide = node.shows.has_children && !node.cells.get(&Cell::Scalar).is_empty();
             if may_hide || !node.keeps_slot() {
                 self.changed.push(id);
@@ -99,7 +102,7 @@ impl Tree {
         Some(())
     }
 
-    /// Ends the loading of an image. `None` if it lacks the root, or has a bag node twice.
+    /// Finishes loading an image. Returns `None` if the image lacks the root or contains a duplicate bag node.
     pub(super) fn loaded(&mut self, causality: &Causality) -> Option<()> {
         self.nodes.index_all()?;
         self.nodes.get(&NodeId::ROOT)?;

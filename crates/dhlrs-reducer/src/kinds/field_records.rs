@@ -10,24 +10,25 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::{KindReducer, Logged};
 
-/// The kinds that [`FieldRecords`] reads. Each payload is a JSON object with the text `record_id` and the members of its
-/// kind.
+/// The kinds that [`FieldRecords`] reads. Each payload is a JSON object with the string `record_id` and further members
+/// that depend on the kind.
 pub const FIELD_RECORD_KINDS: [&str; 4] = [
-    // `form`, a text.
+    // Members: `form` (a string).
     "record.create",
-    // `field`, a text; `value`, a scalar or a flat list.
+    // Members: `field` (a string) and `value` (a scalar or a flat list).
     "field.set",
-    // `field`, `blob_hash`, texts; `size`, a number; `mime`, a text.
+    // Members: `field`, `blob_hash` and `mime` (strings), and `size` (a number).
     "attachment.add",
-    // `text`.
+    // Members: `text`.
     "note.add",
 ];
 
-/// Reduces events of [`FIELD_RECORD_KINDS`] to records by their id.
+/// Builds records, keyed by record id, from events of [`FIELD_RECORD_KINDS`].
 ///
-/// Notes and attachments accumulate. Of two forms, or two values of a field, the later one in total order counts. A record
-/// exists as soon as an event names it. An event is ignored if its payload is not such an object, or if its record id or
-/// field cannot be a label. Readers see one bag node for each record, which typed access turns into a [`FieldRecord`].
+/// Notes and attachments accumulate. For the form name and for each field, the last write in total order wins. A record
+/// exists as soon as an event refers to it. An event is ignored if its payload is not a JSON object of the expected
+/// shape, or if its record id or field cannot be a label. Readers see one bag node for each record, which typed access
+/// turns into a [`FieldRecord`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FieldRecords;
 
@@ -39,9 +40,9 @@ impl FieldRecords {
 /// One record.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FieldRecord {
-    /// The name of its form; empty until the event that creates the record is reduced.
+    /// The name of the record's form; empty until the event that creates the record is applied.
     pub form: Text,
-    /// The author of the event that created it; `None` until that event is reduced.
+    /// The author of the event that created the record; `None` until that event is applied.
     #[serde(with = "key_as_text")]
     pub created_by: Option<PublicKey>,
     /// The value of each field that was filled in.
@@ -58,11 +59,11 @@ pub struct FieldRecord {
 pub struct FieldAttachment {
     /// The name of the field.
     pub field: Text,
-    /// The hash of its bytes.
+    /// The hash of the attachment's content.
     pub blob_hash: Text,
-    /// Its size in bytes; 0 if the event does not give one.
+    /// The size in bytes, or 0 if the event does not specify a size.
     pub size: u64,
-    /// Its media type; empty if the event does not give one.
+    /// The media type, or an empty string if the event does not specify a type.
     pub mime: Text,
 }
 
@@ -100,7 +101,7 @@ impl KindReducer for FieldRecords {
     fn view(&self, state: &Self::State, only: Option<&Label>) -> Bag {
         let mut records = Bag::new();
         let mut show = |id: &Label, record| {
-            // Each part of a record came in one event, so none is larger than a bag node may be.
+            // Each part of a record fitted in one event, so no part exceeds the size limit of a bag node.
             if let Ok(path) = Path::from_labels([id]) {
                 let _ = records.set_from(path.as_str(), record);
             }
@@ -113,7 +114,7 @@ impl KindReducer for FieldRecords {
     }
 }
 
-/// Writes each note to a bag node of its own, because together they may exceed the size of one.
+/// Writes each note to a separate bag node, because all notes together may exceed the size limit of a bag node.
 fn one_by_one<S: Serializer>(notes: &[Text], serializer: S) -> Result<S::Ok, S::Error> {
     let notes = notes.iter().enumerate();
     serializer.collect_map(notes.map(|(number, note)| (number.to_string(), note)))

@@ -1,4 +1,4 @@
-//! Views of events that the tree does not know: each is a tree that readers select by name.
+//! Views of events of custom kinds. Each view is a tree that readers select by name.
 
 use core::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -19,7 +19,7 @@ pub struct KindView {
 }
 
 impl KindView {
-    /// Creates the view that `reducer` makes of the events of its kinds.
+    /// Creates a view that `reducer` computes from the event kinds that it accepts.
     pub fn new<R>(name: Name, reducer: R) -> Self
     where
         R: KindReducer + Send + 'static,
@@ -43,10 +43,12 @@ impl KindView {
         &self.name
     }
 
-    /// The tree made of the events reduced so far. If `only` names a child of the root, the other children may be missing.
-    /// Costs as much as [`TotalOrder::state`], plus making the tree if events have come since the last call.
+    /// Returns the tree built from the events applied so far. If `only` names a child of the root, the other children
+    /// may be missing. Costs as much as [`TotalOrder::state`], plus building the tree if events have arrived since the
+    /// last call.
     ///
-    /// `None` after a panic in the [`KindReducer`], in this call or an earlier one: its state is invalid then.
+    /// Returns `None` after a panic in the [`KindReducer`], in this call or an earlier one, because a panic leaves the
+    /// state invalid.
     pub fn tree(&mut self, reducer: &Reducer, only: Option<&Label>) -> Option<Snapshot> {
         let show = || Some(self.show.lock().ok()?(reducer, only));
         catch_unwind(AssertUnwindSafe(show)).ok()?

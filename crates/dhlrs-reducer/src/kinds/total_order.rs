@@ -1,4 +1,4 @@
-//! Reduces events of kinds that the tree does not know, one after the other in total order.
+//! Applies events of custom kinds sequentially, in total order.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,25 +6,26 @@ use std::sync::Arc;
 use dhlrs_bag::{Bag, Label, Snapshot, Text};
 use dhlrs_feed::{EventId, FeedId, Payload};
 
-use crate::{Logged, Reducer, Verdict};
+use crate::log::block::StoredEvent;
+use crate::{Logged, Reducer};
 
-/// The least number of events between two saved states.
+/// The minimum number of events between two saved states.
 const CHECKPOINT_EVENTS: usize = 256;
-/// The least distance between two saved states, as a divisor of the number of events so far: an eighth of them. So the cost
-/// of copying states grows with the events, not with their square.
+/// Two saved states are at least `event count / CHECKPOINT_SHARE` events apart. This keeps the total cost of copying
+/// states linear in the number of events, rather than quadratic.
 const CHECKPOINT_SHARE: usize = 8;
-/// The most saved states. If there is one more, every second one is dropped.
+/// The maximum number of saved states. When the limit is exceeded, every second state is dropped.
 const CHECKPOINTS_MAX: usize = 32;
 
-/// Reduces events of some kinds to a state.
+/// Computes an application-defined state from events of selected kinds.
 ///
-/// `apply` adds each event to a state once, in total order, and cannot fail: it ignores an event that it cannot read, as
-/// every replica then does. It may use nothing but its arguments.
+/// `apply` is called once per event, in total order, and cannot fail. It must ignore an event that it cannot parse. It
+/// must depend only on its arguments, so that all replicas agree.
 pub trait KindReducer {
     /// The result of the events so far.
     type State: Clone;
 
-    /// Whether this reducer takes events of this kind.
+    /// Whether this reducer handles events of this kind.
     fn takes(&self, kind: &str) -> bool;
 
     /// The state before the first event.
@@ -33,24 +34,26 @@ pub trait KindReducer {
     /// Adds one event to a state.
     fn apply(&self, state: &mut Self::State, at: &Logged, kind: &str, payload: &[u8]);
 
-    /// The tree that readers see of a state. If a reader needs only one child of the root, `only` is the label of that
-    /// child, and the rest of the tree may be left out.
+    /// Converts a state into the tree that readers see. If a reader needs only one child of the root, `only` is the
+    /// label of that child, and the rest of the tree may be left out.
     fn view(&self, state: &Self::State, only: Option<&Label>) -> Bag;
 }
 
 /// Keeps the state of a [`KindReducer`] up to date with a [`Reducer`].
 ///
-/// A late event takes the state back to one that was saved before it. Keeps all events and at most 33 states in memory.
+/// When an event arrives out of order, rolls back to a saved state that precedes the event. Keeps all events and at
+/// most 33 states in memory.
 #[derive(Clone, Debug)]
 pub struct TotalOrder<R: KindReducer> {
     reducer: R,
     events: BTreeMap<Logged, Other>,
-    /// For each feed, the number and the id of the last event that was read, and whether the feed was open then.
+    /// The read position in each feed. The tuple contains the sequence number and id of the last event read, and
+    /// whether the feed was open at that time.
     read: BTreeMap<FeedId, (u64, EventId, bool)>,
-    /// Saved states, each by the last event that it holds.
+    /// Saved states, keyed by the last event applied to each.
     checkpoints: BTreeMap<Logged, R::State>,
     state: R::State,
-    /// The last event that the state holds; `None`: it holds none.
+    /// The last event applied to the state. `None`: no event has been applied.
     applied: Option<Logged>,
     since_checkpoint: usize,
     /// Counts the changes of the state, to recognise a cached view that is outdated.
@@ -80,14 +83,14 @@ impl<R: KindReducer> TotalOrder<R> {
         }
     }
 
-    /// Adds the events that `reducer` has reduced since the last call, and returns the state. Each call takes the same
-    /// reducer, or a clone of it that has reduced more.
+    /// Adds the events that `reducer` has applied since the last call, and returns the state. Each call must pass the
+    /// same reducer, or a clone of it that has applied more events.
     ///
-    /// Costs O(feeds), plus the events since the last call; after a feed was closed or withdrawn, all events. Events that a
-    /// Mark settles must be read before, because they are not stored any more afterwards.
+    /// Costs O(feeds), plus the events since the last call. After a feed was closed or withdrawn, all events are
+    /// processed again. Call this before each compaction, because compacted events can no longer be read.
     pub fn state(&mut self, reducer: &Reducer) -> &R::State {
         if self.is_taken_back(reducer) {
-            // The reducer does not store events that a Mark has settled, so they are kept here.
+            // The reducer drops compacted events, so this struct keeps its own copies.
             let is_settled = |at: &Logged| at.dot.seq <= reducer.base.seq(&at.dot.feed);
             self.events.retain(|at, _| is_settled(at));
             self.read.clear();
@@ -96,16 +99,18 @@ impl<R: KindReducer> TotalOrder<R> {
         let mut earliest: Option<Logged> = None;
         for (feed, end) in reducer.frontier() {
             let read = self.read.get(&feed).map_or(0, |(seq, ..)| *seq);
-            for stored in reducer.events_of(&feed, read) {
-                let event = stored.event;
-                if event.dot.seq > end.seq {
-                    break;
-                }
-                if let (Verdict::Counts, Payload::Other { kind, bytes }) =
-                    (stored.verdict, &event.payload)
+            // Reading copies of the events unpacks only one block at a time. Unpacking all blocks would use as much
+            // memory as the tree.
+            let branch = reducer.tail.get(&feed).filter(|_| read < end.seq);
+            let events = branch
+                .into_iter()
+                .flat_map(|branch| branch.copies_backwards(None::<fn(&[StoredEvent]) -> bool>));
+            for (event, _) in events.take_while(|(event, _)| event.dot.seq > read) {
+                if let Payload::Other { kind, bytes } = &event.payload
+                    && reducer.is_void(&event.dot) == Some(false)
                     && self.reducer.takes(kind)
                 {
-                    let at = Logged::of(event);
+                    let at = Logged::of(&event);
                     let (kind, bytes) = (kind.clone(), Arc::from(bytes.as_slice()));
                     self.events.insert(at, Other { kind, bytes });
                     earliest = Some(earliest.map_or(at, |earliest| earliest.min(at)));
@@ -153,7 +158,7 @@ impl<R: KindReducer> TotalOrder<R> {
         })
     }
 
-    /// Takes the state back to the last one saved before this event; `None`: to the beginning.
+    /// Rolls back to the last state saved before `event`, or to the initial state if `event` is `None`.
     fn begin_at(&mut self, event: Option<Logged>) {
         match event {
             Some(event) => drop(self.checkpoints.split_off(&event)),

@@ -1,4 +1,4 @@
-//! Blocks: stored events that follow one another, packed or unpacked.
+//! Blocks of consecutive stored events, packed or unpacked.
 
 use std::sync::OnceLock;
 
@@ -7,12 +7,12 @@ use dhlrs_feed::{Event, EventId, PackedEvents, PackedRun};
 use crate::CheckpointError;
 use crate::log::packed::Packed;
 
-/// The number of events in a usual block. Blocks end at multiples of it, and at both ends of a run that is kept. Such a run is
-/// one block, of any length.
+/// The usual number of events in a block. Blocks end at multiples of this number. The exception is a batch that is
+/// stored as received: it forms one block of any length.
 pub(crate) const BLOCK: u64 = 64;
 
-/// The index of the block with this event number, in a list of blocks without gaps. Costs O(1) if there is no long run before
-/// it, otherwise O(log n). If the number is above the list, the index is that of the last block.
+/// Returns the index of the block that contains event `number`, or of the last block if `number` is beyond the end.
+/// `blocks` must have no gaps. Costs O(1) if no long batch precedes the event, otherwise O(log n).
 pub(crate) fn find_block<T>(blocks: &[T], first: impl Fn(&T) -> u64, number: u64) -> Option<usize> {
     let block_of = |number: u64| number.saturating_sub(1) / BLOCK;
     let usual = block_of(number).checked_sub(block_of(first(blocks.first()?)))?;
@@ -25,7 +25,7 @@ pub(crate) fn find_block<T>(blocks: &[T], first: impl Fn(&T) -> u64, number: u64
     }
 }
 
-/// Whether a block of so many events takes the event with this number too.
+/// Whether event `number` can be appended to a block that already contains `count` events.
 pub(crate) const fn has_room(count: usize, number: u64) -> bool {
     number % BLOCK != 1 && count < BLOCK as usize
 }
@@ -33,7 +33,8 @@ pub(crate) const fn has_room(count: usize, number: u64) -> bool {
 /// A stored event and its id.
 pub(crate) type StoredEvent = (Event, EventId);
 
-/// Events that do not change any more. Packed, they take a fifth of the memory, and an image is read without decoding them.
+/// An immutable sequence of events. Packed events use a fifth of the memory, and can be loaded from an image without
+/// decoding.
 // Invariant: `events` or `packed` is set.
 #[derive(Clone, Debug)]
 pub(crate) struct Block {
@@ -41,7 +42,7 @@ pub(crate) struct Block {
     count: usize,
     events: OnceLock<Vec<StoredEvent>>,
     packed: OnceLock<Packed>,
-    /// The run that becomes `packed`. `None`: the events have to be encoded for that.
+    /// The event batch to reuse as `packed`. `None`: packing has to encode the events.
     run: Option<PackedRun>,
 }
 
@@ -67,7 +68,8 @@ impl Block {
         }
     }
 
-    /// The run that has exactly its events; `None` if it was made without one.
+    /// Returns the batch that contains exactly this block's events, or `None` if the block was not created from a
+    /// batch.
     pub(crate) const fn run(&self) -> Option<&PackedRun> {
         self.run.as_ref()
     }
@@ -82,12 +84,12 @@ impl Block {
         self.first + self.count as u64
     }
 
-    /// Whether the next event of its feed belongs into this block.
+    /// Whether the next event of the feed belongs in this block.
     pub(crate) const fn is_unfinished(&self) -> bool {
         has_room(self.count, self.next())
     }
 
-    /// The events. Unpacked at the first call, and kept then.
+    /// Returns the events. The first call unpacks and caches them.
     pub(crate) fn events(&self) -> &[StoredEvent] {
         let unpack = || self.packed.get().map(Packed::unpack).unwrap_or_default();
         self.events.get_or_init(unpack)
@@ -113,7 +115,7 @@ impl Block {
         self.events.into_inner().unwrap_or_default()
     }
 
-    /// The packed events. Packed at the first call, and kept.
+    /// Returns the packed events. The first call packs and caches them.
     pub(crate) fn pack(&self) -> Result<Option<Packed>, CheckpointError> {
         if self.packed.get().is_none()
             && let Some(packed) = pack(self.events(), self.run.as_ref())?
@@ -136,7 +138,7 @@ impl Block {
     }
 }
 
-/// Packs events, unless `run` has them. The packed form becomes the only copy, so every test that packs some reads them back.
+/// Packs events, reusing `run` if given. The packed form becomes the only copy, so tests always verify it by unpacking.
 pub(crate) fn pack(
     events: &[StoredEvent],
     run: Option<&PackedRun>,

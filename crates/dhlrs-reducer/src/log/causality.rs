@@ -1,4 +1,4 @@
-//! The past of each event, as far as a rule may still ask for it.
+//! The causal history of each event, kept for as long as a merge rule may need it.
 
 use std::collections::BTreeMap;
 
@@ -6,17 +6,19 @@ use dhlrs_clock::VersionVector;
 use dhlrs_feed::{EventDot, FeedId};
 use serde::{Deserialize, Serialize};
 
-/// For each pair of feeds, the events at which the first one learnt of events of the second.
+/// The causal history of all events. For each pair of feeds A and B, stores a list of steps such as "from event 5 on, A
+/// has seen B up to event 3".
 ///
-/// The past of an event is its own chain and the events that this chain names, so it never shrinks along a feed. One list of
-/// steps for each pair of feeds therefore describes the past of every event. A query costs O(log steps).
+/// An event's causal history consists of the preceding events of its feed and the dependencies listed in the feed so
+/// far. This history only grows along a feed, so one list of steps per pair of feeds describes every event. A query
+/// costs O(log steps).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Causality {
-    // Invariant: `at` and `seen` rise along a list.
+    // Invariant: `at` and `seen` increase within each list.
     pub(crate) feeds: BTreeMap<FeedId, BTreeMap<FeedId, Vec<Step>>>,
 }
 
-/// The past of one event: the events that it has seen.
+/// The causal history of one event: the events that its author had seen.
 pub(crate) struct Past<'a> {
     event: EventDot,
     others: Option<&'a BTreeMap<FeedId, Vec<Step>>>,
@@ -40,14 +42,14 @@ impl Past<'_> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Step {
-    /// The number of the event from which on the feed has this knowledge.
+    /// The number of the first event of this feed that has seen `seen`.
     at: u64,
     /// The number of the last event of the other feed that is known.
     seen: u64,
 }
 
 impl Causality {
-    /// Notes that the event `at`, and all events after it in its feed, have seen `seen` and all events before that one.
+    /// Records that `at` and all later events of its feed have seen the other feed up to and including `seen`.
     pub(crate) fn learn(&mut self, at: &EventDot, seen: &EventDot) {
         if at.feed == seen.feed || seen.seq == 0 {
             return;
@@ -68,7 +70,7 @@ impl Causality {
         }
     }
 
-    /// Whether `seen` is in the past of `event`.
+    /// Whether `seen` is in the causal history of `event`.
     pub(crate) fn sees(&self, event: &EventDot, seen: &EventDot) -> bool {
         match event.feed == seen.feed {
             true => seen.seq < event.seq,
@@ -76,7 +78,7 @@ impl Causality {
         }
     }
 
-    /// Like [`sees`](Self::sees), but also through the events of further feeds. Costs O(pairs of feeds) or more.
+    /// Like [`sees`](Self::sees), but transitive across feeds. Costs O(pairs of feeds) or more.
     pub(crate) fn follows(&self, event: &EventDot, earlier: &EventDot) -> bool {
         let mut reached = VersionVector::new();
         let mut open = vec![*event];
@@ -95,7 +97,7 @@ impl Causality {
         false
     }
 
-    /// The past of an event, for more than one query.
+    /// Returns the causal history of an event, for repeated queries.
     pub(crate) fn past_of(&self, event: &EventDot) -> Past<'_> {
         Past {
             event: *event,
@@ -103,7 +105,7 @@ impl Causality {
         }
     }
 
-    /// The last event of each other feed that an event has seen, by its number.
+    /// Returns, for each other feed, the sequence number of the last event that `event` has seen.
     pub(crate) fn seen_by(&self, event: &EventDot) -> impl Iterator<Item = (FeedId, u64)> {
         let at = event.seq;
         let others = self.feeds.get(&event.feed).into_iter().flatten();
@@ -113,7 +115,7 @@ impl Causality {
         })
     }
 
-    /// The last event of each feed that any other feed has seen, by its number.
+    /// Returns, for each feed, the highest sequence number that any other feed has seen.
     pub(crate) fn named(&self) -> BTreeMap<FeedId, u64> {
         let mut named = BTreeMap::new();
         for (feed, steps) in self.feeds.values().flatten() {
@@ -128,8 +130,8 @@ impl Causality {
         a != b && !self.sees(a, b) && !self.sees(b, a)
     }
 
-    /// Drops all but the last step inside the frontier: it stays known what a feed has seen there, but not since which
-    /// event.
+    /// Compacts the causal history up to `frontier`, keeping only the last step. Afterwards, the history is known for
+    /// events at the frontier, but not for events before the frontier.
     pub(crate) fn settle(&mut self, frontier: &VersionVector<FeedId>) {
         for (feed, others) in &mut self.feeds {
             let settled = frontier.get(feed);

@@ -8,20 +8,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::log::delivery::Waits;
 
-/// The result of the reduced control records.
+/// The result of the applied control records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Control {
-    /// The number of the last reduced record; 0 before the first one.
+    /// The sequence number of the last applied record; 0 before the first one.
     pub(crate) number: u64,
     pub(crate) feeds: BTreeMap<FeedId, Opened>,
-    /// The Marks that may be the newest one known to the author of a future event, in order.
+    /// The compaction points that may still be the newest one known to some author, in order. Future events may refer
+    /// to any of them.
     pub(crate) marks: Vec<MarkPoint>,
 }
 
 /// A feed that was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Opened {
-    /// The rights of its author; `None` in a store without a root, where every author may write everything.
+    /// The rights of the feed's author; `None` in a store without a root key, where every author may write everything.
     pub(crate) capability: Option<Capability>,
     /// The end of the feed; `None` while it is open.
     pub(crate) closed: Option<Closed>,
@@ -29,25 +30,26 @@ pub(crate) struct Opened {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Closed {
-    /// The number of the last event that counts; 0 if none does.
+    /// The sequence number of the last event that remains valid, or 0 if no event does.
     pub(crate) seq: u64,
-    /// How many events the branches of a forked feed share; `None`: the root knows of no fork.
+    /// How many events the branches of a forked feed share; `None`: the root-key node knows of no fork.
     pub(crate) fork: Option<u64>,
 }
 
-/// A reduced Mark.
+/// An applied compaction point.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MarkPoint {
     pub(crate) number: u64,
     pub(crate) frontier: VersionVector<FeedId>,
-    /// The greatest stamp of the events that it lists and that are not void.
+    /// The greatest timestamp of the covered events, ignoring invalid events.
     pub(crate) greatest: Stamp,
-    /// It lists new events other than acknowledgements.
+    /// Whether the compaction point covers new events other than acknowledgements.
     pub(crate) adds: bool,
 }
 
 impl Control {
-    /// Applies an Open or a Close. A Mark is only counted here, because it needs more than this state.
+    /// Applies an Open or a Close record. For a compaction point, only advances the record number, because compacting
+    /// needs more than the control state.
     pub(crate) fn follow(&mut self, record: &ControlRecord) {
         self.number += 1;
         match record {
@@ -76,12 +78,12 @@ impl Control {
         }
     }
 
-    /// The newest Mark whose record number is at most `number`.
+    /// The newest compaction point whose record number is at most `number`.
     pub(crate) fn mark_at(&self, number: u64) -> Option<&MarkPoint> {
         self.marks.iter().rev().find(|mark| mark.number <= number)
     }
 
-    /// The newest Mark that listed new events other than acknowledgements.
+    /// The newest compaction point that listed new events other than acknowledgements.
     pub(crate) fn last_mark(&self) -> Option<&MarkPoint> {
         self.marks.iter().rev().find(|mark| mark.adds)
     }
@@ -91,10 +93,10 @@ impl Control {
         self.feeds.get(feed).and_then(|opened| opened.closed)
     }
 
-    /// The number up to which a dependency counts in its feed, or the event that it waits for.
+    /// Returns the sequence number up to which a dependency is effective, or the event that must be applied first.
     ///
-    /// `reduced` is the number of the last reduced event of that feed. `is_on_chain` says whether the event that the
-    /// dependency names is the one reduced here.
+    /// `reduced` is the last applied sequence number of the dependency's feed. `is_on_chain` is whether the dependency
+    /// refers to the branch that this replica has applied.
     pub(crate) fn resolve(
         &self,
         dep: &Dep,
@@ -110,21 +112,23 @@ impl Control {
         match self.closed(&feed) {
             None => match reaches(seq)? {
                 seq if is_on_chain() => Ok(seq),
-                // The feed may still continue on the branch of the dependency, or be closed below this event.
+                // Keep waiting: the feed may still switch to the dependency's branch, or be closed before the required
+                // event.
                 _ => Err(Waits::For(Dot::new(feed, u64::MAX))),
             },
             Some(Closed {
                 seq: end,
                 fork: Some(fork),
             }) if seq > fork => {
-                // No replica keeps events above the end, so the branch of the named event cannot be found out.
+                // No replica keeps events after the end of a closed feed, so the dependency's branch cannot be
+                // determined.
                 if seq > end {
                     return Ok(fork.min(end));
                 }
                 reaches(seq).map(|seq| if is_on_chain() { seq } else { fork })
             }
-            // If the event is on a branch that lost, the root had not heard of the fork. Its position is unknown, so nothing
-            // counts.
+            // If the event is on a losing branch, the root-key node did not know of the fork. The fork point is then
+            // unknown, so the dependency covers no events.
             Some(closed) if seq <= closed.seq => {
                 reaches(seq).map(|seq| if is_on_chain() { seq } else { 0 })
             }

@@ -1,4 +1,4 @@
-//! Delivery: reduces stored events once everything that they depend on is reduced, the least stamp first.
+//! Delivery: applies stored events once everything that they depend on is applied, in timestamp order.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -11,16 +11,17 @@ use crate::log::control::Control;
 use crate::log::tail::{Branch, Tail};
 use crate::tree::world::World;
 
-/// The reason why an event cannot be reduced yet.
+/// The reason why an event cannot be applied yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Waits {
-    /// It depends on this event. The number `u64::MAX` stands for a change of the feed itself: another branch, or a Close.
+    /// The event waits for the given dependency. A sequence number of `u64::MAX` means waiting for that feed to switch
+    /// branch or be closed.
     For(EventDot),
-    /// It depends on control records.
+    /// The event waits for control records.
     Else,
 }
 
-/// Feeds whose next events wait, by the event on which they depend.
+/// Blocked feeds, keyed by the event that they are waiting for.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Parked {
     feeds: BTreeMap<EventDot, BTreeSet<FeedId>>,
@@ -37,8 +38,8 @@ impl Parked {
         self.feeds.entry(awaited).or_default().insert(feed);
     }
 
-    /// Removes and returns the feeds that wait for events of this feed up to a number. Costs O(log n), plus the returned
-    /// feeds.
+    /// Removes and returns the feeds that wait for events of `feed` up to sequence number `upto`. Costs O(log n), plus
+    /// the returned feeds.
     pub(crate) fn wake(&mut self, feed: FeedId, upto: u64) -> Vec<FeedId> {
         let mut woken = Vec::new();
         while !self.feeds.is_empty() {
@@ -52,19 +53,20 @@ impl Parked {
     }
 }
 
-/// The stored events to reduce, and the control state by which they are judged.
+/// The stored events to apply, and the control state against which they are validated.
 pub(crate) struct Delivery<'a> {
     pub(crate) control: &'a Control,
     pub(crate) is_rooted: bool,
     pub(crate) tail: &'a Tail,
-    /// Whether the world may refer to stored runs. The base must not: it outlasts them.
+    /// Whether the `World` may keep references to stored event batches. `false` for the compacted snapshot, because it
+    /// outlives the batches.
     pub(crate) shares_runs: bool,
 }
 
 impl Delivery<'_> {
-    /// Reduces as many events of these feeds as possible, and returns the feeds that advanced, sorted. `may_enter` judges a
-    /// whole transaction: its feed, its last number and its greatest stamp. A feed that depends on an event of another feed
-    /// is parked, and continues once that event is reduced.
+    /// Applies as many events of these feeds as possible, and returns the feeds that advanced, sorted. `may_enter`
+    /// validates each transaction, given the feed, the last sequence number and the greatest timestamp. A feed that
+    /// depends on an event of another feed waits until that event is applied.
     pub(crate) fn run(
         &self,
         world: &mut World,
@@ -76,7 +78,7 @@ impl Delivery<'_> {
             let (event, _) = self.tail.get(feed)?.get(world.seq(feed) + 1)?;
             Some(Reverse((event.stamp, *feed)))
         };
-        // A single feed needs no queue. This is the case for every own event.
+        // A single feed needs no queue. This is the case for every locally written event.
         let mut queue: BinaryHeap<Reverse<(Stamp, FeedId)>> = BinaryHeap::new();
         let mut alone = match from {
             [only] => Some(*only),
@@ -112,7 +114,7 @@ impl Delivery<'_> {
                 first = last + 1;
                 let woken = parked.wake(feed, last);
                 queue.extend(woken.iter().filter_map(|feed| next(world, feed)));
-                // A feed in the queue whose next event has a lesser stamp goes first.
+                // A queued feed is applied first if its next event has an earlier timestamp.
                 if let Some(other) = queue.peek() {
                     let Some((event, _)) = branch.get(first) else {
                         break;
@@ -134,15 +136,16 @@ impl Delivery<'_> {
 /// A transaction. Most have one event.
 enum Group<'a> {
     One(&'a Event, EventId),
-    /// Several events, and the stored run that has exactly these; `None` if there is none, or the world must not keep it.
+    /// Several events, and the stored batch that contains exactly those events. The batch is `None` if no such batch
+    /// exists or the `World` must not reference it.
     Many(Vec<(&'a Event, EventId)>, Option<&'a PackedRun>),
 }
 
 impl<'a> Group<'a> {
-    /// The transaction that begins at this number; `None` while some of its events are missing.
+    /// Returns the transaction that begins at sequence number `first`, or `None` while some of its events are missing.
     fn beginning(branch: &'a Branch, first: u64, with_run: bool) -> Option<Self> {
         let (event, id) = branch.get(first)?;
-        // An event that claims to begin a longer transaction is void, and is reduced alone.
+        // If an event declares a transaction above the length limit, the event is invalid and is processed on its own.
         let following = match usize::from(event.following) {
             following if following < TRANSACTION_EVENTS_MAX => following,
             _ => 0,

@@ -1,4 +1,4 @@
-//! The history in the stored events: of one feed, of one bag node, and at one moment.
+//! History queries over the stored events: by feed, by bag node, and by point in time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,30 +16,30 @@ use crate::log::rank::Rank;
 pub struct Stored<'a> {
     /// The event.
     pub event: &'a Event,
-    /// Its id.
+    /// The event's id.
     pub id: EventId,
-    /// Its effect on this replica.
+    /// The event's effect on this replica.
     pub verdict: Verdict,
 }
 
 /// The effect of an event on this replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Verdict {
-    /// It was reduced and has its effect.
+    /// The event was processed and took effect.
     Counts,
-    /// It has no effect, and never will: it is malformed or not allowed, its stamp is not above its past, or its feed was
-    /// closed below it.
+    /// The event will never have an effect. It is malformed, is not authorised, has a timestamp no later than its
+    /// causal history, or lies after the end of a closed feed.
     Void,
-    /// It is held, or waits for other events or for control records.
+    /// The event is held back because its timestamp is in the future, or waits for other events or for control records.
     Waits,
 }
 
 /// The position of an event in the total order of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Logged {
-    /// Its stamp.
+    /// The event's timestamp.
     pub stamp: Stamp,
-    /// Its feed, and its number there.
+    /// The event's feed and sequence number.
     pub dot: EventDot,
 }
 
@@ -62,13 +62,13 @@ impl Reducer {
         feeds.take_while(move |feed| feed.author == author)
     }
 
-    /// The stored events of a feed with numbers above `above`, in their order. Events that a Mark has settled are not
+    /// Returns the stored events of a feed after sequence number `above`, in order. Compacted events are no longer
     /// stored.
     pub fn events_of(&self, feed: &FeedId, above: u64) -> impl Iterator<Item = Stored<'_>> {
         self.judged(feed, above, |_| true)
     }
 
-    /// The stored events of a feed that have no effect, or none yet. Does not unpack the others.
+    /// Returns the stored events of a feed that are invalid or still waiting, without unpacking the other events.
     pub fn idle_events_of(&self, feed: &FeedId) -> impl Iterator<Item = Stored<'_>> {
         self.judged(feed, 0, |verdict| verdict != Verdict::Counts)
     }
@@ -102,8 +102,8 @@ impl Reducer {
         })
     }
 
-    /// Whether a reduced event that is not void changes anything. A Move that would put a bag node into itself does not.
-    /// Costs O(log Moves). Always `true` for events that a Mark has settled.
+    /// Whether a valid, applied event changes anything. For example, a Move that would create a cycle has no effect.
+    /// Costs O(log Moves). Always `true` for events that a compaction point has settled.
     #[must_use]
     pub fn has_effect(&self, event: &Event) -> bool {
         let entries = &self.head.tree.moves.entries;
@@ -112,8 +112,8 @@ impl Reducer {
         entry.is_none_or(|entry| entry.replaced.is_some())
     }
 
-    /// The stamp of the last reduced event of a feed that is not void, and the number of its void events. Events that a Mark
-    /// has settled are ignored.
+    /// Returns the timestamp of the feed's last valid applied event, and the count of the feed's invalid events.
+    /// Ignores compacted events.
     #[must_use]
     pub fn reduced_of(&self, feed: &FeedId) -> (Stamp, u64) {
         let Some(progress) = self.head.feeds.get(feed) else {
@@ -127,17 +127,19 @@ impl Reducer {
         )
     }
 
-    /// The stored events with an effect that concern a bag node or the bag nodes at home below it, the newest first. A Move
-    /// also concerns the bag into which it moves; an event that the tree does not know concerns the root.
+    /// Returns the stored events that affected a bag node or its descendants, newest first. Descendants are determined
+    /// by creation path. A Move also counts for its destination bag. An event of a custom kind counts for the tree's
+    /// root.
     ///
-    /// Begins below `before`, the position of the last event that the caller has read; `None`: with the newest event. Reads
-    /// only as far as the caller asks: O(log feeds) for each event of the store that it passes.
+    /// Returns only events older than `before`, the last position that the caller has read. If `before` is `None`,
+    /// starts at the newest event. The iterator is lazy, and costs O(log feeds) per event scanned.
     pub fn log_of<'a>(
         &'a self,
         node: &'a HomePath,
         before: Option<Logged>,
     ) -> impl Iterator<Item = Stored<'a>> {
-        // The stamps of the events with an effect rise along a feed, so the newest of all is the last one of some feed.
+        // Within a feed, valid events have increasing timestamps. To find the newest event overall, compare only the
+        // last valid event of each feed.
         let last = move |feed: &FeedId, below: u64| -> Option<Stored<'a>> {
             let progress = self.head.feeds.get(feed)?;
             let events = self.tail.get(feed)?;
@@ -168,8 +170,8 @@ impl Reducer {
         all.filter(|stored| concerns(&stored.event.payload, node))
     }
 
-    /// Copies of the events of [`Reducer::log_of`]. It keeps one block of each feed unpacked, instead of all that it passes, and
-    /// finds `before` in O(log events).
+    /// Like [`Reducer::log_of`], but returns copies of the events. Keeps only one block per feed unpacked at a time,
+    /// and finds `before` in O(log events).
     #[doc(hidden)]
     pub fn copied_log_of<'a>(
         &'a self,
@@ -182,7 +184,7 @@ impl Reducer {
             let first = block.first();
             first.is_some_and(|(event, _)| counts(event) && !is_older(event))
         };
-        // The newest remaining event of each feed, with the older ones.
+        // The newest remaining event of each feed, with an iterator over the feed's older events.
         let mut feeds = BTreeMap::new();
         for branch in self.tail.values() {
             let events = branch
@@ -207,11 +209,11 @@ impl Reducer {
         all.filter(|event| concerns(&event.payload, node))
     }
 
-    /// The reducer at an earlier moment: with the events that were reduced here and whose stamps are not above `stamp`.
-    /// Forks and ends of feeds that became known later are respected.
+    /// Returns the reducer as of `stamp`, built from the locally applied events with timestamps up to `stamp`. Forks
+    /// and feed closures that became known later still apply.
     ///
-    /// `None` if a Mark has settled a later event: the older history is not stored any more. Costs as much as reducing all
-    /// stored events up to `stamp`, after a copy of the base.
+    /// Returns `None` if an event later than `stamp` has been compacted, because the required history is gone. Costs a
+    /// copy of the compacted snapshot, plus applying all stored events up to `stamp`.
     #[must_use]
     pub fn at(&self, stamp: Stamp) -> Option<Self> {
         if self.base.greatest > stamp {
@@ -259,7 +261,7 @@ impl Reducer {
 fn concerns(payload: &Payload, node: &HomePath) -> bool {
     let op = match payload {
         Payload::Tree(op) => op,
-        // The tree has no bag node for these events, so they are in the log of the root.
+        // These events target no bag node, so they appear in the history of the tree's root.
         Payload::Other { .. } => return node.is_root(),
         Payload::Seen => return false,
     };

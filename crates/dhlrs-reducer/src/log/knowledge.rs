@@ -1,4 +1,5 @@
-//! Knowledge of authors: which events an author knew when it wrote, and whether other events have changed the same thing.
+//! Tracks which events an author knew when it wrote an event, and whether other events have changed that event's
+//! target.
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, Stamp, VersionVector};
@@ -10,8 +11,8 @@ use crate::tree::Tree;
 use crate::tree::node::Node;
 use crate::{Logged, Reducer};
 
-/// For each event, the events that its author knew, also through other authors. These are more than the events that it has
-/// *seen*: its own chain, and the events that this chain names.
+/// The transitive causal history of each event: everything that the author knew of, directly or through other authors.
+/// In contrast, an event has *seen* only its own feed and that feed's direct dependencies.
 #[derive(Clone, Debug)]
 pub struct Knowledge {
     causality: Causality,
@@ -26,7 +27,7 @@ impl Knowledge {
         }
     }
 
-    /// Adds an event to `known`, and all events that its author knew. Costs O(feeds that these events name).
+    /// Adds to `known` an event and all events that its author knew. Costs O(feeds that these events depend on).
     pub fn add(&self, known: &mut VersionVector<FeedId>, event: EventDot) {
         let mut open = vec![event];
         while let Some(dot) = open.pop() {
@@ -40,26 +41,27 @@ impl Knowledge {
 }
 
 impl Reducer {
-    /// The knowledge of all authors. Makes a copy: O(feeds, and the feeds that each of them names).
+    /// Returns a copy of the knowledge of all authors. Costs O(feeds, and the feeds that each depends on).
     #[must_use]
     pub fn knowledge(&self) -> Knowledge {
         let causality = self.head.causality.clone();
         Knowledge { causality }
     }
 
-    /// The events that the newest Mark at or below a control record lists. An author that had reduced the record knows them.
+    /// Returns the events covered by the newest compaction point at or before record number `control`. An author that
+    /// had applied that record knows all of these events.
     #[must_use]
     pub fn marked_by(&self, control: u64) -> Option<&VersionVector<FeedId>> {
         self.control.mark_at(control).map(|mark| &mark.frontier)
     }
 
-    /// An event that is not known and has changed the thing that an operation is about; `None` if there is none.
+    /// Returns an event that changed the operation's target and is not in the known set, if any.
     ///
     /// | operation | events that change the same thing |
     /// |---|---|
     /// | Create | Removes, Clears and Moves of the bag node and the bags around it |
-    /// | Write, Rename, Reorder | as for a Create; other writes of the same cell, Renames, or places in the same bag |
-    /// | Move | as for a Reorder; Removes, Clears and Moves of the bags around the new place |
+    /// | Write, Rename, Reorder | as for a Create; other writes of the same cell, Renames, or positions in the same bag |
+    /// | Move | as for a Reorder; Removes, Clears and Moves of the bags around the new position |
     /// | Remove, Clear | as for a Create; all events about the bag node and the nodes below |
     #[must_use]
     pub fn changed_since(&self, op: &TreeOp, is_known: impl Fn(&Logged) -> bool) -> Option<Logged> {
@@ -88,8 +90,8 @@ impl Reducer {
         let changed = match op {
             TreeOp::Create { .. } => None,
             TreeOp::Write { cell, .. } => {
-                let mut writes = node.cells.get(cell).iter().map(|(rank, _)| *rank);
-                writes.find(is_new)
+                let writes = node.cells.get(cell).iter().map(|(rank, _)| *rank);
+                writes.chain(self.kept_losers(node, cell)).find(is_new)
             }
             TreeOp::Rename { .. } => node.rare().renames.iter().copied().find(is_new),
             TreeOp::Reorder { parent, .. } | TreeOp::Move { parent, .. } => places(parent),
@@ -100,7 +102,18 @@ impl Reducer {
         changed.map(Logged::from)
     }
 
-    /// A count begins at the later one of the plain value and the start. For a Write of either, this is the other one.
+    /// Returns the losing concurrent writes of a value or attribute that were preserved across compaction. They count
+    /// as conflicts only as long as the winning write remains.
+    fn kept_losers(&self, node: &Node, cell: &Cell) -> impl Iterator<Item = Rank> {
+        let losers = self.head.kept.cells.get(&(node.home.id(), cell.clone()));
+        losers
+            .into_iter()
+            .flat_map(|losers| &losers.writes)
+            .map(|(rank, _)| *rank)
+    }
+
+    /// A counter starts from the plain value or the start share, whichever is later. Given a Write to one of the two,
+    /// returns the other.
     fn rival_of_set(&self, op: &TreeOp) -> Option<&Node> {
         let TreeOp::Write {
             node,
@@ -120,12 +133,16 @@ impl Reducer {
         }
     }
 
-    /// An event about a bag node, or a node below, that is not known; `None` if there is none.
+    /// Returns an event in the subtree of a bag node for which `is_known` is false, if any.
     fn changed_below(&self, id: NodeId, is_known: &impl Fn(&Logged) -> bool) -> Option<Logged> {
         let tree = &self.head.tree;
         let mut open = vec![id];
         while let Some(node) = open.pop().and_then(|id| tree.nodes.get(&id)) {
-            let about = node.events().map(|(_, rank)| *rank);
+            let losers = node
+                .cells
+                .iter()
+                .flat_map(|(cell, _)| self.kept_losers(node, cell));
+            let about = node.events().map(|(_, rank)| *rank).chain(losers);
             let mut about = about.chain(tree.changes(node)).map(Logged::from);
             if let Some(event) = about.find(|event| !is_known(event)) {
                 return Some(event);
@@ -135,9 +152,9 @@ impl Reducer {
         None
     }
 
-    /// The operations that restore the effect of an own event, if all events that hide or undo it are known: a Remove for
-    /// each bag node that a Remove or Clear had taken away and that shows, or the Write itself if another one shows in its
-    /// place.
+    /// Returns the operations that restore the effect of a local event. `is_known` must be true for every event that
+    /// hid or undid the effect. For a Remove or Clear, returns a Remove for each deleted bag node that is visible
+    /// again. For a Write that lost to another write, returns the Write itself.
     #[must_use]
     pub fn undone(&self, event: &Event, is_known: impl Fn(&Logged) -> bool) -> Vec<TreeOp> {
         let tree = &self.head.tree;
@@ -153,7 +170,7 @@ impl Reducer {
                     .flat_map(|node| node.cells.get(cell))
                     .map(|(rank, _)| *rank);
                 let write = writes.find(|rank| rank.dot() == event.dot);
-                // Later ones have a greater stamp.
+                // Later writes have a greater timestamp.
                 let above: Vec<_> = writes.map(Logged::from).collect();
                 let is_hidden = write.is_some() && !above.is_empty() && above.iter().all(is_known);
                 return is_hidden.then(|| op.clone()).into_iter().collect();
@@ -185,7 +202,7 @@ impl Tree {
         ids
     }
 
-    /// The Removes and Clears of a bag node, those that a Move carried here, and its Moves.
+    /// Returns the Moves, Removes and Clears of a bag node, including Removes and Clears carried along by a Move.
     fn changes<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = Rank> + 'a {
         let places = node.orders_elsewhere().copied();
         let edge = node.rare().edge.iter();

@@ -6,13 +6,13 @@ use dhlrs_feed::{EventPlace, FeedId, PackedEvents, PackedRun};
 
 use crate::log::block::StoredEvent;
 
-/// Successive events of one feed. Reading them does not fail: what is packed can be read, and the storage has verified the
-/// bytes.
+/// Successive events of one feed. Reading them does not fail: packed events are always readable, and the storage has
+/// verified the bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Packed {
     /// Events that the reducer has packed.
     Events(PackedEvents),
-    /// A long run that the caller has passed together with its events.
+    /// A long signed batch, kept in the encoding in which the caller passed it.
     Run(PackedRun),
 }
 
@@ -39,7 +39,7 @@ impl Packed {
         events.unwrap_or_default()
     }
 
-    /// The id, stamp and control number of each event. A run has to be unpacked for them.
+    /// Returns the id, timestamp and control record number of each event. For a batch, this requires unpacking.
     pub(crate) fn places(&self) -> Vec<EventPlace> {
         if let Self::Events(events) = self {
             return events.places().collect();

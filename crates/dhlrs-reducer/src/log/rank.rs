@@ -1,4 +1,5 @@
-//! The position of an event in the total order, in 24 bytes: there are many bag nodes, and each holds several of these.
+//! The position of an event in the total order, in 24 bytes. The size matters because every bag node stores several
+//! ranks.
 
 use core::cell::Cell;
 use core::cmp::Ordering;
@@ -10,7 +11,7 @@ use dhlrs_clock::{Dot, Stamp};
 use dhlrs_feed::{Event, EventDot, FeedId};
 use serde::{Deserialize, Serialize};
 
-/// The position of an event in the total order: by stamp, then by feed and number.
+/// The position of an event in the total order: by timestamp, then by feed and number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Written", into = "Written")]
 pub(crate) struct Rank {
@@ -73,16 +74,17 @@ impl From<Rank> for Written {
     }
 }
 
-/// The id of a feed, stored once for all ranks that name it.
+/// An interned feed id, shared by all ranks of the feed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct KnownFeed(&'static FeedId);
 
-/// All feeds of which this process has ever reduced events, about 80 bytes each. They are never freed: a store has far fewer
-/// feeds than events, and its limits bound them.
+/// The interned ids of all feeds from which this process has applied events, about 80 bytes each. They are never freed:
+/// a store has far fewer feeds than events, and store limits cap the number of feeds.
 static KNOWN: RwLock<BTreeSet<&'static FeedId>> = RwLock::new(BTreeSet::new());
 
 thread_local! {
-    /// The feed that this thread asked for last. Nearly always it is the next one too, and needs no lock.
+    /// The feed that this thread looked up last. The next lookup is nearly always for the same feed, and then needs no
+    /// lock.
     static LAST: Cell<Option<KnownFeed>> = const { Cell::new(None) };
 }
 
@@ -100,7 +102,7 @@ impl KnownFeed {
         drop(known);
         Self(found.unwrap_or_else(|| {
             let mut known = KNOWN.write().unwrap_or_else(PoisonError::into_inner);
-            // Another thread may have added it first.
+            // Another thread may have added the feed first.
             known.get(feed).copied().unwrap_or_else(|| {
                 let feed: &'static FeedId = Box::leak(Box::new(*feed));
                 known.insert(feed);

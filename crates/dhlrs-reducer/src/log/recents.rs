@@ -1,5 +1,4 @@
-//! The last reduced events of a feed, and which of them are void: a list in pages, which clones share until one of them
-//! writes to a page.
+//! The last processed events of a feed, and whether each is invalid. Stored as a list of copy-on-write pages.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -13,17 +12,18 @@ use triomphe::Arc;
 use crate::log::block::{BLOCK, find_block, has_room};
 use crate::log::packed::Packed;
 
-/// A reduced event.
+/// A processed event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Recent {
     pub(crate) id: EventId,
-    /// The number of the newest control record that its author had reduced.
+    /// The sequence number of the newest control record that the event's author had applied.
     pub(crate) control: u64,
-    /// Its stamp; `None` if the event is void.
+    /// The event's timestamp; `None` if the event is invalid.
     pub(crate) stamp: Option<Stamp>,
 }
 
-/// Reduced events by number, without gaps, in pages. A packed page has the events of one block of stored events.
+/// A paged, gap-free list of processed events, indexed by sequence number. A packed page corresponds to one block of
+/// stored events.
 ///
 /// `push` costs O(1), reading at most O(log length), a clone O(length / 64).
 #[derive(Clone, Debug)]
@@ -38,7 +38,7 @@ pub(crate) struct Recents {
 
 #[derive(Clone, Debug)]
 struct Page {
-    /// The number of its first event.
+    /// The sequence number of the page's first event.
     first: u64,
     recents: Listed,
 }
@@ -61,7 +61,7 @@ impl Default for Recents {
 }
 
 impl Recents {
-    /// An empty list, whose first event gets this number.
+    /// Creates an empty list whose first event will have sequence number `next`.
     const fn starting_at(next: u64) -> Self {
         Self {
             pages: Vec::new(),
@@ -74,7 +74,7 @@ impl Recents {
         self.first == self.next
     }
 
-    /// The index of the page with this number; `None` if the list has no such event.
+    /// Returns the index of the page that contains event `number`, or `None` if the list has no such event.
     fn page(&self, number: u64) -> Option<usize> {
         if number < self.first || number >= self.next {
             return None;
@@ -82,7 +82,7 @@ impl Recents {
         find_block(&self.pages, |page| page.first, number)
     }
 
-    /// The page with this number, and the position of the event on the page.
+    /// Returns the page that contains event `number`, and the event's index within the page.
     fn place(&self, number: u64) -> Option<(&Page, usize)> {
         let page = self.pages.get(self.page(number)?)?;
         Some((page, usize::try_from(number.checked_sub(page.first)?).ok()?))
@@ -93,13 +93,13 @@ impl Recents {
         page.recents().get(at)
     }
 
-    /// Whether the event is void, without unpacking its page; `None` if the list has no such event.
+    /// Whether the event is invalid, without unpacking its page; `None` if the list has no such event.
     pub(crate) fn is_void(&self, number: u64) -> Option<bool> {
         let (page, at) = self.place(number)?;
         page.is_void(at)
     }
 
-    /// The number of void events, without unpacking a page.
+    /// The number of invalid events, without unpacking a page.
     pub(crate) fn void_count(&self) -> usize {
         let all = self
             .pages
@@ -109,7 +109,8 @@ impl Recents {
             .count()
     }
 
-    /// The stamp of the first event up to `last` that is not void, and whose author had reduced this control record.
+    /// Returns the timestamp of the first valid event, up to `last`, whose author had applied the control record
+    /// `control`.
     pub(crate) fn first_with_control(&self, control: u64, last: u64) -> Option<Stamp> {
         let pages = self.pages.iter().take_while(|page| page.first <= last);
         let pages = pages.filter(|page| !page.is_run_before(control));
@@ -123,13 +124,13 @@ impl Recents {
         self.first..self.next
     }
 
-    /// The events up to this number, with their numbers.
+    /// Returns the events up to `number`, each with its sequence number.
     pub(crate) fn upto(&self, number: u64) -> impl DoubleEndedIterator<Item = (u64, &Recent)> {
         let end = number.saturating_add(1).clamp(self.first, self.next);
         (self.first..end).filter_map(|number| Some((number, self.get(number)?)))
     }
 
-    /// Appends an event. Returns `false` if its number is not the next one; in an empty list it may be any.
+    /// Appends an event. Returns `false` if `number` is out of sequence. An empty list accepts any number.
     pub(crate) fn push(&mut self, number: u64, recent: Recent) -> bool {
         let Some(next) = self.next_after(number, 1) else {
             return false;
@@ -151,8 +152,7 @@ impl Recents {
         true
     }
 
-    /// Appends the first of these packed events, one for each element of `are_void`. Returns `false` if their numbers are
-    /// not the next ones.
+    /// Appends the first `are_void.len()` of the packed events. Returns `false` if their numbers are out of sequence.
     pub(crate) fn push_packed(&mut self, events: &Packed, are_void: Vec<bool>) -> bool {
         let (first, count) = (events.numbers().start, are_void.len() as u64);
         if count == 0 {
@@ -194,7 +194,8 @@ impl Recents {
         self.pages.splice(begin..end, [Arc::new(page)]);
     }
 
-    /// Splits the page with this number, so that a page begins there. Returns its index; `None` if no page has the number.
+    /// Splits a page so that event `number` starts a page, and returns that page's index. Returns `None` if no page
+    /// contains the event.
     fn begin_page_at(&mut self, number: u64) -> Option<usize> {
         let at =
             find_block(&self.pages, |page| page.first, number).filter(|_| number < self.next)?;
@@ -213,8 +214,8 @@ impl Recents {
         Some(at + 1)
     }
 
-    /// The number after `count` events from `number` on; `None` if `number` is not the next one. An empty list begins anew
-    /// there.
+    /// Returns `number + count`, the next sequence number after appending `count` events. Returns `None` if `number` is
+    /// out of sequence. An empty list restarts at `number`.
     fn next_after(&mut self, number: u64, count: u64) -> Option<u64> {
         if self.is_empty() && self.next != number {
             *self = Self::starting_at(number);
@@ -287,7 +288,8 @@ impl Page {
         matches!(&self.recents, Listed::Packed { read, .. } if read.get().is_none())
     }
 
-    /// Whether it is a packed run that was written before its author had reduced this control record.
+    /// Whether the page is a packed event batch that was written before its author had applied the control record
+    /// `control`.
     fn is_run_before(&self, control: u64) -> bool {
         matches!(&self.recents, Listed::Packed { events: Packed::Run(run), .. } if run.control() < control)
     }
@@ -419,7 +421,7 @@ mod tests {
                         next += 1;
                     }
                     2 if next > 70 => {
-                        // Once while a clone shares the page, and once while none does.
+                        // Test both with and without a clone that shares the page.
                         let first = next - 1 - below(200).min(next - 2);
                         let events = packed(first..first + 1 + below(next + 2 - first));
                         recents.shrink(&events);
@@ -428,7 +430,7 @@ mod tests {
                         copy = recents.clone();
                     }
                     _ => {
-                        // As in blocks: mostly up to a multiple of `BLOCK`.
+                        // Like real blocks, most of these ranges end at a multiple of `BLOCK`.
                         let end = (next - 1) / BLOCK * BLOCK + 1 + BLOCK * (1 + below(4) / 3);
                         let end = end.saturating_sub(below(3) * below(20)).max(next + 1);
                         let reduced = end - below(2) * below(end - next);

@@ -1,4 +1,4 @@
-//! The stored events that the base does not hold.
+//! The tail: the stored events that are not in the compacted snapshot (the base).
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
@@ -11,26 +11,26 @@ use crate::CheckpointError;
 use crate::log::block::{BLOCK, Block, StoredEvent, find_block, pack};
 use crate::log::packed::Packed;
 
-/// Stored events, by feed.
+/// Stored events, keyed by feed.
 pub(crate) type Tail = BTreeMap<FeedId, Branch>;
 
 /// The stored events of one feed. A clone shares them, and costs O(events / 64).
 #[derive(Clone, Debug)]
 pub(crate) struct Branch {
-    /// The number of the first event after the base.
+    /// The sequence number of the first event after the compacted snapshot.
     first: u64,
-    /// The number after the last event that follows the base without a gap.
+    /// The first missing sequence number after the compacted snapshot.
     next: u64,
     // Invariant: the blocks follow each other without a gap, up to `open`.
     blocks: Vec<Arc<Block>>,
     /// The events after the last block.
     open: Arc<Vec<StoredEvent>>,
-    /// The events above a gap, by number.
+    /// The events that follow a gap in the sequence, keyed by sequence number.
     strays: BTreeMap<u64, StoredEvent>,
 }
 
 impl Branch {
-    /// An empty branch, for a feed whose events up to `seq` are in the base.
+    /// Creates an empty branch for a feed whose events up to `seq` are in the compacted snapshot.
     pub(crate) fn after(seq: u64) -> Self {
         let first = seq.saturating_add(1);
         Self {
@@ -42,13 +42,13 @@ impl Branch {
         }
     }
 
-    /// Whether `seq` is the next number, and no event above it is stored.
+    /// Whether `seq` is the next expected sequence number and no later event is stored.
     pub(crate) fn ends_before(&self, seq: u64) -> bool {
         self.next == seq && self.strays.is_empty()
     }
 
-    /// Stores an event, unless the branch has one of that number.
-    // An event is large. Inlined, it is moved once.
+    /// Stores an event, unless the branch already has an event with that sequence number.
+    // Inlined so that the event, which is large, is moved only once.
     #[inline(always)]
     pub(crate) fn insert(&mut self, stored: StoredEvent) {
         let seq = stored.0.dot.seq;
@@ -60,7 +60,8 @@ impl Branch {
         }
     }
 
-    /// Stores the events of a long run as one block. They must be the next ones, without a stored event above them.
+    /// Stores the events of a long batch as one block. The events must be next in sequence, and no later event may be
+    /// stored.
     pub(crate) fn append_run(&mut self, run: PackedRun, events: Vec<StoredEvent>) {
         debug_assert!(self.ends_before(run.numbers().start));
         self.append_block(Block::of(self.next, events, Some(run)));
@@ -72,7 +73,7 @@ impl Branch {
         self.blocks.push(Arc::new(block));
     }
 
-    /// Stores packed events. They stay packed if they are the next ones.
+    /// Stores packed events. They stay packed if they are next in sequence.
     pub(crate) fn insert_packed(&mut self, packed: Packed) {
         let numbers = packed.numbers();
         if self.ends_before(numbers.start) && !numbers.is_empty() {
@@ -126,7 +127,7 @@ impl Branch {
         }
     }
 
-    /// The number of the last event that follows the base without a gap.
+    /// Returns the last sequence number before the first gap.
     pub(crate) const fn last(&self) -> u64 {
         self.next - 1
     }
@@ -135,7 +136,8 @@ impl Branch {
         self.rest_of_block(seq)?.first()
     }
 
-    /// The events from this number to the end of its block; `None` if it is not stored, or above a gap.
+    /// Returns the events from `seq` to the end of its block. Returns `None` if event `seq` is not stored or follows a
+    /// gap.
     pub(crate) fn rest_of_block(&self, seq: u64) -> Option<&[StoredEvent]> {
         if seq < self.first || seq >= self.next {
             return None;
@@ -150,32 +152,32 @@ impl Branch {
         block.events().get(at..)
     }
 
-    /// The run that was stored with exactly these events; `None` if there is none.
+    /// Returns the stored signed batch that contains exactly these events, if any.
     pub(crate) fn run_of(&self, numbers: Range<u64>) -> Option<&PackedRun> {
         let at = find_block(&self.blocks, |block| block.first(), numbers.start)?;
         let run = self.blocks.get(at)?.run();
         run.filter(|run| run.numbers() == numbers)
     }
 
-    /// The number of the first event that is in no block.
+    /// Returns the sequence number of the first event that is not yet in a block.
     fn first_open(&self) -> u64 {
         self.next - self.open.len() as u64
     }
 
-    /// The events from this number on, up to the first gap.
+    /// Returns the events from `seq` up to the first gap.
     pub(crate) fn from(&self, seq: u64) -> impl DoubleEndedIterator<Item = (u64, &StoredEvent)> {
         let numbers = seq.clamp(self.first, self.next)..self.next;
         numbers.filter_map(|seq| Some((seq, self.get(seq)?)))
     }
 
-    /// The events up to this number, or up to the first gap.
+    /// Returns the events up to `seq`, stopping at the first gap.
     pub(crate) fn upto(&self, seq: u64) -> impl DoubleEndedIterator<Item = (u64, &StoredEvent)> {
         let end = seq.saturating_add(1).clamp(self.first, self.next);
         (self.first..end).filter_map(|seq| Some((seq, self.get(seq)?)))
     }
 
-    /// Copies of the events before the first gap, the newest first, with one block unpacked at a time. It may leave out a block
-    /// whose events are `too_new`, and all blocks after it.
+    /// Returns copies of the events before the first gap, newest first. Unpacks one block at a time. If `too_new` is
+    /// true for a block, that block and all later blocks may be skipped.
     pub(crate) fn copies_backwards<F: Fn(&[StoredEvent]) -> bool>(
         &self,
         too_new: Option<F>,
@@ -196,7 +198,7 @@ impl Branch {
         all.take_while(|(event, _)| event.dot.seq >= self.first)
     }
 
-    /// Replaces the packed blocks, which clones share, by own ones.
+    /// Replaces the packed blocks that are shared with clones by private copies.
     pub(crate) fn detach(&mut self) {
         for block in &mut self.blocks {
             if let Some(copy) = block.packed_copy() {
@@ -210,14 +212,14 @@ impl Branch {
         self.next - self.first
     }
 
-    /// The numbers of all stored events above this one, also above a gap.
+    /// Returns the sequence numbers of all stored events after `seq`, including events that follow a gap.
     pub(crate) fn above(&self, seq: u64) -> impl Iterator<Item = u64> + '_ {
         let first = seq.saturating_add(1);
         let strays = self.strays.range(first..).map(|(stray, _)| *stray);
         (first.clamp(self.first, self.next)..self.next).chain(strays)
     }
 
-    /// The stored event of this number, also above a gap.
+    /// Returns the stored event `seq`, even if it follows a gap.
     pub(crate) fn stored(&self, seq: u64) -> Option<&StoredEvent> {
         self.get(seq).or_else(|| self.strays.get(&seq))
     }
@@ -257,13 +259,14 @@ impl Branch {
         self.next = next;
     }
 
-    /// Drops the events up to this number, which the base holds now, and appends the strays that follow without a gap.
+    /// Drops the events up to `seq`, which are now in the compacted snapshot. Then appends any `strays` that no longer
+    /// follow a gap.
     pub(crate) fn begin_after(&mut self, seq: u64) {
         self.drop_upto(seq);
         self.take_up_strays();
     }
 
-    /// Drops the events up to this number, which the base holds now.
+    /// Drops the events up to `seq`, which are now in the compacted snapshot.
     pub(crate) fn drop_upto(&mut self, seq: u64) {
         self.strays.retain(|stray, _| *stray > seq);
         if seq >= self.last() {
@@ -281,7 +284,7 @@ impl Branch {
 
     /// All events, packed block by block.
     pub(crate) fn packed(&self) -> impl Iterator<Item = Result<Packed, CheckpointError>> + '_ {
-        // The base holds the events before `first`.
+        // The events before `first` are in the compacted snapshot.
         let rest = |begin: u64, events: &[StoredEvent]| {
             let passed = usize::try_from(self.first.saturating_sub(begin)).unwrap_or(usize::MAX);
             pack(events.get(passed..).unwrap_or_default(), None)
@@ -297,7 +300,8 @@ impl Branch {
         all.filter_map(Result::transpose)
     }
 
-    /// Packs the blocks whose events, up to this number, are all reduced: most are never read again. Calls `tell` for each.
+    /// Packs the blocks that contain only applied events up to `seq`, because most are never read again. Calls `tell`
+    /// for each packed block.
     pub(crate) fn pack_upto(&mut self, seq: u64, mut tell: impl FnMut(&Packed)) {
         if self.blocks.last().is_none_or(|last| last.is_packed()) {
             return;
@@ -314,8 +318,8 @@ impl Branch {
         }
     }
 
-    /// Drops the unpacked copies of packed events from the block `from` on, until it has examined `events_left` events, and
-    /// calls `tell` for each block. Returns how many blocks it examined.
+    /// Frees the unpacked copies of packed events, starting at block `from`, and calls `tell` for each block. Stops
+    /// after examining `events_left` events. Returns the number of blocks examined.
     fn shrink(
         &mut self,
         from: usize,
@@ -329,7 +333,7 @@ impl Branch {
             }
             *events_left = events_left.saturating_sub((block.next() - block.first()).max(BLOCK));
             examined += 1;
-            // A block that an unwritten image still shares stays as it is.
+            // Skip a block that is still shared with a snapshot waiting to be written.
             let packed = Arc::get_mut(block).and_then(Block::shrink);
             packed.into_iter().for_each(&mut tell);
         }
@@ -345,8 +349,8 @@ pub(crate) struct Hand {
 }
 
 impl Hand {
-    /// Drops the unpacked copies of packed events, in the blocks of about `events_left` events after those of the last
-    /// call, and calls `tell` for each block. After the last feed, the next call begins with the first.
+    /// Drops the unpacked copies of packed events, and calls `tell` for each block. Each call examines about
+    /// `events_left` events, resumes where the previous call stopped, and wraps around after the last feed.
     pub(crate) fn shrink(
         &mut self,
         tail: &mut Tail,
@@ -358,7 +362,7 @@ impl Hand {
         for (feed, branch) in tail.range_mut((first, Unbounded)) {
             let looked_at = branch.shrink(block, &mut events_left, &mut tell);
             if looked_at == 0 {
-                // A feed without blocks counts as one, so that each call is short.
+                // A feed without blocks counts as one block, so that each call is short.
                 events_left = events_left.saturating_sub(BLOCK);
             }
             if events_left == 0 {
@@ -392,7 +396,7 @@ pub(crate) mod tests {
             payload: Payload::Tree(TreeOp::Write {
                 node: HomePath::root().child(label, 0).unwrap(),
                 cell: Cell::Scalar,
-                // Some values are so large that a block is longer than any run.
+                // Some values are so large that a block is longer than any event batch.
                 value: "x"
                     .repeat(if seq.is_multiple_of(5) { 60_000 } else { 3 })
                     .into(),

@@ -9,12 +9,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::log::rank::Rank;
 use crate::small_list::Few;
 
-/// The writes of one cell that no other write has seen, the greatest last. Nearly always there is one.
+/// The writes to a value or attribute that have not been overwritten, in the total order of events. There is nearly
+/// always exactly one write.
 pub(crate) type Writes = Few<(Rank, Value)>;
 
 static SCALAR: Cell = Cell::Scalar;
 
-/// Writes by cell. Those of the scalar are stored in place, so that a write to it touches no other memory.
+/// Writes, keyed by cell. The scalar's writes are stored inline, so that writing the scalar touches no other memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Cells {
     scalar: Writes,
@@ -36,7 +37,7 @@ impl Cells {
         }
     }
 
-    /// The writes of a cell, for a caller that adds one.
+    /// Returns the writes of a cell mutably. The caller must add a write.
     pub(crate) fn open(&mut self, cell: &Cell) -> &mut Writes {
         match cell {
             Cell::Scalar => &mut self.scalar,

@@ -1,23 +1,24 @@
-//! The order of the children in a bag: ids alone, in pieces, so that an insertion costs little in a bag of any size.
+//! The order of the children in a bag. Stores only their ids, in chunks (`pieces`), so that insertion is cheap in a bag
+//! of any size.
 
 use dhlrs_bag::NodeId;
 use smallvec::SmallVec;
 
-/// The most ids in one piece.
+/// The maximum number of ids in one chunk.
 const PIECE_IDS_MAX: usize = 512;
 
 /// Ids in an order that the caller defines.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Order {
-    // Invariant: no piece is empty.
+    // Invariant: no chunk is empty.
     pieces: SmallVec<[Vec<NodeId>; 1]>,
 }
 
-/// A position among the ids: the index of the piece, and the index in the piece.
+/// A position among the ids: the index of the chunk, and the index within the chunk.
 pub(crate) type At = (usize, usize);
 
 impl Order {
-    /// The position behind all ids for which `is_before` holds. It must hold for the first ids only, without a gap.
+    /// Returns the position after all ids that satisfy `is_before`. These ids must form a prefix of the order.
     pub(crate) fn behind(&self, is_before: impl Fn(&NodeId) -> bool) -> At {
         let Some(last) = self.pieces.last() else {
             return (0, 0);
@@ -37,13 +38,13 @@ impl Order {
             return self.pieces.push(vec![id]);
         };
         if ids.len() < PIECE_IDS_MAX {
-            // Most bags are small, and would leave half of a doubled piece empty.
+            // Most bags are small, so doubling a chunk's capacity would leave half of it unused.
             if ids.len() == ids.capacity() {
                 ids.reserve_exact((ids.len() / 2 + 3).min(PIECE_IDS_MAX - ids.len()));
             }
             return ids.insert(at, id);
         }
-        // An append starts a new piece, so that the full one stays full.
+        // An append starts a new chunk, so that the full chunk stays full.
         let mut rest = ids.split_off(match at {
             PIECE_IDS_MAX => at,
             _ => PIECE_IDS_MAX / 2,
@@ -64,7 +65,7 @@ impl Order {
         ids.for_each(|id| self.insert(id, self.behind(|_| true)));
     }
 
-    /// Removes the id right behind a position.
+    /// Removes the id right after a position.
     pub(crate) fn remove(&mut self, at: At) {
         let (piece, at) = self.next(at);
         let Some(ids) = self.pieces.get_mut(piece) else {
@@ -83,7 +84,7 @@ impl Order {
         }
     }
 
-    /// Joins a piece with the next one, if the result is at most half full.
+    /// Merges a chunk with the next one, if the result is at most half full.
     fn join(&mut self, piece: usize) {
         let lengths = self.pieces.iter().skip(piece).take(2).map(Vec::len);
         let next = piece + 1;
@@ -97,7 +98,7 @@ impl Order {
         }
     }
 
-    /// The same position, but as the beginning of the next piece if it is the end of one.
+    /// Normalises a position: the end of a chunk becomes the start of the next chunk.
     fn next(&self, (piece, at): At) -> At {
         match self.pieces.get(piece) {
             Some(ids) if ids.len() == at => (piece + 1, 0),
@@ -105,13 +106,13 @@ impl Order {
         }
     }
 
-    /// The position right behind the id that follows this one.
+    /// Returns the position one id after `at`.
     pub(crate) fn following(&self, at: At) -> At {
         let (piece, at) = self.next(at);
         (piece, at + 1)
     }
 
-    /// The id right behind a position.
+    /// The id right after a position.
     pub(crate) fn get(&self, at: At) -> Option<NodeId> {
         let (piece, at) = self.next(at);
         self.pieces.get(piece)?.get(at).copied()
@@ -141,7 +142,8 @@ mod tests {
         NodeId::from_bytes(u128::from(number).to_be_bytes())
     }
 
-    /// After any insertions and removals, at the end or elsewhere, it holds the same ids as a plain sorted list.
+    /// After any insertions and removals, at the end or elsewhere, an `Order` holds the same ids as a plain sorted
+    /// list.
     #[test]
     fn an_order_is_a_sorted_list() {
         let mut below = numbers_below(7);
@@ -193,7 +195,7 @@ mod tests {
         );
     }
 
-    /// Wherever children are inserted and removed, the memory for each id stays within a few times its size.
+    /// Wherever children are inserted and removed, the memory for each id stays within a few times the size of an id.
     #[test]
     fn pieces_are_never_nearly_empty() {
         let put = |order: &mut Order, number| {

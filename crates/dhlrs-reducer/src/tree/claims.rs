@@ -1,12 +1,13 @@
-//! Claims to a label, if a bag node that is not at home in the slot of that label has one.
+//! Tracks siblings that compete for one label. Needed when a child uses a label but is not the first bag node created
+//! under that label.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::Stamp;
 
-/// The stamp on which a child's claim to its label rests; `None`: no live event supports it. The greatest stamp wins, then
-/// the greatest id.
+/// The timestamp of a child's claim to its label; `None`: no live event supports the claim. The greatest timestamp
+/// wins, then the greatest id.
 pub(crate) type Claim = Option<Stamp>;
 
 /// The children of one bag that claim one label.
@@ -29,7 +30,7 @@ impl Claims {
         }
     }
 
-    /// The child that shows under the label; the others are displaced.
+    /// The child that wins the label; the others are displaced.
     pub(crate) fn keeper(&self) -> Option<NodeId> {
         self.ranked.last().map(|(_, id)| *id)
     }

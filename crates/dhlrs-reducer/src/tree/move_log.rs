@@ -12,14 +12,14 @@ use crate::log::rank::Rank;
 use crate::tree::Tree;
 use crate::tree::node::{Edge, Node, Placed};
 
-/// Moves by rank, the first `applied` of them in effect.
+/// The Moves, sorted by rank. The first `applied` Moves are in effect.
 ///
 /// After Kleppmann et al., "A highly-available move operation for replicated trees" (2021).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MoveLog {
     pub(crate) entries: Vec<LoggedMove>,
     pub(crate) applied: usize,
-    /// The edges at the last redo, for the bag nodes whose edge has changed since.
+    /// For each bag node moved since Moves were last replayed, the node's parent link at that replay.
     #[serde(skip)]
     before: BTreeMap<NodeId, Option<Box<Edge>>>,
 }
@@ -29,8 +29,8 @@ pub(crate) struct LoggedMove {
     pub(crate) rank: Rank,
     pub(crate) node: NodeId,
     pub(crate) parent: NodeId,
-    /// The edge that it replaced, where the inner `None` is the home place. The outer `None`: it is not applied, or has no
-    /// effect.
+    /// The parent link that this Move replaced. `Some(None)`: the bag node was at its original position. `None`: the
+    /// Move is not applied or has no effect.
     pub(crate) replaced: Option<Option<Box<Edge>>>,
 }
 
@@ -80,7 +80,7 @@ impl Tree {
 
     /// Applies the Moves that are not in effect, in their order.
     pub(crate) fn redo_moves(&mut self, causality: &Causality) {
-        // If each Move keeps the Removes that reach its bag node, nothing changes below the moved bag nodes.
+        // If no Move changes which Removes apply to its bag node, nothing changes in the moved subtrees.
         let mut keeps_removes = self.moves.before.is_empty() && self.unsettled.is_empty();
         while let Some(entry) = self.moves.entries.get(self.moves.applied) {
             let (rank, node, parent) = (entry.rank, entry.node, entry.parent);
@@ -99,7 +99,7 @@ impl Tree {
                     carried,
                 };
                 let replaced = self.put_edge(node, Some(Box::new(edge)));
-                // The sweep of a new Remove would miss a branch that has left.
+                // The sweep of a new Remove would miss a subtree that has been moved away.
                 keeps_removes = keeps_removes
                     && (reached.is_empty() || self.swept.is_empty())
                     && reached == self.sorted_reaching(causality, node);
@@ -130,7 +130,7 @@ impl Tree {
         removes
     }
 
-    /// Whether `id` is `ancestor` or stands below it.
+    /// Whether `id` is `ancestor` or is below it.
     pub(crate) fn stands_within(&self, id: NodeId, ancestor: NodeId) -> bool {
         self.way_up(id).any(|id| id == ancestor)
     }

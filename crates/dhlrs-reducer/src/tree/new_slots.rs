@@ -1,7 +1,7 @@
-//! The slots of new bag nodes, by id.
+//! An index from the ids of new bag nodes to their storage slots.
 //!
-//! A reduction passes over its new bag nodes several times, each time in the order of their creation or in its reverse. So
-//! the next id is nearly always beside the last one, and is found there without a read of far memory.
+//! Applying events takes several passes over the new bag nodes, in creation order or in reverse. The next id is
+//! therefore nearly always adjacent to the last one, and is found without a cache miss.
 
 use std::hash::{BuildHasher, BuildHasherDefault};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -10,15 +10,15 @@ use dhlrs_bag::NodeId;
 use dhlrs_feed::IdHasher;
 use hashbrown::HashTable;
 
-/// A map from ids to slots. Each operation costs O(1).
+/// A map from ids to storage slots. Each operation costs O(1).
 #[derive(Debug, Default)]
 pub(crate) struct Young {
-    /// In the order of insertion, until one is removed.
+    /// The entries, in insertion order until the first removal.
     entries: Vec<(NodeId, u32)>,
-    /// The positions in `entries`, by the hash of their id.
+    /// The positions in `entries`, keyed by the hash of the entry's id.
     index: HashTable<u32>,
-    /// The positions that were found last, the latest first. There are two, because a pass turns to the bag of each child.
-    /// They affect only the speed of a look-up.
+    /// The two most recently found positions, the latest first. Two are needed because a pass alternates between a
+    /// child and its bag. They affect only lookup speed.
     recent: [AtomicU32; 2],
 }
 
@@ -50,7 +50,7 @@ impl Young {
         }
     }
 
-    /// `last` is the latest position, which has another id.
+    /// Looks up the storage slot of `id`. `last` is the most recently found position, which is known not to hold `id`.
     fn search(&self, id: &NodeId, last: u32) -> Option<u32> {
         let beside = |at: u32| {
             let previous = || self.slot_at(at.wrapping_sub(1), id);
@@ -74,7 +74,7 @@ impl Young {
         self.slot_at(*self.index.find(hash(id), is_it)?, id)
     }
 
-    /// The position and the slot of the id, if it is at this position.
+    /// If entry `at` belongs to `id`, returns `at` and the bag node's storage slot.
     #[inline(always)]
     fn slot_at(&self, at: u32, id: &NodeId) -> Option<(u32, u32)> {
         let (entry_id, slot) = self.entries.get(at as usize)?;
@@ -88,7 +88,7 @@ impl Young {
 
     /// Adds an id that is not there yet.
     pub(crate) fn insert(&mut self, id: NodeId, slot: u32) {
-        // There are no more entries than slots.
+        // The cast is safe: each entry has a storage slot, and slot indexes fit in a `u32`.
         let at = self.entries.len() as u32;
         self.entries.push((id, slot));
         (self.index).insert_unique(hash(&id), at, |at| hash_at(&self.entries, *at));
@@ -96,7 +96,7 @@ impl Young {
         *earlier = std::mem::replace(latest, at);
     }
 
-    /// Removes an id and returns its slot; `None` if it is not there.
+    /// Removes an id and returns its storage slot, or `None` if the id is not in the map.
     pub(crate) fn remove(&mut self, id: &NodeId) -> Option<u32> {
         let is_it =
             |at: &u32| (self.entries.get(*at as usize)).is_some_and(|(entry_id, _)| entry_id == id);

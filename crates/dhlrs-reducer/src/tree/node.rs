@@ -17,17 +17,18 @@ use crate::tree::node_map::{Link, Siblings};
 use crate::tree::order_keys::Orders;
 use crate::tree::origin::Origin;
 
-/// The place that an effective Move gave to a bag node.
+/// The position that an effective Move gave to a bag node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Edge {
     pub(crate) parent: NodeId,
     pub(crate) rank: Rank,
-    /// The Removes that had reached the bag node before the Move, and that the author of the Move had seen.
+    /// The Removes that still apply after the Move. They applied to the bag node at its old position, and the Move's
+    /// author had seen them.
     pub(crate) carried: Vec<EventDot>,
 }
 
-/// One bag node. Each list holds only events that no other event of the same kind has seen. A store has as many of these as
-/// bag nodes, so fields that few of them need are in boxes.
+/// One bag node. Each list holds only events that no other event of the same kind has seen. Rarely used fields are
+/// boxed, because a store has many bag nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) home: HomePath,
@@ -37,11 +38,11 @@ pub(crate) struct Node {
     inside: Option<Box<Inside>>,
     pub(crate) siblings: Siblings,
     pub(crate) living_children: u32,
-    /// An event of its own keeps it alive, not only its children.
+    /// Whether one of the bag node's own events keeps it alive, regardless of its children.
     pub(crate) own_life: bool,
-    /// All its events are killed, and no further Remove can change that.
+    /// Whether all of the bag node's events are deleted, so that further Removes have no effect on it.
     pub(crate) is_spent: bool,
-    /// Its bag lists it as a share, so it does not show.
+    /// Whether the parent lists this bag node as a share. Shares are hidden from readers.
     pub(crate) is_share: bool,
     pub(crate) shows: Shows,
 }
@@ -49,18 +50,19 @@ pub(crate) struct Node {
 /// The Moves, Renames, Removes and Clears of a bag node. Most bag nodes have none.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rare {
-    /// The place that its last effective Move gave to it; `None`: it stands at home.
+    /// The position set by the last effective Move. `None`: the bag node is at its original position.
     pub(crate) edge: Option<Box<Edge>>,
-    /// The Rename with the greatest rank, dead or alive, and its label; `None`: it was never renamed.
+    /// The last Rename in the total order, even if that event was deleted, and the label that it set. `None`: the bag
+    /// node was never renamed.
     pub(crate) renamed: Option<Box<(Rank, Label)>>,
     pub(crate) renames: Vec<Rank>,
-    /// Its order keys in other bags than its home.
+    /// The bag node's order keys in bags other than its original parent bag.
     // Invariant: no list is empty.
     pub(crate) orders: BTreeMap<NodeId, Orders>,
     /// The Removes and Clears of this bag node.
     pub(crate) placed: BTreeSet<EventDot>,
-    /// The Removes and Clears that no later one makes redundant: of one feed and kind, the last one reaches everything that
-    /// the earlier ones reach. Each comes with the stamp below which it can kill events.
+    /// The Removes and Clears that are not redundant. A feed's latest Remove supersedes the feed's earlier Removes, and
+    /// likewise for Clears. Each entry has a timestamp, and can delete only events older than that timestamp.
     // Invariant: sorted.
     pub(crate) last_placed: Vec<(Stamp, EventDot)>,
 }
@@ -78,25 +80,27 @@ impl Rare {
 /// The content of a bag.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inside {
-    /// The first in the list of all its children, dead or alive.
+    /// The head of the linked list of all children, dead or alive.
     pub(crate) first: Link,
-    /// The children that show, in their order.
+    /// The visible children, in order.
     pub(crate) order: Order,
-    /// The claims to each label that a bag node claims without being at home in its slot.
+    /// The children that compete for each label. A label is omitted if its only claimant is the first bag node created
+    /// under that label.
     pub(crate) labels: BTreeMap<Label, Claims>,
-    /// The scalar that its children hide; `None` if they hide nothing.
+    /// The bag node's scalar, if it is hidden because the node also has children.
     pub(crate) hidden: Option<Value>,
     /// The living children that were shares at the last `look`. `None`: there were none.
     pub(crate) shares: Option<Arc<BTreeMap<NodeId, ShareLabel>>>,
 }
 
-/// How a bag node showed at the last `look`; the rest of its view is derived from its events.
+/// The visible state of a bag node at the last `look`; the rest of its view is derived from its events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Shows {
     pub(crate) is_shown: bool,
     pub(crate) is_displaced: bool,
     pub(crate) has_children: bool,
-    /// The position of its order key among those that it was given in this bag, from 1; 0 if none applies.
+    /// Selects the effective order key: a 1-based index into the node's keys for its current parent bag. 0 if no key
+    /// applies.
     pub(crate) place: u32,
 }
 
@@ -104,7 +108,8 @@ pub(crate) struct Shows {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Placed {
     All,
-    /// Only those that may kill events with this stamp or a greater one. A Remove has seen only events with lesser stamps.
+    /// Only the Removes and Clears that may delete events with this timestamp or a greater one. A Remove has seen only
+    /// events with earlier timestamps.
     Above(Stamp),
 }
 
@@ -160,7 +165,7 @@ impl Node {
         }
     }
 
-    /// The bag that it stands in; `None` for the root.
+    /// Returns the parent bag, or `None` for the tree's root.
     pub(crate) fn parent(&self) -> Option<NodeId> {
         match &self.rare().edge {
             Some(edge) => Some(edge.parent),
@@ -188,7 +193,7 @@ impl Node {
         all.into_iter().flatten().chain(last)
     }
 
-    /// All events about it except Removes and Clears; a Write comes with its cell.
+    /// Returns all events of this bag node except Removes and Clears. Each Write is paired with its cell.
     pub(crate) fn events(&self) -> impl Iterator<Item = (Option<&Cell>, &Rank)> {
         let others = self.origin.assertions().iter().chain(&self.rare().renames);
         let others = others.chain(self.origin.orders().iter().map(|given| &given.rank));
@@ -209,21 +214,21 @@ impl Node {
         self.own_life || self.living_children > 0
     }
 
-    /// Its own label, also if it is displaced; `None` for the root.
+    /// Returns the bag node's own label, even if a sibling has won that label. Returns `None` for the tree's root.
     pub(crate) fn label(&self) -> Option<Label> {
         if let Some(renamed) = &self.rare().renamed {
             return Some(renamed.1.clone());
         }
         match self.home.home()?.1 {
             HomeStep::Labelled { label, .. } => Some(label.clone()),
-            // It was made without a label, so its random bytes serve as one.
+            // The bag node was created without a label, so its random bytes serve as the label.
             HomeStep::Anonymous(random) => {
                 Label::new(&format!("{:032x}", u128::from_be_bytes(*random))).ok()
             }
         }
     }
 
-    /// Whether it stands in its home bag, under the label and in the first slot of its home.
+    /// Whether the bag node still has its original parent and label, and was the first node created under that label.
     pub(crate) fn keeps_slot(&self) -> bool {
         let is_first = matches!(
             self.home.home(),
@@ -232,12 +237,12 @@ impl Node {
         is_first && self.rare().renamed.is_none() && self.parent() == self.home_parent()
     }
 
-    /// Whether it has a Move, a Rename, a Remove or a Clear.
+    /// Whether the bag node has a Move, a Rename, a Remove or a Clear.
     pub(crate) fn has_rare_events(&self) -> bool {
         !self.rare().is_empty()
     }
 
-    /// Whether it makes no difference, apart from the bag nodes below it.
+    /// Whether the bag node has no state of its own that matters, ignoring its descendants.
     pub(crate) fn is_blank(&self) -> bool {
         !self.has_rare_events()
             && self.origin.assertions().is_empty()
@@ -246,7 +251,7 @@ impl Node {
     }
 }
 
-// The checkpoint of a Mark has these bytes, and all versions must agree on them.
+// This encoding is part of checkpoints, so it must be identical in all versions.
 impl Serialize for Node {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let rare = self.rare();

@@ -1,4 +1,4 @@
-//! The bag nodes by id, in pages that clones share until one of them writes to a page.
+//! A map from ids to bag nodes, stored in copy-on-write pages.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,12 @@ use triomphe::Arc;
 use crate::tree::new_slots::{Young, hash};
 use crate::tree::node::Node;
 
-/// Bag nodes in one page. So many fill 3 KiB, which allocators hand out without waste.
+/// The number of bag nodes per page. A page then fills 3 KiB, a size that allocators serve without waste.
 const PAGE: usize = 21;
 const _: () = assert!(size_of::<[Option<Node>; PAGE]>() + size_of::<usize>() <= 3 * 1024);
-/// The most bag nodes that [`NodeMap::age`] leaves in the index of new ones.
+/// The maximum number of entries that [`NodeMap::age`] leaves in the index of new bag nodes.
 const YOUNG_NODES_MAX: usize = 4096;
-/// The most bag nodes for which [`NodeMap::age`] leaves room in that index: about 1 MB.
+/// The maximum capacity that [`NodeMap::age`] reserves in the index of new bag nodes: about 1 MB.
 const YOUNG_ROOM_NODES_MAX: usize = 32 * 1024;
 
 /// All known bag nodes, and the children of each.
@@ -24,20 +24,23 @@ const YOUNG_ROOM_NODES_MAX: usize = 32 * 1024;
 /// A look-up costs O(1), and a clone O(bag nodes / 21). After a clone, the first write to a page or an index copies it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeMap {
-    /// The slots of new bag nodes, counted through all pages. A reduction looks each of them up many times.
+    /// The storage slots of new bag nodes, which are looked up many times while events are applied. Slots are numbered
+    /// across all pages.
     young: Arc<Young>,
-    /// The slots of all other bag nodes.
+    /// The storage slots of all other bag nodes.
     old: Arc<HashTable<Hashed>>,
     pages: Vec<Page>,
-    /// Slots without a bag node.
+    /// Storage slots without a bag node.
     free: Vec<u32>,
-    /// Whether the home bag of a bag node may be missing, or younger than it: a Mark drops the home of a moved one.
+    /// Whether a bag node's original parent bag may be missing or newer than the node. This happens when compaction
+    /// drops the original parent bag of a moved node.
     may_lack_homes: bool,
 }
 
 type Page = Arc<[Option<Node>; PAGE]>;
 
-/// A slot, with a part of the hash of its bag node's id. With that the index grows without a read of any bag node.
+/// An index entry: a bag node's storage slot, and part of the hash of the node's id. Storing the hash lets the index
+/// grow without reading any bag node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Hashed {
     part: u32,
@@ -56,7 +59,7 @@ impl Hashed {
     }
 }
 
-/// The slot of a bag node in a list of children. The default is the end of the list.
+/// The storage slot of a bag node in a list of children. The default is the end of the list.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Link(u32);
 
@@ -77,7 +80,7 @@ fn node_at(pages: &[Page], slot: u32) -> Option<&Node> {
     pages.get(slot as usize / PAGE)?[slot as usize % PAGE].as_ref()
 }
 
-/// Copies a shared page. Inlined, the copy would give each write a stack frame of 3 KB.
+/// Copies a shared page. If inlined, this function would give each write a stack frame of 3 KB.
 #[cold]
 #[inline(never)]
 fn unshare(page: &mut Page) {
@@ -98,8 +101,8 @@ impl NodeMap {
         self.young.get(id).or_else(|| self.old_slot(id))
     }
 
-    /// Like `slot`, in a pass whose previous bag node was in `last`. Siblings mostly lie side by side, so a pass over a branch
-    /// seldom reads the index, which is far in memory.
+    /// Like `slot`, with a hint: `last` is the storage slot of the previously visited bag node. Siblings are usually
+    /// adjacent, so a pass over a branch avoids most index reads and their cache misses.
     pub(crate) fn slot_after(&self, id: &NodeId, last: Option<u32>) -> Option<u32> {
         let is_it = |slot: &u32| id_at(&self.pages, *slot) == Some(*id);
         let next = || last.map(|last| last + 1).filter(is_it);
@@ -130,7 +133,8 @@ impl NodeMap {
         })
     }
 
-    /// Like `get`, for a bag node that may be new. The children of a new bag are new too, so they cost no read of far memory.
+    /// Like `get`, for a bag node that may be new. The children of a new bag are new too, so looking them up avoids a
+    /// cache miss.
     pub(crate) fn find(&self, home: &HomePath) -> Option<&Node> {
         node_at(&self.pages, self.slot_of(home)?)
     }
@@ -143,12 +147,12 @@ impl NodeMap {
         self.at_mut(self.slot(id)?)
     }
 
-    /// The bag node in a slot.
+    /// The bag node in a storage slot.
     pub(crate) fn at(&self, slot: u32) -> Option<&Node> {
         node_at(&self.pages, slot)
     }
 
-    /// The bag node in a slot. Until one is removed, the slots are in the order of insertion.
+    /// Returns the bag node in a storage slot. Until a node is removed, the slots are in the order of insertion.
     pub(crate) fn at_mut(&mut self, slot: u32) -> Option<&mut Node> {
         self.place(slot)?.as_mut()
     }
@@ -157,7 +161,7 @@ impl NodeMap {
         self.slot(id).is_some()
     }
 
-    /// Replaces a bag node by a changed copy, or adds one that is in no list of children.
+    /// Replaces a bag node with a modified copy, or adds a new bag node without linking it to a parent.
     pub(crate) fn insert(&mut self, id: NodeId, node: Node) {
         match self.get_mut(&id) {
             Some(known) => *known = node,
@@ -168,8 +172,8 @@ impl NodeMap {
         }
     }
 
-    /// Makes room for those of these bag nodes that are new. In this short loop the reads of far memory overlap, and later
-    /// look-ups find that part of the index in the cache.
+    /// Reserves capacity for the given bag nodes that are new. The tight loop lets cache misses overlap, and warms that
+    /// part of the index for later lookups.
     pub(crate) fn make_room<'a>(&mut self, homes: impl Iterator<Item = &'a HomePath>) {
         // The children of a new bag need no look-up. A wrong count costs only time.
         let mut new_bag = None;
@@ -187,12 +191,12 @@ impl NodeMap {
         }
     }
 
-    /// Returns the slot of a bag node, after creating it and the bags on its home path where they are missing.
+    /// Returns the storage slot of the bag node, first creating the node and any missing bags on its creation path.
     pub(crate) fn slot_or_create(&mut self, home: &HomePath) -> u32 {
         if let Some(slot) = self.slot_of(home) {
             return slot;
         }
-        // A home path has at most `DEPTH_MAX` steps.
+        // The recursion is bounded, because a `HomePath` has at most `DEPTH_MAX` steps.
         let bag = home.home().map(|(bag, _)| self.slot_or_create(bag));
         let slot = self.add(home.id());
         if let Some(place) = self.place(slot) {
@@ -217,14 +221,15 @@ impl NodeMap {
         self.place(slot)?.take()
     }
 
-    /// Adds a child to the bag in a slot. It is not found by its id before [`NodeMap::index_all`].
+    /// Adds a child to the bag in storage slot `bag`. The child cannot be looked up by id until [`NodeMap::index_all`]
+    /// has run.
     pub(crate) fn load(&mut self, bag: u32, node: Node) {
         let slot = self.free_slot();
         self.put(slot, node);
         self.link(bag, slot);
     }
 
-    /// Returns an empty slot for a new id.
+    /// Returns an empty storage slot for a new id.
     fn add(&mut self, id: NodeId) -> u32 {
         let slot = self.free_slot();
         Arc::make_mut(&mut self.young).insert(id, slot);
@@ -233,7 +238,7 @@ impl NodeMap {
 
     fn free_slot(&mut self) -> u32 {
         self.free.pop().unwrap_or_else(|| {
-            // A process has no memory for 2^32 bag nodes.
+            // Memory runs out before there are 2^32 bag nodes.
             let first = (self.pages.len() * PAGE) as u32;
             self.pages.push(Arc::new([const { None }; PAGE]));
             self.free.extend((first + 1..first + PAGE as u32).rev());
@@ -280,11 +285,11 @@ impl NodeMap {
         Arc::make_mut(&mut self.young).reserve(young.len().min(YOUNG_ROOM_NODES_MAX));
     }
 
-    /// Builds the index anew. `None` if two bag nodes have one id.
+    /// Rebuilds the index. Returns `None` if two bag nodes have the same id.
     pub(crate) fn index_all(&mut self) -> Option<()> {
         let id = |slot: u32| id_at(&self.pages, slot);
         let slots = 0..(self.pages.len() * PAGE) as u32;
-        // In two short loops, the reads of far memory overlap.
+        // Two tight loops let the cache misses overlap.
         let all: Vec<_> = slots
             .filter_map(|slot| Some(Hashed::new(&id(slot)?, slot)))
             .collect();
@@ -313,7 +318,7 @@ impl NodeMap {
         self.children(bag).map(|child| child.home.id())
     }
 
-    /// Adds a bag node that is in no list to the children of a bag. `None` if one of them is not known.
+    /// Links an unlinked bag node into the children of a bag. Returns `None` if `bag` or `child` is unknown.
     pub(crate) fn enter(&mut self, bag: NodeId, child: NodeId) -> Option<()> {
         self.link(self.slot(&bag)?, self.slot(&child)?)
     }
@@ -339,7 +344,7 @@ impl NodeMap {
         } else {
             let slot = self.slot(&child)?;
             let first = &mut self.get_mut(&bag)?.inside_mut().first;
-            // A bag node whose bag was not known has entered no list.
+            // A bag node whose parent was unknown was never linked into a child list.
             if first.0 == slot {
                 *first = next;
             }
@@ -347,7 +352,8 @@ impl NodeMap {
         Some(())
     }
 
-    /// The ids of the bag nodes that only one map has, or that are not alike in both, in no order. Shared pages are not read.
+    /// Returns the ids of the bag nodes that differ between the two maps or exist in only one, in arbitrary order.
+    /// Skips shared pages.
     pub(crate) fn differing(
         &self,
         other: &Self,
@@ -359,7 +365,7 @@ impl NodeMap {
             if both.is_some_and(|(ours, other)| Arc::ptr_eq(ours, other)) {
                 continue;
             }
-            // Most bag nodes have the same slot in both maps, and need no look-up.
+            // Most bag nodes have the same storage slot in both maps, and need no look-up.
             for slot in (at * PAGE) as u32..((at + 1) * PAGE) as u32 {
                 let (ours, mut twin) = (self.at(slot), other.at(slot));
                 let [id, other_id] = [ours, twin].map(|node| node.map(|node| node.home.id()));
@@ -378,7 +384,7 @@ impl NodeMap {
         ids
     }
 
-    /// All ids, in no order.
+    /// Returns all ids, in arbitrary order.
     pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.nodes().map(|node| node.home.id())
     }
@@ -391,7 +397,7 @@ impl NodeMap {
         ids
     }
 
-    /// All bag nodes, in no order.
+    /// Returns all bag nodes, in arbitrary order.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = &Node> {
         self.pages.iter().flat_map(|page| page.iter().flatten())
     }

@@ -1,4 +1,5 @@
-//! The order keys that a bag node was given, by bag: nearly always one, in its home bag.
+//! The order keys of a bag node, grouped by parent bag. Nearly every bag node has a single key, in its original parent
+//! bag.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use crate::small_list::Few;
 use crate::tree::node::Node;
 use crate::tree::origin::Origin;
 
-/// One order key, and the event that gave it.
+/// One order key, and the event that assigned it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Given {
     pub(crate) rank: Rank,
@@ -30,7 +31,7 @@ impl Node {
         }
     }
 
-    /// The order keys in the bag that it stands in.
+    /// Returns the node's order keys in its current parent bag.
     pub(crate) fn present_orders(&self) -> &[Given] {
         match &self.rare().edge {
             Some(edge) => self.orders_in(edge.parent),
@@ -38,7 +39,7 @@ impl Node {
         }
     }
 
-    /// Adds an order key, in place of those in the same bag that its author had seen.
+    /// Adds an order key, replacing the keys in that bag that the event's author had seen.
     pub(crate) fn give_order(
         &mut self,
         bag: NodeId,
@@ -59,8 +60,8 @@ impl Node {
         }
     }
 
-    /// Adds a Create or a Move, in place of those that its author had seen. `home_key` is the order key that it gives in the home
-    /// bag.
+    /// Adds a Create or a Move, replacing the Creates and Moves that its author had seen. `home_key` is the order key
+    /// that the event assigns in the original parent bag.
     pub(crate) fn add_assertion(
         &mut self,
         rank: Rank,
@@ -93,7 +94,7 @@ impl Node {
         }
     }
 
-    /// The events that gave order keys in other bags than its home.
+    /// Returns the events that assigned order keys in bags other than the node's original parent bag.
     pub(crate) fn orders_elsewhere(&self) -> impl Iterator<Item = &Rank> {
         let all = self.rare().orders.values().flat_map(|orders| orders.iter());
         all.map(|given| &given.rank)

@@ -1,10 +1,11 @@
-//! The Creates and Moves of a bag node, and its order keys in its home bag.
+//! The Creates and Moves of a bag node, and its order keys in its original parent bag.
 
 use crate::log::rank::Rank;
 use crate::small_list::Few;
 use crate::tree::order_keys::{Given, Orders};
 
-/// Two lists of a bag node. Nearly always both have only its Create, whose rank is then stored once.
+/// A bag node's list of Creates and Moves, and its list of order keys. Nearly always, both lists contain only the
+/// Create event, so its `Rank` is stored only once.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Origin {
     #[default]
@@ -31,7 +32,7 @@ impl Origin {
         }
     }
 
-    /// The order keys in the home bag.
+    /// The order keys in the original parent bag.
     pub(crate) fn orders(&self) -> &[Given] {
         match self {
             Self::Empty => &[],
@@ -40,7 +41,7 @@ impl Origin {
         }
     }
 
-    /// Changes the assertions and the order keys.
+    /// Modifies the list of Creates and Moves, and the list of order keys.
     pub(crate) fn edit(&mut self, edit: impl FnOnce(&mut Few<Rank>, &mut Orders)) {
         let (mut assertions, mut orders) = match std::mem::take(self) {
             Self::Empty => Default::default(),

@@ -1,22 +1,24 @@
-//! Shares in the tree: children that hold a part of the value of their bag node, and never show.
+//! Shares: hidden children that each store one part of the parent's merged value.
 //!
-//! A living bag node is a share if it stands at home under a label `NAME~ID`, and has no living children. Its bag is its
-//! *holder*. Events, reduction and the state hash treat shares like all other bag nodes.
+//! A living bag node is a share if it is at its creation path under a label `NAME~ID`, and has no living children. Its
+//! parent is called the *holder*. Events, the reducer and the state hash treat shares like all other bag nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use dhlrs_bag::{NodeId, Value};
+use dhlrs_bag::{Name, NodeId, Value};
 use dhlrs_feed::{Cell, FeedId, HomePath, HomeStep};
 use dhlrs_policy::{ShareLabel, Shares, Sibling, lowers_share};
 
+use crate::Attempt;
 use crate::log::causality::Causality;
 use crate::log::rank::Rank;
 use crate::tree::node::Node;
 use crate::tree::{Covering, Tree};
 use crate::view::displaced_labels::looks_displaced;
 
-/// The bag of a home path whose label has the form of a share's. This is quick, and also holds for some that are no shares.
+/// Returns the parent of a creation path whose label looks like a share label. The check is fast, but may also match
+/// nodes that are not shares.
 pub(crate) fn possible_holder(home: &HomePath) -> Option<&HomePath> {
     match home.home()? {
         (bag, HomeStep::Labelled { label, .. }) if looks_displaced(label) => Some(bag),
@@ -36,12 +38,12 @@ pub(crate) fn sibling(rank: &Rank, value: &Value) -> Sibling {
 }
 
 impl Node {
-    /// Its shares at the last `look`. `None`: it had none.
+    /// Returns the bag node's shares as of the last `look`, or `None` if there were no shares.
     pub(crate) fn shares(&self) -> Option<&BTreeMap<NodeId, ShareLabel>> {
         self.inside()?.shares.as_deref()
     }
 
-    /// Whether it has living children that are no shares.
+    /// Whether the bag node has living children that are not shares.
     pub(crate) fn has_children(&self) -> bool {
         self.living_children > 0
             && self.living_children as usize > self.shares().map_or(0, BTreeMap::len)
@@ -49,7 +51,7 @@ impl Node {
 }
 
 impl Tree {
-    /// Updates the lists of shares for these bag nodes, and adds the holders whose lists have changed.
+    /// Updates the lists of shares for these bag nodes. If a parent's list changes, appends the parent to `ids`.
     pub(crate) fn list_shares(&mut self, ids: &mut Vec<NodeId>) {
         if !self.may_have_shares {
             return;
@@ -71,8 +73,8 @@ impl Tree {
         ids.append(&mut holders);
     }
 
-    /// Adds a bag node to the shares of its home bag, or without a label removes it. Returns the bag if its list has
-    /// changed.
+    /// Adds a bag node to the share list of its original parent bag, or removes the node if `label` is `None`. Returns
+    /// the bag if the list has changed.
     pub(crate) fn list_share(&mut self, id: NodeId, label: Option<ShareLabel>) -> Option<NodeId> {
         if self.nodes.get(&id)?.is_share == label.is_some() {
             return None;
@@ -98,8 +100,9 @@ impl Tree {
         }
     }
 
-    /// The greatest live write of each share of a bag node, and of its plain value. Of a tally, the write with the most adds
-    /// counts: two replicas may have applied different drafts of it.
+    /// Returns the winning write of each share of `holder`, and of the holder's plain value. Normally the last live
+    /// write in the total order wins. For a counter's running total, the write with the most increments wins, because
+    /// two replicas may have applied different drafts of the total.
     pub(crate) fn live_shares(&self, causality: &Causality, holder: &Node) -> Shares {
         let shares = holder.shares().into_iter().flatten();
         let shares = shares.filter_map(|(id, label)| Some((self.nodes.get(id)?, Some(label))));
@@ -115,7 +118,7 @@ impl Tree {
         shares
     }
 
-    /// The write that counts for a share, or without a label for the plain value.
+    /// Returns the winning write of a share, or of the plain value if no label is given.
     pub(crate) fn counting_write<'a>(
         &self,
         causality: &Causality,
@@ -133,7 +136,7 @@ impl Tree {
         })
     }
 
-    /// The newest share of a counter whose last write is one of this feed.
+    /// Returns the counter's newest share among those last written by this feed.
     pub(crate) fn last_tally_of<'a>(
         &self,
         holder: &'a Node,
@@ -143,11 +146,11 @@ impl Tree {
             .shares()?
             .iter()
             .filter(|(_, label)| label.policy().is_none() && !label.is_start());
+        let closed = Cell::Attribute(Name::new(Attempt::CLOSED).ok()?);
         let written = tallies.filter_map(|(id, label)| {
-            Some((
-                self.nodes.get(id)?.cells.get(&Cell::Scalar).last()?.0,
-                label,
-            ))
+            let cells = &self.nodes.get(id)?.cells;
+            let (rank, _) = cells.get(&Cell::Scalar).last()?;
+            cells.get(&closed).is_empty().then_some((*rank, label))
         });
         Some(
             written

@@ -1,4 +1,4 @@
-//! The state hash: replicas that have reduced the same events have equal hashes, whatever was compacted.
+//! The state hash: replicas that have applied the same events have equal hashes, whatever was compacted.
 
 use std::collections::BTreeMap;
 
@@ -15,10 +15,10 @@ use crate::tree::{Covering, Tree};
 const NODE: &str = "dhlrs 1 state hash: bag node";
 const STATE: &str = "dhlrs 1 state hash";
 const LANES: usize = 1024;
-// More bytes than a bag node can take, even with the largest value in every attribute.
+// An upper bound on the encoded size of a bag node, even with the largest value in every attribute.
 const NODE_BYTES_MAX: usize = 1 << 30;
 
-/// The hash of all live state, and of the frontier that was reduced. Prints as 64 hex digits.
+/// The hash of all live state, and of the position up to which each feed was applied. Prints as 64 hex digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StateHash([u8; 32]);
 
@@ -42,7 +42,8 @@ impl fmt::Debug for StateHash {
     }
 }
 
-/// An incremental hash of a set of bag nodes: one that changes is subtracted and added again, and the others are not read.
+/// An incremental hash of a set of bag nodes. When a node changes, its old hash is subtracted and its new hash added,
+/// without reading other nodes.
 ///
 /// The sum of 1,024 lanes of 16 bits (LtHash). Finding two sets with equal sums is as hard as finding short lattice vectors.
 #[derive(Clone, Debug)]
@@ -50,10 +51,10 @@ pub(crate) struct Sum {
     lanes: Box<[u16; LANES]>,
     /// The hash of each bag node in the sum.
     nodes: IdMap<[u8; 32]>,
-    /// Bag nodes that have changed since the last update. `None`: all may have, as before the first update. So an unused hash
-    /// costs nothing.
+    /// Bag nodes that have changed since the last update. `None`: any bag node may have changed. `None` is the initial
+    /// state, so nothing is tracked until the hash is first used.
     stale: Option<IdSet>,
-    /// Whether another thread has the lanes and the hashes. Then `stale` lists the changes since it got them.
+    /// Whether the lanes and hashes are lent to another thread. If so, `stale` lists the changes since they were lent.
     is_lent: bool,
 }
 
@@ -81,7 +82,7 @@ impl Sum {
         self.stale = None;
     }
 
-    /// The number of bag nodes that the next update hashes. `None`: all.
+    /// Returns the number of bag nodes that the next update must hash, or `None` if it must hash all of them.
     pub(crate) fn stale_len(&self) -> Option<usize> {
         self.stale
             .as_ref()
@@ -98,7 +99,7 @@ impl Sum {
         std::mem::replace(self, meanwhile)
     }
 
-    /// Takes back a lent sum after its update, unless this one has begun anew.
+    /// Takes back the hash state that was lent out for updating. Does nothing if `self` was reset in the meantime.
     pub(crate) fn take_back(&mut self, updated: Self) {
         if self.is_lent {
             let stale = self.stale.take();
@@ -217,6 +218,6 @@ fn node_hash(tree: &Tree, causality: &Causality, id: NodeId) -> Option<[u8; 32]>
 }
 
 fn encoded<T: Serialize>(value: &T) -> Vec<u8> {
-    // This does not fail: the encoding supports all of these types, and none is that large.
+    // This does not fail: the encoding supports all of these types, and no value reaches `NODE_BYTES_MAX`.
     dhlrs_codec::encode(value, NODE_BYTES_MAX).unwrap_or_default()
 }

@@ -1,4 +1,5 @@
-//! A shortcut for a pass over a removed branch: the Remove that reached one bag node mostly kills the next one too.
+//! A fast path for scanning a removed subtree: the Remove that applied to one bag node usually deletes the next node
+//! too.
 
 use dhlrs_bag::NodeId;
 use dhlrs_feed::EventDot;
@@ -7,18 +8,21 @@ use crate::log::causality::Causality;
 use crate::tree::node::Node;
 use crate::tree::{Covering, Tree};
 
-/// A Remove or Clear, and two bags whose plain children it reaches. A plain bag node has no Move, Rename, Remove or Clear.
+/// A cached Remove or Clear, with two bags. The operation is known to apply to the plain children of both bags. A plain
+/// bag node has no Move, Rename, Remove or Clear.
 #[derive(Default)]
 pub(super) struct Sweep(Option<(EventDot, [NodeId; 2])>);
 
 impl Sweep {
-    /// A Remove that reaches a plain bag node comes from above, so it also reaches the plain siblings and children.
+    /// A Remove that applies to a plain bag node comes from an ancestor, so it also applies to the node's plain
+    /// siblings and children.
     pub(super) fn after(node: &Node, covering: &Covering<'_>) -> Self {
         let remove = covering.all.last().filter(|_| !node.has_rare_events());
         Self(remove.and_then(|remove| Some((*remove, [node.parent()?, node.home.id()]))))
     }
 
-    /// Whether the Remove kills all events of this bag node. `false` also if only a [`Covering`] can tell.
+    /// Whether the Remove kills all events of this bag node. Also returns `false` if the answer requires a full
+    /// [`Covering`].
     pub(super) fn kills_all(&mut self, tree: &Tree, causality: &Causality, node: &Node) -> bool {
         let Some((dot, bags)) = &mut self.0 else {
             return false;

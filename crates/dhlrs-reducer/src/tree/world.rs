@@ -1,9 +1,13 @@
-//! The result of a set of events: the tree, the past of each event, and how far each feed was reduced.
+//! The state produced by applying a set of events: the tree, the causal history of each event, and how far each feed
+//! was applied.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use dhlrs_clock::{Dot, Stamp, VersionVector};
-use dhlrs_feed::{Capability, Dep, Event, EventId, FeedEnd, FeedId, PackedRun, Payload, TreeOp};
+use dhlrs_feed::{
+    Capability, Dep, Event, EventDot, EventId, FeedEnd, FeedId, PackedRun, Payload, TreeOp,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;
@@ -14,33 +18,37 @@ use crate::log::packed::Packed;
 use crate::log::rank::Rank;
 use crate::log::recents::{Recent, Recents};
 use crate::tree::Tree;
+use crate::tree::kept_conflicts::KeptConflicts;
 
-/// The result of a set of events.
+/// The state produced by applying a set of events.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct World {
     pub(crate) feeds: BTreeMap<FeedId, Progress>,
     pub(crate) causality: Causality,
     pub(crate) tree: Tree,
-    /// The greatest stamp of the events that are not void.
+    /// The greatest timestamp of the valid events.
     pub(crate) greatest: Stamp,
-    /// The feeds whose last reduced event is named by no other reduced event.
+    /// The feeds whose last applied event is not a dependency of any other applied event.
     #[serde(skip)]
     pub(crate) heads: BTreeSet<FeedId>,
-    /// The events that were found void since this list was last taken.
+    /// The events that were found invalid since this list was last taken.
     #[serde(skip)]
     pub(crate) void: Vec<(Event, EventId)>,
+    #[serde(skip)]
+    pub(crate) kept: Arc<KeptConflicts>,
 }
 
-/// How far one feed was reduced.
+/// How far one feed was applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Progress {
     pub(crate) seq: u64,
     pub(crate) id: EventId,
-    /// The greatest control number of its reduced events.
+    /// The greatest control record number among the feed's applied events.
     pub(crate) control: u64,
-    /// The greatest stamp in the past of its next event.
+    /// The greatest timestamp in the causal history of the feed's next event.
     pub(crate) past: Stamp,
-    /// Its last reduced events, as far back as the next event of another feed may name them.
+    /// The feed's most recently applied events. An event stays in this list while future events of other feeds may
+    /// still depend on it.
     pub(crate) recent: Recents,
 }
 
@@ -53,6 +61,7 @@ impl World {
             greatest: Stamp::ZERO,
             heads: BTreeSet::new(),
             void: Vec::new(),
+            kept: Arc::default(),
         }
     }
 
@@ -66,20 +75,33 @@ impl World {
         self.heads = heads.map(|(feed, _)| *feed).collect();
     }
 
-    /// Restores the stamps of the Removes in a world that was deserialized, as far as they are still known.
+    /// Restores the timestamps of the Removes in a world that was deserialized, as far as they are still known.
     pub(crate) fn date_removes(&mut self) {
-        for (dot, remove) in &mut self.tree.removes {
-            let recent = self.feeds.get(&dot.feed).map(|progress| &progress.recent);
-            let stamp = recent.and_then(|recent| recent.get(dot.seq)?.stamp);
-            remove.stamp = stamp.unwrap_or(remove.stamp);
+        let mut removes = std::mem::take(&mut self.tree.removes);
+        for (dot, remove) in &mut removes {
+            let kept = self.kept.remove_stamps.get(dot).copied();
+            remove.stamp = self.recent_stamp(dot).or(kept).unwrap_or(remove.stamp);
         }
+        self.tree.removes = removes;
+    }
+
+    /// Returns the timestamp of a processed event, or `None` if the event is invalid or no longer tracked.
+    pub(crate) fn recent_stamp(&self, dot: &EventDot) -> Option<Stamp> {
+        self.feeds.get(&dot.feed)?.recent.get(dot.seq)?.stamp
     }
 
     pub(crate) fn seq(&self, feed: &FeedId) -> u64 {
         self.feeds.get(feed).map_or(0, |progress| progress.seq)
     }
 
-    /// The last reduced event of each feed.
+    pub(crate) fn reduced(&self) -> VersionVector<FeedId> {
+        let feeds = self.feeds.iter();
+        feeds
+            .map(|(feed, progress)| Dot::new(*feed, progress.seq))
+            .collect()
+    }
+
+    /// The last applied event of each feed.
     pub(crate) fn frontier(&self) -> BTreeMap<FeedId, FeedEnd> {
         let ends = self.feeds.iter().filter(|(_, progress)| progress.seq > 0);
         ends.map(|(feed, progress)| {
@@ -92,21 +114,22 @@ impl World {
         .collect()
     }
 
-    /// The number up to which a dependency counts in its feed, or the reason why it has to wait.
+    /// Returns the sequence number up to which a dependency is effective, or the reason why the dependent event must
+    /// wait.
     pub(crate) fn reach(&self, control: &Control, dep: &Dep) -> Result<u64, Waits> {
         control.resolve(dep, self.seq(&dep.dot.feed), || self.is_on_chain(dep))
     }
 
-    /// Whether the event that a dependency names is the reduced one of its number. Also `true` if that event is no longer
-    /// remembered.
+    /// Whether `dep` refers to the event that was applied at its sequence number. Also `true` if that event is no
+    /// longer tracked.
     pub(crate) fn is_on_chain(&self, dep: &Dep) -> bool {
         let progress = self.feeds.get(&dep.dot.feed);
         let recent = progress.and_then(|progress| progress.recent.get(dep.dot.seq));
         recent.is_none_or(|recent| recent.id == dep.id)
     }
 
-    /// Reduces a transaction, which must be the next one of its feed. Fails and changes nothing if a dependency is missing.
-    /// `run` is a run of exactly these events, or `None`.
+    /// Applies a transaction, which must be the next one of its feed. Fails and changes nothing if a dependency is
+    /// missing. `run` is the encoded batch of exactly these events, or `None`.
     pub(crate) fn take(
         &mut self,
         control: &Control,
@@ -202,7 +225,7 @@ impl World {
             let events = group.iter().map(|(event, id)| ((*event).clone(), *id));
             return self.void.extend(events);
         }
-        // The stamps of a transaction that is not void rise.
+        // Timestamps increase within a valid transaction.
         self.greatest = self.greatest.max(progress.past);
         for (event, _) in group {
             if let Payload::Tree(op) = &event.payload {
@@ -211,9 +234,9 @@ impl World {
         }
     }
 
-    /// Fast path for an event that only overwrites a value, in a store without a root: nearly all events do. It must be the
-    /// next stored one of its feed. Returns `false` and changes nothing if the event does more: then [`World::take`] has to
-    /// reduce it. Both give the same result.
+    /// Fast path for the most common event: one that only overwrites a value, in a store without a root key. The event
+    /// must be the next stored event of its feed. For any other kind of event, returns `false` and changes nothing, and
+    /// the caller must use [`World::take`]. Both paths produce the same result.
     pub(crate) fn write_over(&mut self, control: &Control, event: &Event, id: EventId) -> bool {
         let Payload::Tree(TreeOp::Write { node, cell, value }) = &event.payload else {
             return false;
@@ -256,8 +279,8 @@ impl Progress {
     }
 }
 
-/// Whether the event is well formed, and its author may write there. Only home paths decide, so that every replica decides
-/// alike.
+/// Whether the event is well formed and its author may write to its target. Only creation paths are checked, so that
+/// all replicas reach the same verdict.
 fn may_write(capability: Option<&Capability>, payload: &Payload) -> bool {
     let is_well_formed = match payload {
         Payload::Tree(op) => op.is_well_formed(),
@@ -267,11 +290,12 @@ fn may_write(capability: Option<&Capability>, payload: &Payload) -> bool {
 }
 
 impl World {
-    /// Drops what is settled, once every open feed has acknowledged the Mark with the frontier `last`.
+    /// Drops the history up to the feed positions `last`. Every open feed must have acknowledged the compaction point
+    /// at these positions.
     pub(crate) fn compact(&mut self, last: &VersionVector<FeedId>, quiet_below: Stamp) {
         self.tree.compact(&mut self.causality, last, quiet_below);
         for (feed, progress) in &mut self.feeds {
-            // The event at the frontier stays, because the first event of a feed names it.
+            // The event at the frontier is kept, because the first event of a feed depends on it.
             progress.recent.drop_below(last.get(feed));
         }
     }

@@ -1,5 +1,5 @@
-//! Turns the changes of a reduction into ops on a [`Bag`], so that its subscribers see remote changes in the same form as
-//! local ones.
+//! Turns the reducer's changes into ops on a [`Bag`], so that the bag's subscribers see remote changes in the same form
+//! as local ones.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,22 +20,23 @@ use crate::view::relocation::Obstacle;
 use crate::view::{BeforeAndNow, Told};
 use crate::{NodeView, Reducer, ViewChanges};
 
-/// The children of a usual record. So many need no allocation.
+/// The number of children of a typical record. Up to this many need no allocation.
 const FEW: usize = 16;
 
 impl Reducer {
-    /// Brings a bag from the state before a reduction to the state after it, and returns the changes.
+    /// Updates a bag with the result of newly applied events, and returns the changes.
     ///
-    /// Bag nodes keep the ids of the events. Of two children with one label, the displaced one shows as `label~ID`. The
-    /// changes have the form of the original edits:
+    /// Bag nodes keep the ids that the events assigned. If two children have the same label, the displaced child
+    /// appears as `label~ID`. The changes have the form of the original edits:
     /// - A bag that was cleared or replaced is reported as one write.
-    /// - A bag node that was set together with the bags on its way is reported as one insert for each of them.
+    /// - A write that also created missing ancestor bags is reported as one insert per new bag node.
     /// - A conflict is reported as an additional [`ChangeKind::Conflict`].
     ///
-    /// Costs O(changes); for a bag that was sorted O(n log n), and O(bag nodes) after history was reduced again.
+    /// Usually costs O(changes). Sorting a bag costs O(n log n), and a call after history was applied again costs O(bag
+    /// nodes).
     pub fn show(&self, changes: &ViewChanges, bag: &mut Bag, revision: u64) -> Vec<Change> {
         let mut showing = Showing::new(self, changes, bag, revision);
-        // This is what most reductions are: one bag node got another value or attribute.
+        // The common case: one bag node got a new value or attribute.
         if let ([], [id], [(_, Told::Other)]) = (&*changes.nodes, &*changes.written, &*changes.told)
             && changes.replaced.is_empty()
         {
@@ -48,7 +49,7 @@ impl Reducer {
         showing.told
     }
 
-    /// Brings the bag nodes that have shares up to date, in a bag that an earlier version or other functions have made.
+    /// Refreshes the merged values in a bag that was built by an earlier version or with different merge functions.
     /// Costs O(bag nodes), unless there never was a share.
     pub fn show_shares(&self, bag: &mut Bag, revision: u64) -> Vec<Change> {
         let changes = ViewChanges::default();
@@ -72,8 +73,8 @@ impl Reducer {
         showing.told
     }
 
-    /// Writes null to the bag nodes that have a stale share, without a report. The next [`Reducer::show_shares`] then
-    /// reports their values, whichever values readers have seen.
+    /// Writes null to the bag nodes that have a stale share, without reporting a change. The next
+    /// [`Reducer::show_shares`] then reports their values, regardless of what readers have already seen.
     pub fn forget_shares(
         &self,
         bag: &mut Bag,
@@ -96,7 +97,7 @@ impl Reducer {
         }
     }
 
-    /// All bag nodes that show, as if they were new: the changes that fill an empty bag.
+    /// Returns the changes that build the whole view from an empty bag, with every visible bag node listed as new.
     #[must_use]
     pub fn whole_view(&self) -> ViewChanges {
         let mut changes = ViewChanges::default();
@@ -119,31 +120,31 @@ pub(crate) struct Showing<'a> {
     pub(crate) bag: &'a mut Bag,
     pub(crate) revision: u64,
     pub(crate) told: Vec<Change>,
-    /// The index of each bag node in `changes.nodes`, except for leaves that are gone: a removed branch has mostly those.
+    /// The index of each bag node in `changes.nodes`. Omits removed leaves, which make up most of a removed subtree.
     places: IdMap<usize>,
-    /// The index of the first op in `changes.told` that names each bag node. Empty until the first call of `first`.
+    /// The index of the first op in `changes.told` that targets each bag node. Empty until the first call of `first`.
     first: OnceCell<IdMap<usize>>,
-    /// Bag nodes that a Clear of the batch names.
+    /// Bag nodes that a Clear of the batch targets.
     pub(crate) cleared: BTreeSet<NodeId>,
     /// Bag nodes that were inserted already, alone or as part of a branch.
     pub(crate) covered: IdSet,
     /// Bag nodes whose value and attributes are up to date.
     written: IdSet,
-    /// Bag nodes that were moved to their new place.
+    /// Bag nodes that were moved to their new position.
     pub(crate) placed: IdSet,
-    /// For each bag, how many bag nodes were put beside siblings that may not have had their places yet.
+    /// For each bag, the number of bag nodes inserted next to siblings whose positions may not have been final.
     pub(crate) entered: BTreeMap<NodeId, usize>,
-    /// Bags that were made on the way to a bag node that was set. They are reported as autocreated.
+    /// Bags that were created as missing ancestors of a written bag node. They are reported as autocreated.
     passed: IdSet,
-    /// The last call of `after` for each bag. The next child nearly always stands beside that one.
+    /// The child last passed to `after`, for each bag. The next lookup is nearly always for an adjacent child.
     last: IdMap<Asked>,
 }
 
-/// A child whose place was looked for.
+/// The cached result of looking up a child's position.
 #[derive(Clone, Copy)]
 struct Asked {
     at: At,
-    /// The nearest sibling before it that stood in the bag. `None`: there was none.
+    /// The nearest preceding sibling that was in the bag. `None`: there was none.
     after: Option<NodeId>,
 }
 
@@ -172,10 +173,10 @@ impl<'a> Showing<'a> {
         }
     }
 
-    /// Notes what the changes are about.
+    /// Records the nodes that the changes affect.
     fn look_around(&mut self) {
-        // The Create of a bag on the way comes after that of the bag node which needed it. So this looks for bags that are made
-        // later than one of their children; their first Create counts.
+        // An automatically created ancestor is logged after the descendant that needed it. So look for bags whose first
+        // Create comes after a child's first Create.
         let mut later = IdSet::default();
         for (id, told) in self.changes.told.iter().rev() {
             match told {
@@ -232,7 +233,7 @@ impl<'a> Showing<'a> {
                 self.replace(id);
             }
         }
-        // These have disappeared with the old content, unless the new one exceeds a branch.
+        // These bag nodes disappear with the old content, unless the new content exceeds the limits of a `Branch`.
         for id in inside {
             if self.bag.node_by_id(id).is_some() {
                 self.apply(Op::Remove { id });
@@ -247,7 +248,7 @@ impl<'a> Showing<'a> {
         self.apply_with_rows(&op, &[]);
     }
 
-    /// Applies an op whose branch has these bag nodes.
+    /// Applies an op that contains a subtree. `ids` are the ids of the subtree's bag nodes.
     fn apply_with_rows(&mut self, op: &Op, ids: &[NodeId]) {
         let changes = self.bag.apply_identified(op, ids, self.revision);
         match self.told.is_empty() {
@@ -257,7 +258,7 @@ impl<'a> Showing<'a> {
         self.covered.extend(ids);
     }
 
-    /// The views of a bag node before and after; `None` if they are equal, or if it is a leaf that is gone.
+    /// Returns the old and new views of a bag node. Returns `None` if they are equal, or if the node is a removed leaf.
     pub(crate) fn change(&self, id: NodeId) -> Option<&'a BeforeAndNow> {
         let (_, change) = self.changes.nodes.get(*self.places.get(&id)?)?;
         Some(change)
@@ -270,7 +271,7 @@ impl<'a> Showing<'a> {
         }
     }
 
-    /// The bag nodes that showed before and still show, but differently, with both views.
+    /// Returns the bag nodes that remain visible but have changed, with their old and new views.
     pub(crate) fn stayed(
         &self,
     ) -> impl Iterator<Item = (NodeId, &'a NodeView, &'a NodeView)> + use<'a> {
@@ -292,13 +293,13 @@ impl<'a> Showing<'a> {
         node.is_some_and(|node| node.ancestors().any(|bag| bags.contains(&bag.id())))
     }
 
-    /// The nearest sibling before a bag node that already stands in this bag.
+    /// Returns the nearest preceding sibling of `id` that has already been inserted into `parent`.
     pub(crate) fn after(&mut self, id: NodeId, parent: NodeId) -> Option<NodeId> {
         let tree = &self.reducer.head.tree;
         let last = self.last.get(&parent).copied();
         let at = tree.position(parent, id, last.map(|last| last.at))?;
         let stands = |sibling: &NodeId| self.parent_in_bag(*sibling) == Some(parent);
-        // Of children that were put one before another, each would pass all later ones again.
+        // If children are inserted in reverse order, each would otherwise scan all later ones again.
         let passed = last.filter(|last| {
             let is_before = tree.before(parent, last.at).next() == Some(id);
             is_before && !stands(&id) && last.after.iter().all(stands)
@@ -311,7 +312,8 @@ impl<'a> Showing<'a> {
         after
     }
 
-    /// Cleared bag nodes that were a bag or are one now, and have changed: one write reports each of these changes.
+    /// Returns the cleared bag nodes that have changed and that were or now are bags. Each is reported as a single
+    /// write.
     fn replaced(&self) -> BTreeSet<NodeId> {
         if self.cleared.is_empty() {
             return BTreeSet::new();
@@ -327,7 +329,8 @@ impl<'a> Showing<'a> {
                 return false;
             };
             let (was, is) = (node.stored_value(), self.reducer.value(*id));
-            // The Clear after the removal of a last child only keeps the bag from showing a Null.
+            // Removing a bag's last child also writes a Clear, so that the empty bag does not appear as Null. Such a
+            // Clear is not a replacement.
             let has_left = |child: dhlrs_bag::BagNode<'_>| self.first(child.id()) < self.first(*id);
             let is_emptied = is.is_none()
                 && self.reducer.children(*id).next().is_none()
@@ -347,8 +350,8 @@ impl<'a> Showing<'a> {
         }
     }
 
-    /// Reports the new content of a bag node as one write. If the content exceeds a branch, this does nothing: removed and
-    /// new bag nodes are then reported one by one.
+    /// Reports the new content of a bag node as one write. If the content exceeds the limits of a `Branch`, this does
+    /// nothing: removed and new bag nodes are then reported one by one.
     fn replace(&mut self, id: NodeId) {
         if self.covered.contains(&id) || self.bag.node_by_id(id).is_none() {
             return;
@@ -399,7 +402,7 @@ impl<'a> Showing<'a> {
         for told in self.changes.told.chunk_by(|a, b| a.0 == b.0) {
             self.catch_up(told[0].0);
         }
-        // Bag nodes also change without an event of their own, for example because a Remove turned out to be void.
+        // Bag nodes also change without an event of their own, for example because a Remove turned out to be invalid.
         let stayed = self.stayed().map(|(id, ..)| id);
         let is_top = |id: &NodeId| {
             !self.covered.contains(id) && self.is_new(*id) && self.new_parent(*id).is_none()
@@ -416,13 +419,13 @@ impl<'a> Showing<'a> {
         others.into_iter().for_each(|id| self.catch_up(id));
     }
 
-    /// The bag of a new bag node, if that one is new too and not in the tree yet.
+    /// The parent of a new bag node, if the parent is also new and not yet in the tree.
     fn new_parent(&self, id: NodeId) -> Option<NodeId> {
         let parent = self.view(id)?.parent;
         (self.is_new(parent) && !self.covered.contains(&parent)).then_some(parent)
     }
 
-    /// Brings the content of a bag node up to date. A new one is inserted, together with the new bags around it.
+    /// Brings the content of a bag node up to date. A new bag node is inserted together with its new ancestors.
     fn catch_up(&mut self, id: NodeId) {
         let is_listed =
             self.change(id).is_some() || self.changes.written.binary_search(&id).is_ok();
@@ -458,7 +461,7 @@ impl<'a> Showing<'a> {
     }
 
     /// Inserts a new bag node: with all its content, or as an empty bag whose children are inserted one by one. Returns
-    /// whether it has all its content.
+    /// whether the content was inserted too.
     pub(crate) fn insert_one(&mut self, id: NodeId, is_shell: bool) -> bool {
         let Some(view) = self.view(id) else {
             return true;
@@ -520,8 +523,8 @@ impl<'a> Showing<'a> {
         }
     }
 
-    /// Replaces a merged value and its number of conflicts without a report, so that the next `write` reports both. The
-    /// values that readers have seen are no longer known.
+    /// Replaces a merged value and its number of conflicts without reporting a change, so that the next `write` reports
+    /// both. The values that readers have seen are no longer known.
     fn forget_value(&mut self, id: NodeId) {
         if self.reducer.value(id).is_some() && self.bag.node_by_id(id).is_some() {
             let conflict = Name::new(CONFLICT_ATTRIBUTE).map(|name| (name, Value::Int(0)));
@@ -531,7 +534,8 @@ impl<'a> Showing<'a> {
         }
     }
 
-    /// The write that brings the attributes up to date, with Null for those that are gone; `None` if none has changed.
+    /// Returns the write that updates the attributes, using Null for deleted attributes. Returns `None` if no attribute
+    /// has changed.
     fn changed_attributes(&self, id: NodeId) -> Option<AttributesWrite> {
         let now = self.reducer.attributes(id);
         let before = self.bag.node_by_id(id)?.attributes();
@@ -600,7 +604,7 @@ impl<'a> Showing<'a> {
     }
 }
 
-/// The op that gives a bag node another content.
+/// The op that replaces the content of a bag node.
 fn hold(
     id: NodeId,
     content: Content,
@@ -619,7 +623,8 @@ fn hold(
     }
 }
 
-/// The id that an op names for the first row of its branch. It is no other bag node's id, because nobody can choose a hash.
+/// Returns `id + 1`, the id that an op uses for the first row of its subtree. `id` is a hash, so an author cannot make
+/// the result collide with another bag node's id.
 fn following(id: NodeId) -> NodeId {
     NodeId::from_bytes((u128::from_be_bytes(*id.as_bytes()).wrapping_add(1)).to_be_bytes())
 }

@@ -1,14 +1,20 @@
-//! The results of concurrent events at one bag node that a person should look at.
+//! Conflicts: results of concurrent events at one bag node that need human review.
 
-use dhlrs_bag::{Name, NodeId, Value, marks};
+use dhlrs_bag::{Attributes, Name, NodeId, Value, marks};
+use dhlrs_clock::Stamp;
 use dhlrs_feed::Cell;
 use dhlrs_policy::Sibling;
 
 use crate::log::rank::Rank;
 use crate::tree::node::Node;
 use crate::tree::shares::sibling;
+use crate::tree::world::World;
 use crate::tree::{Covering, last_stamp};
 use crate::{Logged, Reducer};
+
+/// The attributes that describe an attachment. The first, `blob`, contains the content hash.
+#[doc(hidden)]
+pub const FILE_ATTRIBUTES: [&str; 4] = ["blob", "size", "mime", "file"];
 
 /// The kind of a conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,9 +24,9 @@ pub enum ConflictKind {
     Concurrent,
     /// Children hide a value.
     Hidden,
-    /// Another child keeps the label, so this one shows as `label~ID`.
+    /// A sibling has won the label, so this bag node appears as `label~ID`.
     Label,
-    /// The bag was removed, and a concurrent write has kept a part of it.
+    /// The bag was removed, but part of it survives because of a concurrent write.
     Removed,
 }
 
@@ -50,24 +56,32 @@ impl ConflictKind {
 pub struct NodeConflict {
     /// The kind.
     pub kind: ConflictKind,
-    /// The attribute that has the values. `None`: they are those of the bag node itself.
+    /// The attribute whose values conflict. `None`: the conflict concerns the bag node itself.
     pub attribute: Option<Name>,
-    /// The values, the oldest first. For a label, these are the claims of this child and of the one that keeps it. For a
-    /// removed bag, they are a null for the removal, and the latest value in the bag.
+    /// The conflicting values, oldest first. For a label conflict, these are the claims of this child and of the
+    /// winning sibling. For a removed bag, they are a null that represents the removal, and the latest value in the
+    /// bag.
     pub values: Vec<Sibling>,
+    /// For a conflict on the attribute `blob`, the attributes `blob`, `size`, `mime` and `file` of each conflicting
+    /// attachment. Empty for other conflicts.
+    pub files: Vec<Attributes>,
 }
 
 impl Reducer {
-    /// The conflicts of a bag node that shows. A Mark drops removals, and the concurrent values that the policy `last` hides.
+    /// Returns the conflicts of a visible bag node. Conflicts survive compaction, but some may be missing up to the
+    /// timestamp [`Reducer::lacks_conflicts_upto`].
     #[must_use]
     pub fn conflicts_of(&self, id: NodeId) -> Vec<NodeConflict> {
         let Some(node) = self.head.tree.nodes.get(&id) else {
             return Vec::new();
         };
         let mut conflicts = Vec::new();
-        let mut note = |kind, attribute, values: Vec<Sibling>| {
+        let mut note = |kind, attribute: Option<Name>, values: Vec<Sibling>| {
             if !values.is_empty() {
+                let is_file = attribute.as_deref() == Some(FILE_ATTRIBUTES[0]);
+                let hashes = values.iter().filter(|_| is_file);
                 conflicts.push(NodeConflict {
+                    files: hashes.map(|hash| self.file_of(node, hash)).collect(),
                     kind,
                     attribute,
                     values,
@@ -93,9 +107,8 @@ impl Reducer {
             None => {}
         }
         for (cell, _) in node.cells.attributes() {
-            // These marks of a list are no data, so nobody has to choose between their values.
             if let Cell::Attribute(name) = cell
-                && ![marks::POSITION, marks::NUMBERS].contains(&name.as_str())
+                && is_data(cell)
             {
                 let values = self.differing(node, cell);
                 note(ConflictKind::Concurrent, Some(name.clone()), values);
@@ -112,6 +125,33 @@ impl Reducer {
         conflicts
     }
 
+    /// Returns a version number that changes whenever an attachment conflict may have appeared. O(1).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn file_conflicts_version(&self) -> u64 {
+        // Installing a peer's checkpoint can add conflicts without delivering their events.
+        let begun = self.lacks_conflicts_upto().map_or(0, Stamp::to_bits);
+        self.head.tree.concurrent_files.wrapping_add(begun)
+    }
+
+    /// The hashes in all conflicts of attachments, each with its bag node. O(bag nodes).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn concurrent_hashes(&self) -> Vec<(NodeId, Value)> {
+        let Ok(cell) = Name::new(FILE_ATTRIBUTES[0]).map(Cell::Attribute) else {
+            return Vec::new();
+        };
+        let nodes = self.head.tree.nodes.nodes();
+        let attached = nodes.filter(|node| !node.cells.get(&cell).is_empty());
+        let hashes = attached.flat_map(|node| {
+            let id = node.home.id();
+            self.differing(node, &cell)
+                .into_iter()
+                .map(move |hash| (id, hash.value))
+        });
+        hashes.collect()
+    }
+
     /// The live writes of the shares of a bag node, each with the id of its share.
     #[must_use]
     pub fn share_writes(&self, id: NodeId) -> Vec<(NodeId, Logged, Value)> {
@@ -123,83 +163,72 @@ impl Reducer {
         writes.collect()
     }
 
+    /// The attributes that were written together with the hash of an attachment.
+    fn file_of(&self, node: &Node, hash: &Sibling) -> Attributes {
+        // Compaction keeps only one of several equal values, possibly from a different author.
+        let distance = |other: &Sibling| {
+            (
+                other.author != hash.author,
+                other.stamp.to_bits().abs_diff(hash.stamp.to_bits()),
+            )
+        };
+        let attributes = FILE_ATTRIBUTES.into_iter().filter_map(|name| {
+            let name = Name::new(name).ok()?;
+            let values = self.live_siblings(node, &Cell::Attribute(name.clone()));
+            Some((name, values.into_iter().min_by_key(distance)?.value))
+        });
+        attributes.filter(|(_, value)| !value.is_null()).collect()
+    }
+
     fn live_siblings(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
-        let writes = (self.head.tree).live_writes(&self.head.causality, node.home.id(), cell);
+        let writes = self.head.concurrent_writes(node.home.id(), cell);
         writes
             .iter()
             .map(|(rank, value)| sibling(rank, value))
             .collect()
     }
 
-    /// The live writes of a cell, unless all have one value.
+    /// Returns the live writes of a cell, or nothing if their values are all equal.
     fn differing(&self, node: &Node, cell: &Cell) -> Vec<Sibling> {
-        if node.cells.get(cell).len() < 2 {
-            return Vec::new();
-        }
-        let values = self.live_siblings(node, cell);
-        let differ = |pair: &[Sibling]| matches!(pair, [a, b] if a.value != b.value);
-        match values.windows(2).any(differ) {
-            true => values,
+        let id = node.home.id();
+        let has_several = node.cells.get(cell).len() > 1
+            || self.head.kept.cells.contains_key(&(id, cell.clone()));
+        match has_several && differ(&self.head.concurrent_writes(id, cell)) {
+            true => self.live_siblings(node, cell),
             false => Vec::new(),
         }
     }
 
-    /// The removal of a bag that still shows, and the latest value in it. `None`: it was not removed, or an author who had seen
-    /// the removal has added a bag node to it. A save of the whole record does that, and has no event for the bag itself.
-    fn remains(&self, bag: &Node) -> Option<Vec<Sibling>> {
-        let tree = &self.head.tree;
-        if tree.removes.is_empty() || !bag.shows.is_shown || self.value_of(bag).is_some() {
+    /// For a bag that was removed but is still visible, returns the removal and the bag's latest value. Returns `None`
+    /// if the bag was not removed, or if an author added a bag node to it after seeing the removal. Saving the whole
+    /// record adds such bag nodes, without writing an event for the bag itself.
+    pub(crate) fn remains(&self, bag: &Node) -> Option<Vec<Sibling>> {
+        let head = &self.head;
+        let has_removals = !head.tree.removes.is_empty() || !head.kept.removals.is_empty();
+        if !has_removals || !bag.shows.is_shown || self.value_of(bag).is_some() {
             return None;
         }
-        let removal = self.removal(bag)?;
-        let follows_removal = |rank: &Rank| {
-            *rank > removal && self.head.causality.follows(&rank.dot(), &removal.dot())
+        let in_tree = head.removal(bag);
+        let removal = in_tree.or_else(|| head.kept.removals.get(&bag.home.id()).copied())?;
+        let follows_removal = |rank: &Rank| match in_tree {
+            Some(_) => *rank > removal && head.causality.follows(&rank.dot(), &removal.dot()),
+            None => !head.kept.marked.contains(&rank.dot()),
         };
-        let mut latest: Option<Sibling> = None;
-        let mut open = vec![bag];
-        while let Some(node) = open.pop() {
-            if node.origin.assertions().iter().any(follows_removal) {
-                return None;
-            }
-            let values = self.live_siblings(node, &Cell::Scalar).into_iter();
-            latest = values.chain(latest).max_by_key(|value| value.stamp);
-            open.extend(
-                tree.children(node.home.id())
-                    .filter_map(|id| tree.nodes.get(&id)),
-            );
+        if head.has_assertion(bag, follows_removal) {
+            return None;
         }
+        let written = head
+            .subtree(bag)
+            .flat_map(|node| self.live_siblings(node, &Cell::Scalar));
+        let latest = written.max_by_key(|value| value.stamp);
         let mut values = vec![sibling(&removal, &Value::Null)];
         values.extend(latest);
         values.sort_by_key(|value| value.stamp);
         Some(values)
     }
 
-    /// The latest Remove or Clear that has taken a bag node away. `None`: a Create or Move of it counts, or none is known.
-    fn removal(&self, node: &Node) -> Option<Rank> {
-        let tree = &self.head.tree;
-        let covering = Covering::of(tree, &self.head.causality, node.home.id());
-        let mut latest = None;
-        // A Move that has lost against another one keeps the bag node, but none of its content.
-        let last_move = node.rare().edge.as_ref().map(|edge| &edge.rank);
-        let creates = node
-            .origin
-            .assertions()
-            .iter()
-            .filter(|_| last_move.is_none());
-        for assertion in creates.chain(last_move) {
-            let dot = assertion.dot();
-            let killers = covering.killers(None, &dot).map(|killer| {
-                // A checkpoint has no stamps of Removes.
-                let stamp = tree.removes.get(killer).map(|remove| remove.stamp);
-                let known = stamp.filter(|stamp| *stamp != last_stamp());
-                Rank::new(known.unwrap_or(assertion.stamp), *killer)
-            });
-            latest = latest.max(Some(killers.max()?));
-        }
-        latest
-    }
-
-    /// The last events by which a displaced bag node, and the child that keeps its label, have come to that label.
+    /// Returns the two sides of a label conflict: the latest event that gave the label to this bag node, and the latest
+    /// that gave it to the winning sibling.
     fn claims(&self, node: &Node) -> Vec<Sibling> {
         let (tree, causality) = (&self.head.tree, &self.head.causality);
         let Some((bag, label)) = node.parent().zip(node.label()) else {
@@ -223,4 +252,77 @@ impl Reducer {
             .map(|rank| sibling(rank, &label))
             .collect()
     }
+}
+
+impl World {
+    /// Returns the live writes of a cell, including those that compaction has taken out of the tree. The winner comes
+    /// last.
+    pub(crate) fn concurrent_writes(&self, id: NodeId, cell: &Cell) -> Vec<(Rank, Value)> {
+        let mut writes = self.tree.live_writes(&self.causality, id, cell);
+        if let Some(losers) = self.kept.cells.get(&(id, cell.clone()))
+            && writes.iter().any(|(rank, _)| *rank == losers.winner)
+        {
+            writes.extend(losers.writes.iter().cloned());
+            writes.sort_by_key(|(rank, _)| *rank);
+        }
+        writes
+    }
+
+    /// Returns the latest Remove or Clear that deleted a bag node. Returns `None` if a Create or Move of the node is
+    /// still effective, or if no removal is known.
+    pub(crate) fn removal(&self, node: &Node) -> Option<Rank> {
+        let tree = &self.tree;
+        let covering = Covering::of(tree, &self.causality, node.home.id());
+        let mut latest = None;
+        // Consider only the winning Move. A losing Move keeps the bag node alive, but preserves none of the node's
+        // content.
+        let last_move = node.rare().edge.as_ref().map(|edge| &edge.rank);
+        let creates = node
+            .origin
+            .assertions()
+            .iter()
+            .filter(|_| last_move.is_none());
+        for assertion in creates.chain(last_move) {
+            let dot = assertion.dot();
+            let killers = covering.killers(None, &dot).map(|killer| {
+                // A checkpoint has no timestamps of Removes.
+                let stamp = tree.removes.get(killer).map(|remove| remove.stamp);
+                let known = stamp.filter(|stamp| *stamp != last_stamp());
+                Rank::new(known.unwrap_or(assertion.stamp), *killer)
+            });
+            latest = latest.max(Some(killers.max()?));
+        }
+        latest
+    }
+
+    /// Whether a bag or one of its visible descendants has a Create or Move that satisfies `is_wanted`.
+    pub(crate) fn has_assertion(&self, bag: &Node, is_wanted: impl Fn(&Rank) -> bool) -> bool {
+        self.subtree(bag)
+            .any(|node| node.origin.assertions().iter().any(&is_wanted))
+    }
+
+    /// A bag and its visible descendants.
+    fn subtree<'a>(&'a self, bag: &'a Node) -> impl Iterator<Item = &'a Node> {
+        let mut open = vec![bag];
+        let mut last: Option<&Node> = None;
+        std::iter::from_fn(move || {
+            let children = last
+                .into_iter()
+                .flat_map(|node| self.tree.children(node.home.id()));
+            open.extend(children.filter_map(|id| self.tree.nodes.get(&id)));
+            last = open.pop();
+            last
+        })
+    }
+}
+
+/// Whether a person has to choose between the values of a cell. The attributes that mark a bag as a list are not data.
+pub(crate) fn is_data(cell: &Cell) -> bool {
+    !matches!(cell, Cell::Attribute(name) if [marks::POSITION, marks::NUMBERS].contains(&name.as_str()))
+}
+
+pub(crate) fn differ(writes: &[(Rank, Value)]) -> bool {
+    writes
+        .windows(2)
+        .any(|pair| matches!(pair, [(_, a), (_, b)] if a != b))
 }

@@ -1,28 +1,28 @@
-//! Labels of siblings that claim one label: a [`Bag`](dhlrs_bag::Bag) has each label only once.
+//! Labels for siblings that claim the same label. Labels must be unique within a [`Bag`](dhlrs_bag::Bag).
 
 use dhlrs_bag::{Label, NodeId};
 use dhlrs_path::LABEL_BYTES_MAX;
 
 use crate::NodeView;
 
-/// The bytes of a `~` and an id in hexadecimal.
+/// The length in bytes of a `~` followed by a hexadecimal id.
 const MARK_BYTES: usize = 33;
 
-/// The label of a bag node in the bag that shows it: its own, or `label~ID` if a sibling keeps that label.
+/// Returns the visible label of a bag node: its own label, or `label~ID` if a sibling has won that label.
 pub(crate) fn shown_label(id: NodeId, view: &NodeView) -> Label {
     label_in_bag(id, view.label.clone(), view.is_displaced)
 }
 
-/// [`shown_label`], from the bag node's own label.
+/// Like [`shown_label`], but takes the bag node's own label instead of its view.
 pub(crate) fn label_in_bag(id: NodeId, claimed: Label, is_displaced: bool) -> Label {
-    // A label that only looks displaced must not take the place of one that is.
+    // A user's label of the form `label~ID` must not collide with a label generated for the loser of a label conflict.
     match is_displaced || looks_displaced(&claimed) {
         true => displaced_label(id, &claimed),
         false => claimed,
     }
 }
 
-/// Returns `label~ID`. If that is too long, the label loses its end; the id stays complete.
+/// Returns `label~ID`. If the result is too long, the label part is truncated; the id stays complete.
 pub(crate) fn displaced_label(id: NodeId, label: &Label) -> Label {
     let room = LABEL_BYTES_MAX - MARK_BYTES;
     let end = (0..=room.min(label.len()))

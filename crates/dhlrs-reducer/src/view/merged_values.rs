@@ -19,11 +19,11 @@ pub(crate) struct MergedValues {
     by_holder: IdMap<Merged>,
     /// The counters with at least [`RUNNING_SHARES_MIN`] shares.
     running: IdMap<Arc<RunningCount>>,
-    /// The policies whose functions were missed, at most [`LACKING_MAX`].
+    /// The policies whose functions were needed but missing, at most [`LACKING_MAX`].
     lacking: BTreeSet<PolicyName>,
 }
 
-/// The most missing functions that a reducer remembers.
+/// The maximum number of missing functions that a reducer remembers.
 const LACKING_MAX: usize = 64;
 
 /// With fewer shares, a running count is not worth its memory.
@@ -37,7 +37,7 @@ pub(crate) struct Merged {
 }
 
 impl Merged {
-    /// Whether a person should look at it.
+    /// Whether the merged value is in conflict and needs human review.
     pub(crate) const fn is_in_conflict(&self) -> bool {
         match self.is_hidden {
             true => !self.shown.value.is_null(),
@@ -55,7 +55,8 @@ impl MergedValues {
         self.running.get(&holder).map(Arc::as_ref)
     }
 
-    /// The holders whose values may change with these bag nodes, each with the bag node that is the cause.
+    /// Returns the bag nodes whose merged values may be affected by the given changed nodes. Each result is paired with
+    /// the changed node.
     pub(crate) fn concerned<'a>(
         &self,
         tree: &Tree,
@@ -72,7 +73,8 @@ impl MergedValues {
         holders
     }
 
-    /// The holders in a tree that has replaced the former one, and those of the former tree, each as its own cause.
+    /// Returns every bag node that has a merged value in the old or the new tree. Used after the tree was replaced.
+    /// Each node is paired with itself as the changed node.
     pub(crate) fn all(&self, tree: &Tree) -> Vec<(NodeId, NodeId)> {
         tree.holders()
             .iter()
@@ -81,7 +83,7 @@ impl MergedValues {
             .collect()
     }
 
-    /// Merges the shares of these holders again. Returns those whose result has changed, sorted.
+    /// Recomputes the merged values of these bag nodes. Returns the nodes whose merged value has changed, sorted.
     pub(crate) fn update(
         &mut self,
         world: &World,
@@ -115,7 +117,8 @@ impl MergedValues {
         changed
     }
 
-    /// The value after further adds to known shares. `None`: something else has changed.
+    /// Incrementally updates a counter after adds to known shares. Returns `None` if anything other than such adds has
+    /// happened.
     fn count_on(
         &mut self,
         World {
@@ -188,14 +191,44 @@ impl Reducer {
         !self.merged.by_holder.is_empty()
     }
 
-    /// The label of a share, and the bag node whose value it is a part of. `None`: this is no share.
+    /// Returns the label of a share and the creation path of the share's parent, or `None` if `node` is not a share.
     #[doc(hidden)]
     #[must_use]
     pub fn as_share(node: &HomePath) -> Option<(ShareLabel, &HomePath)> {
         share_label(node).zip(possible_holder(node))
     }
 
-    /// Whether an op of a draft would replace a live share of a counter that has at least as many adds.
+    /// Returns Writes that protect counter totals from compaction. Of two concurrent totals, the total with more
+    /// increments wins, but compaction keeps only the later total. A winning total that is older must therefore be
+    /// written again. O(shares).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn outranked_tallies(&self) -> Vec<TreeOp> {
+        let (tree, causality) = (&self.head.tree, &self.head.causality);
+        let holders = self.merged.by_holder.keys();
+        let shares = holders
+            .filter_map(|id| tree.nodes.get(id)?.shares())
+            .flatten();
+        let outranked = shares.filter_map(|(id, label)| {
+            let node = tree
+                .nodes
+                .get(id)
+                .filter(|node| node.cells.get(&Cell::Scalar).len() > 1)?;
+            let counting = tree.counting_write(causality, node, Some(label))?;
+            let latest = tree.counting_write(causality, node, None)?;
+            (counting != latest).then(|| TreeOp::Write {
+                node: node.home.clone(),
+                cell: Cell::Scalar,
+                value: counting.1.clone(),
+            })
+        });
+        let mut ops = Vec::from_iter(outranked);
+        ops.sort_by_key(|op| op.node().id());
+        ops
+    }
+
+    /// Whether applying a draft's op would overwrite a counter share that already includes at least as many increments
+    /// as the draft.
     #[doc(hidden)]
     #[must_use]
     pub fn lowers_share(&self, op: &TreeOp) -> bool {

@@ -1,30 +1,32 @@
-//! The state that is kept while a reset head is rebuilt, to find the differences afterwards.
+//! The previous tree, kept during a rebuild so that the differences can be computed afterwards.
 
 use dhlrs_bag::NodeId;
 
 use crate::tree::Tree;
 use crate::tree::world::World;
 
-/// The head before it was reset to the base.
+/// The current state (the head) as it was before being reset to the compacted snapshot.
 #[derive(Clone, Debug)]
 pub(crate) struct Before {
     /// The tree that readers last saw.
     pub(crate) tree: Tree,
-    /// The bag nodes whose content the replaced head may have changed since readers saw it. `None`: any bag node.
+    /// The bag nodes whose content may have changed between the last update of readers and the rebuild. `None`: any bag
+    /// node may have changed.
     pub(crate) written: Option<Vec<NodeId>>,
 }
 
-/// The reason why the head is reset to the base.
+/// The reason why the head is reset to the compacted snapshot.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reset {
-    /// The base has taken in events of the head, and all others stay.
+    /// A compaction point moved some of the head's events into the snapshot. All other events remain valid.
     Mark,
-    /// Reduced events may no longer count.
+    /// Events that were already applied may have become invalid.
     Withdrawal,
 }
 
 impl Before {
-    /// Notes that `head` was replaced. `earlier` is the result of the resets since readers last saw the tree.
+    /// Saves the old state `head` at the start of a rebuild. `earlier` is the state saved by a previous rebuild, if
+    /// readers have not seen the tree since then.
     pub(crate) fn replacing(
         earlier: Option<Box<Self>>,
         mut head: World,
@@ -35,7 +37,8 @@ impl Before {
             before.written = None;
             return before;
         }
-        // The new head repeats the events above the Mark. Those in the base may be newer than the last view, too.
+        // The new head replays the events after the compaction point. Events in the snapshot may also be newer than the
+        // last view.
         let written = (reset == Reset::Mark).then(|| {
             head.tree.settle(&head.causality);
             let written = head.tree.written.drain(..);

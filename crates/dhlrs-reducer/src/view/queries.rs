@@ -1,4 +1,4 @@
-//! What a reducer tells about one bag node: where it shows, its content, and its home.
+//! Queries about one bag node: its visible position, its content, and its creation path.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::tree::node::Node;
 use crate::{NodeView, Reducer};
 
 impl Reducer {
-    /// Where and under which label a bag node shows; `None` while it is not alive.
+    /// The visible position and label of a bag node; `None` while it is not alive.
     #[must_use]
     pub fn node(&self, id: NodeId) -> Option<&NodeView> {
         let views = self.views.get_or_init(|| {
@@ -27,7 +27,7 @@ impl Reducer {
         self.head.tree.children(id)
     }
 
-    /// The scalar that a bag node shows; `None` if it is a bag, or not alive.
+    /// Returns the visible scalar of a bag node, or `None` if the node is a bag or is not alive.
     #[must_use]
     pub fn value(&self, id: NodeId) -> Option<&Value> {
         self.value_of(self.head.tree.nodes.get(&id)?)
@@ -40,7 +40,8 @@ impl Reducer {
         }
     }
 
-    /// The merged value that a bag node shows. `None`: it has no shares, or other children hide the value.
+    /// Returns the merged value of a bag node, or `None` if the node has no shares or its other children hide the
+    /// value.
     pub(crate) fn merged_value(&self, node: &Node) -> Option<&MergedValue> {
         let merged = node
             .shares()
@@ -48,7 +49,7 @@ impl Reducer {
         (!merged.is_hidden).then_some(&merged.shown)
     }
 
-    /// The attributes that a bag node shows. The root can have attributes too.
+    /// The visible attributes of a bag node. The root can have attributes too.
     #[must_use]
     pub fn attributes(&self, id: NodeId) -> Attributes {
         let node = self.head.tree.nodes.get(&id);
@@ -65,16 +66,16 @@ impl Reducer {
         attributes
     }
 
-    /// The live writes of a cell, the one that shows last: no other write has seen them, and no Remove has taken them away.
-    /// Several live writes are siblings: they were concurrent.
+    /// Returns the live writes of a cell, with the winner last. A write is live if no other write has seen it and no
+    /// Remove has deleted it. Multiple live writes are concurrent, and are called siblings.
     #[must_use]
     pub fn siblings(&self, id: NodeId, cell: &Cell) -> Vec<(Logged, Value)> {
-        let writes = self.head.tree.live_writes(&self.head.causality, id, cell);
+        let writes = self.head.concurrent_writes(id, cell);
         let writes = writes.into_iter();
         writes.map(|(rank, value)| (rank.into(), value)).collect()
     }
 
-    /// The values of the live writes of a cell in all bag nodes, the [`siblings`](Self::siblings) that do not show included.
+    /// The values of the live writes of a cell in all bag nodes, including the losing [`siblings`](Self::siblings).
     /// O(bag nodes).
     #[doc(hidden)]
     pub fn live_values<'a>(&'a self, cell: &'a Cell) -> impl Iterator<Item = Value> + 'a {
@@ -84,24 +85,24 @@ impl Reducer {
         writes.map(|(_, value)| value)
     }
 
-    /// The home path of a bag node; `None` if the bag node is not known.
+    /// The creation path of a bag node; `None` if the bag node is not known.
     #[must_use]
     pub fn home(&self, id: NodeId) -> Option<&HomePath> {
         self.head.tree.nodes.get(&id).map(|node| &node.home)
     }
 
-    /// The bag in which a known bag node stands, and its label, whether it is alive or dead.
+    /// Returns the parent bag and the label of a known bag node, whether it is alive or dead.
     pub(crate) fn stands(&self, home: &HomePath) -> Option<(NodeId, Label)> {
         let node = self.head.tree.nodes.find(home)?;
         Some((node.parent()?, node.label()?))
     }
 
-    /// The order key of a bag node that shows.
+    /// The order key of a visible bag node.
     pub(crate) fn order_key(&self, id: NodeId) -> Option<&OrderKey> {
         self.head.tree.nodes.get(&id)?.place().0
     }
 
-    /// The bag in which a bag node shows.
+    /// The bag in which a bag node appears.
     pub(crate) fn shown_in(&self, id: NodeId) -> Option<NodeId> {
         let node = self.head.tree.nodes.get(&id)?;
         node.parent().filter(|_| node.shows.is_shown)
@@ -111,18 +112,19 @@ impl Reducer {
         self.head.tree.view(id)
     }
 
-    /// Whether a Create or Move of its own keeps the bag node alive, so that it does not depend on its content.
+    /// Whether the bag node is kept alive by its own Create or Move, regardless of its content.
     #[must_use]
     pub fn is_asserted(&self, id: NodeId) -> bool {
         self.head.tree.is_asserted(&self.head.causality, id)
     }
 
-    /// The bag node that a label names in a bag: the living child that shows under it. Without such a child, it is the first
-    /// slot of that label whose bag node was not moved or renamed; that bag node may be dead, or not exist yet.
+    /// Resolves a label in a bag to a creation path. Returns the live child that appears under the label, if there is
+    /// one. Otherwise returns the path of the first bag node under this label that was not moved or renamed. That bag
+    /// node may be dead or may not exist yet.
     ///
     /// # Errors
     ///
-    /// When the home path of the bag node would be too deep.
+    /// When the creation path of the bag node would be too deep.
     pub fn resolve(&self, bag: &HomePath, label: &Label) -> Result<HomePath, HomePathError> {
         let shown = self.head.tree.keeper(bag.id(), label);
         if let Some(home) = shown.and_then(|id| self.home(id)) {

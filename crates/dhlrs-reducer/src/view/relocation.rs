@@ -1,4 +1,4 @@
-//! Removes the bag nodes that are gone, and moves the others to their new places, each as soon as nothing is in its way.
+//! Removes deleted bag nodes from a bag, and moves the remaining nodes as soon as their destinations are free.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -7,18 +7,18 @@ use dhlrs_bag::{NodeId, Op};
 use crate::view::bag_ops::Showing;
 use crate::view::displaced_labels::{displaced_label, shown_label};
 
-/// The obstacle between a bag node and its new place.
+/// The reason why a bag node cannot move to its new position yet.
 pub(crate) enum Obstacle {
     None,
-    /// This other bag node has its label there.
+    /// The given bag node occupies the label at the destination.
     Label(NodeId),
-    /// The target bag does not exist yet, or stands inside the bag node.
+    /// The target bag does not exist yet, or is inside the bag node.
     Place,
 }
 
 impl Showing<'_> {
-    /// Removes the bag nodes that are gone. Returns those that have to wait, because another bag node first moves out of
-    /// them, or because they are inside a replaced bag.
+    /// Removes the deleted bag nodes. Returns the nodes whose removal must wait, because a descendant has to move out
+    /// first or because they are inside a replaced bag.
     pub(crate) fn remove_gone(&mut self, replaced: &BTreeSet<NodeId>) -> Vec<NodeId> {
         let mut holders: BTreeSet<NodeId> = BTreeSet::new();
         for (id, old, now) in self.stayed() {
@@ -55,7 +55,7 @@ impl Showing<'_> {
         late
     }
 
-    /// Moves and renames the bag nodes that still show, each as soon as its label is free in the target bag.
+    /// Moves and renames the bag nodes that are still visible, each as soon as its label is free in the target bag.
     pub(crate) fn move_who_stays(&mut self) {
         let mut moving: Vec<NodeId> = self
             .stayed()
@@ -67,7 +67,7 @@ impl Showing<'_> {
         moving.sort_by_key(|id| (self.first(*id), *id));
         let mut left: BTreeSet<NodeId> = moving.iter().copied().collect();
         let mut queue: VecDeque<NodeId> = moving.into();
-        // Bag nodes that wait for a label, by the bag node that has it.
+        // Bag nodes that wait for a label, keyed by the node that currently holds the label.
         let mut waiting: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
         // Bag nodes that wait for their target bag.
         let mut later: Vec<NodeId> = Vec::new();
@@ -96,7 +96,7 @@ impl Showing<'_> {
                 continue;
             }
             later = ids;
-            // The bag nodes that are left wait for each other's labels, in a circle.
+            // The bag nodes that are left wait for each other's labels, in a cycle.
             let Some((other, ids)) = waiting.pop_first() else {
                 break;
             };
@@ -105,7 +105,7 @@ impl Showing<'_> {
         }
     }
 
-    /// Inserts the missing bags around the new place of a bag node. Returns whether there were any.
+    /// Inserts the missing ancestors of a bag node's new position. Returns whether any were missing.
     fn make_way(&mut self, id: NodeId) -> bool {
         let mut missing = Vec::new();
         let mut at = self.view(id).map(|view| view.parent);
@@ -139,7 +139,7 @@ impl Showing<'_> {
         }
     }
 
-    /// Gives a bag node its displaced label, because another one needs the label that it has.
+    /// Renames a bag node to `label~ID`, because another node needs its label.
     pub(crate) fn step_aside(&mut self, id: NodeId) {
         let label = match self.bag.node_by_id(id) {
             Some(node) => displaced_label(id, node.label()),
@@ -148,7 +148,7 @@ impl Showing<'_> {
         self.apply(Op::Rename { id, label });
     }
 
-    /// Moves or renames a bag node to its new place.
+    /// Moves or renames a bag node to its new position.
     fn settle_in(&mut self, id: NodeId) {
         let Some(now) = self.view(id) else { return };
         let (parent, label) = (now.parent, shown_label(id, &now));
@@ -171,7 +171,7 @@ impl Showing<'_> {
         });
     }
 
-    /// Moves the children that got a new place in the same bag.
+    /// Moves the children that got a new position in the same bag.
     pub(crate) fn reorder(&mut self) {
         let mut bags: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
         for (id, old, now) in self.stayed() {
@@ -180,8 +180,8 @@ impl Showing<'_> {
                 bags.entry(now.parent).or_default().push(id);
             }
         }
-        // If one child was put among siblings that keep their places, it stands right. If there are several, the first may
-        // stand wrong, so the bag is sorted.
+        // A single child inserted among unmoved siblings is positioned correctly. With several, the first may be
+        // misplaced, so the bag is sorted.
         for (bag, entered) in &self.entered {
             if *entered > 1 {
                 bags.entry(*bag).or_default();

@@ -69,7 +69,7 @@ pub(crate) fn a_remove_waits_for_moves_that_had_not_seen_it(plant: fn(Reducer) -
     scene.comes_out_as("s{y=4 z{q{y=3 x=1}}}");
 }
 
-/// What the author of a Remove may not write is still on the way of what it may.
+/// A Remove must pass through nodes that its author may not write, to reach the nodes that it may write.
 pub(crate) fn a_move_carries_removes_that_kill_only_below_it(plant: fn(Reducer) -> Reducer) {
     let mut scene = Scene::with_root(&[&[], &["a"]], plant);
     scene.set(0, "a.y.v", 1);
@@ -103,8 +103,8 @@ pub(crate) fn a_lost_branch_is_no_past(plant: fn(Reducer) -> Reducer) {
     scene.comes_out_as("a{x=3}");
 }
 
-/// Who had seen a branch that is lost has not seen what stands in its place, also where the root knew of no fork when it
-/// closed the feed. What he wrote then counts, though there are later stamps at those numbers.
+/// An author that saw a discarded branch has not seen its replacement, even if the root knew of no fork when it closed
+/// the feed. That author's writes remain valid, although the replacement has later timestamps at those numbers.
 #[test]
 fn a_branch_that_nobody_knew_of_is_no_past() {
     let mut scene = Scene::with_root(&[&[], &[], &[]], sound);
@@ -122,8 +122,8 @@ fn a_branch_that_nobody_knew_of_is_no_past() {
     scene.comes_out_as("a{x=5} c=4");
 }
 
-/// What stands above the Close of a forked feed may be on either branch, and a replica that never had it cannot tell:
-/// it counts to the fork, though its author saw more.
+/// An event above the Close of a forked feed may be on either branch, and a replica that never had it cannot know
+/// which. A dependency on it therefore reaches only to the fork, although its author saw more.
 #[test]
 fn a_dependency_above_the_close_of_a_fork_counts_to_the_fork() {
     let mut scene = Scene::with_root(&[&[], &[], &[]], sound);
@@ -137,7 +137,7 @@ fn a_dependency_above_the_close_of_a_fork_counts_to_the_fork() {
     scene.remove(2, "a");
     scene.replicas[1] = backup;
     scene.close(1, 2, Some(2));
-    // Only now does anybody else hear of the Remove, and nobody of what it names.
+    // Other replicas receive the Remove only now, and never receive the events that it refers to.
     scene.comes_out_as("a{x=2}");
 }
 
@@ -161,7 +161,7 @@ fn what_a_close_takes_away_never_was() {
     let mut scene = Scene::with_root(&[&[], &[], &[]], sound);
     scene.set(1, "a", 1);
     scene.tell_all();
-    // What 1 does now never reaches the root before its feed is closed; 2 has seen it.
+    // The next write of 1 reaches 2, but does not reach the root before the feed is closed.
     scene.remove(1, "a");
     scene.tell(1, 2);
     let b = scene.at(2, "b");

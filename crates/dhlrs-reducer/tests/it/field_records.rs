@@ -28,7 +28,7 @@ fn set(scene: &mut Scene, by: usize, value: &str) {
     emit(scene, by, "field.set", &json);
 }
 
-/// What it comes to if all is sorted and applied at once.
+/// The result of sorting all events and applying them at once.
 fn fold(scene: &Scene, at: usize) -> Records {
     let reducer = &scene.replicas[at].reducer;
     let mut all = BTreeMap::new();

@@ -125,7 +125,7 @@ fn an_image_that_is_cut_off_is_refused() {
     }
 }
 
-/// Whatever bytes come: an error, or a reducer that can be used.
+/// Any input yields either an error or a usable reducer.
 #[test]
 fn bytes_that_are_no_image_do_no_harm() {
     let mut refused = 0;

@@ -1,5 +1,5 @@
-//! Edits of one replica alone do what they do in a store that one process owns: the same tree, the same refusals, and
-//! the same words for whoever watches. What differs is at the end; what several do together is told elsewhere.
+//! On a single replica, edits behave as in an owned store: the same tree, refusals and change notifications. The
+//! exceptions are at the end of this file. `intents_together` covers concurrent edits.
 
 use dhlrs_bag::{
     Attributes, Bag, Branch, Change, Content, Edit, GuardedEdit, Label, Name, Position,

@@ -61,7 +61,7 @@ fn replicas_that_edit_apart_end_alike() {
     }
 }
 
-/// What both replicas show once each has heard of the edits that the other did unseen.
+/// The tree of both replicas after they have exchanged their concurrent edits.
 fn meet(before: &[Edit], a: &[Edit], b: &[Edit]) -> String {
     let mut shown = Vec::new();
     for (first, second) in [(a, b), (b, a)] {
@@ -84,7 +84,7 @@ fn meet(before: &[Edit], a: &[Edit], b: &[Edit]) -> String {
         assert!(*replicas[0].bag == *replicas[1].bag);
         shown.push(crate::scene::shown(&replicas[0].reducer));
     }
-    // Who is first by the clock makes a difference to none of these.
+    // None of these results depends on the order of the timestamps.
     assert_eq!(shown[0], shown[1]);
     shown.remove(0)
 }
@@ -122,7 +122,7 @@ fn what_is_done_unseen_comes_out_as_promised() {
         meet(&[set("o.z", 0)], &[set("o.x", 1)], &[remove("o.z")]),
         "o{x=1}"
     );
-    // What was removed, and what somebody set in it.
+    // A removal, and a concurrent set inside the removed branch.
     let a = [set("a.y", 1)];
     assert_eq!(meet(&a, &[remove("a")], &[set("a.x", 2)]), "a{x=2}");
     assert_eq!(
@@ -140,7 +140,7 @@ fn what_is_done_unseen_comes_out_as_promised() {
     );
     let two = [bag("q"), set("a", 1)];
     assert_eq!(meet(&two, &[first("a")], &[shift("a", "q.a")]), "q{a=1}");
-    // What moves while something is removed.
+    // A move that is concurrent with a removal.
     let moved = [set("p.x", 1), set("n.v", 2)];
     assert_eq!(
         meet(&moved, &[remove("p")], &[shift("n", "p.n")]),
@@ -186,7 +186,7 @@ fn a_cycle_is_not_made_and_a_conflict_is_told() {
         told.contains(&"conflict c Scalar(Int(5))".to_owned()),
         "{told:?}"
     );
-    // What hid it goes, and it shows.
+    // The hidden node becomes visible when the node that hid it is removed.
     edit(&mut replicas[1], &[remove("c.x").into()], 9_000).unwrap();
     assert_eq!(replicas[1].bag.get("c"), Some(&Value::from(5)));
 }

@@ -9,7 +9,7 @@ use crate::naive::{Shows, shown_by};
 const SEEDS: u64 = 100;
 const STEPS: usize = 70;
 
-/// What three replicas show in the end that write, meet and are started again, and how many names that took.
+/// The final states of three replicas that write, synchronise and restart, and the number of names that they used.
 fn history(seed: u64, names_less: bool) -> (Vec<Shows>, usize) {
     let mut edits = Edits(Random::new(seed ^ 0x6e61_6d65));
     let mut replicas: Vec<Replica> = (0..3)

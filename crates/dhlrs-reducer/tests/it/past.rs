@@ -1,4 +1,4 @@
-//! What the stored events say of the past: drafts, logs, former states, and when what is held comes in.
+//! History from stored events: drafts, logs, earlier states, and the release of held events.
 
 use std::collections::BTreeMap;
 
@@ -37,8 +37,8 @@ fn what_is_held_comes_in_at_the_moment_that_is_told() {
     assert_eq!(reducer.held_until_ms(), None);
 }
 
-/// Nobody can tell on which branch of a closed feed an event stood: what names another one goes in then, whichever came
-/// first.
+/// Once a feed is closed, the branch of an event is unknown. Events that depend on another branch are then admitted, in
+/// either order of arrival.
 #[test]
 fn what_names_another_branch_goes_in_when_the_feed_has_ended() {
     let feed = |number| FeedId::new(author(number), Epoch::numbered(1));
@@ -99,7 +99,7 @@ fn events_of_a_feed_say_what_became_of_them() {
                 let stored: Vec<_> = replica.reducer.events_of(feed, 2).collect();
                 let ids: Vec<EventId> = stored.iter().map(|stored| stored.id).collect();
                 let expected: Vec<EventId> = (chain.iter().skip(2)).map(|(_, id)| *id).collect();
-                // What a Mark has settled is gone.
+                // Compacted history is gone.
                 assert!(expected.ends_with(&ids));
                 for stored in stored {
                     *seen.entry(stored.verdict).or_insert(0) += 1;

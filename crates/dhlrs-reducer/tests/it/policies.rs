@@ -10,7 +10,7 @@ use crate::scene::Scene;
 
 const REPLICAS: usize = 3;
 
-/// What a replica has reduced, with the authors' numbers for their feeds.
+/// The events that a replica has reduced, with feeds identified by author number.
 fn known(scene: &Scene, at: usize) -> VersionVector<u64> {
     let number = |key| (0..REPLICAS).position(|n| author(n) == key).unwrap() as u64;
     let frontier = scene.replicas[at].reducer.frontier().into_iter();

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use dhlrs_bag::Bag;
 use dhlrs_process_testkit::Random;
-use dhlrs_reducer::Reducer;
+use dhlrs_reducer::{ConflictKind, Reducer};
 
 use crate::history::{Replica, Sim};
 use crate::{images, naive};
@@ -30,7 +30,7 @@ fn seeds() -> std::ops::Range<u64> {
 
 #[track_caller]
 pub(crate) fn agrees_with_the_fold(replica: &mut Replica, now_ms: u64, what: &str) {
-    // What was held until now comes in.
+    // Events that were held until now are admitted.
     replica.receive(&[], &[], now_ms);
     let outcome = naive::reduce(&replica.stored(now_ms));
     for (reducer, which) in [
@@ -48,6 +48,18 @@ pub(crate) fn agrees_with_the_fold(replica: &mut Replica, now_ms: u64, what: &st
         );
         assert_eq!(reducer.control_number(), outcome.control, "{what}, {which}");
         assert_eq!(naive::shown_by(reducer), outcome.shows, "{what}, {which}");
+    }
+    for row in &outcome.shows.rows {
+        let values = |reducer: &Reducer| {
+            let mut conflicts = reducer.conflicts_of(row.id);
+            conflicts.retain(|conflict| conflict.kind == ConflictKind::Concurrent);
+            conflicts
+        };
+        assert_eq!(
+            values(&replica.reducer),
+            values(&replica.twin),
+            "{what}: conflicts"
+        );
     }
     let shows = outcome.shows.as_held();
     assert_eq!(naive::held_by(&replica.bag), shows, "{what}: the bag");
@@ -161,4 +173,10 @@ fn many_of_stores_with_a_root() {
 #[test]
 fn what_a_mark_lists_is_in_the_past_of_who_knows_the_mark() {
     run(4140, true, |reducer| reducer);
+}
+
+/// A concurrent Move keeps the Remove in the tree for several Marks.
+#[test]
+fn a_half_record_keeps_the_time_of_its_removal_across_a_restart() {
+    run(514, true, |reducer| reducer);
 }

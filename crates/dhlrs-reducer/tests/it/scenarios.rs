@@ -1,4 +1,4 @@
-//! What must come out of certain histories, on every replica, in every order.
+//! The expected results of specific histories, on every replica and in every order.
 
 use dhlrs_bag::{Name, Value};
 use dhlrs_feed::{Cell, OnConcurrentWrite, TreeOp};

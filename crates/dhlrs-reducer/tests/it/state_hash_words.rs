@@ -110,7 +110,7 @@ fn is_what_the_page_says() {
     scene.rename(1, "a", "b");
     scene.tell_all();
     scene.move_to(0, "b", "q");
-    // What was removed has no part in it.
+    // Removed nodes do not affect the hash.
     scene.set(0, "gone", -1);
     scene.remove(0, "gone");
     scene.comes_out_as("q?n=true{b=später}");

@@ -118,7 +118,7 @@ fn a_full_bag_of_an_old_store_takes_more_children_at_its_end() {
     let last = writer.reducer.node(last).unwrap().order();
     assert_eq!(last.as_bytes(), [255; ORDER_KEY_BYTES_MAX]);
     for n in 0..75 {
-        // The new one is created and written; nobody else gets a new key.
+        // The new child is created and written. No sibling gets a new order key.
         assert_eq!(writer.edit(set(&format!("list.new{n}"), n)), 2);
         expected.push(label(&format!("new{n}")));
     }
@@ -269,7 +269,7 @@ fn a_sort_that_no_record_of_the_log_could_hold_is_refused() {
     let ops = order(&writer.bag, &sort(&bag, true));
     let refused = writer.attempt().take_apart(&ops).unwrap_err();
     assert_eq!(refused.kind(), IntentErrorKind::TooLarge);
-    let told = "too much to sort: new places for 2000 children take ";
+    let told = "too much to sort: new positions for 2000 children take ";
     assert!(refused.to_string().starts_with(told), "{refused}");
 }
 

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// Whether an address is one of the public internet: not private, loopback, link-local, shared,
-/// reserved, for documentation or multicast, and not one of those in the disguise of IPv6.
+/// Returns whether an address belongs to the public internet. Private, loopback, link-local, shared, reserved,
+/// documentation and multicast addresses are not public, even when embedded in an IPv6 address.
 #[must_use]
 pub fn is_public(address: IpAddr) -> bool {
     match address {
@@ -39,15 +39,15 @@ fn is_public_v6(address: Ipv6Addr) -> bool {
         is_public_v4(Ipv4Addr::new(one, two, three, four))
     };
     match (a, b) {
-        // NAT64 reaches the address that it ends in.
+        // A NAT64 address embeds the target IPv4 address at its end.
         (0x64, 0xff9b) if (c, d, e, f) == (0, 0, 0, 0) => embedded(g, h),
-        // 6to4 reaches the one that it begins with.
+        // A 6to4 address embeds the target IPv4 address after its prefix.
         (0x2002, _) => embedded(b, c),
-        // Teredo and other protocols, and documentation.
+        // Ranges reserved for Teredo and other protocols, and for documentation.
         (0x2001, 0..=0x1ff | 0xdb8) => false,
         (0x3fff, 0..=0xfff) => false,
-        // All that is handed out as global unicast lies here. Mapped addresses, unique local,
-        // link-local and multicast ones do not.
+        // This range contains all assigned global unicast addresses. It excludes IPv4-mapped, unique local, link-local
+        // and multicast addresses.
         (0x2000..=0x3fff, _) => true,
         _ => false,
     }

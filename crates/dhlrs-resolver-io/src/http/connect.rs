@@ -1,4 +1,4 @@
-//! Connections to addresses that were looked at.
+//! Connects to servers after checking that their addresses are allowed.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -20,7 +20,7 @@ use super::address::is_public;
 use super::{HttpConfig, Lookup};
 use crate::error::{IoError, IoErrorKind};
 
-/// A connection to a server, in the clear or not.
+/// A plain or TLS connection to a server.
 pub(crate) enum Connection {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
@@ -29,12 +29,12 @@ pub(crate) enum Connection {
 pub(crate) struct Connector {
     lookup: Option<Lookup>,
     addresses: BTreeSet<IpAddr>,
-    /// Private addresses may be reached, too.
+    /// Whether connections to private addresses are allowed.
     is_free: bool,
     roots: Vec<CertificateDer<'static>>,
-    /// Certificate authorities that are trusted beside those of the system.
+    /// Certificate authorities that are trusted in addition to the system's CAs.
     more_roots: Vec<CertificateDer<'static>>,
-    // The system's certificates take milliseconds to read, and only `https` needs them.
+    // Initialised lazily: the system's certificates take milliseconds to read, and only `https` needs them.
     tls: OnceCell<TlsConnector>,
 }
 
@@ -94,15 +94,16 @@ impl Connector {
         let stream = tls.connect(name, stream).await;
         let stream = stream.map_err(|error| {
             let remedy = match self.is_free {
-                true => "name it with --tls-ca, or with `HttpPost::also_trusting`",
-                false => "name it in `HttpConfig::roots`",
+                true => "specify it with --tls-ca, or with `HttpPost::also_trusting`",
+                false => "specify it in `HttpConfig::roots`",
             };
             unavailable().because(dhlrs_dial::explained(&host.to_string(), error, remedy))
         })?;
         Ok(Connection::Tls(Box::new(stream)))
     }
 
-    /// Connects to one of the addresses that are known now, none of which may be a private one.
+    /// Resolves the host, and connects to one of its addresses. Fails if any address is private and not explicitly
+    /// allowed.
     async fn reach(&self, host: &Host<String>, port: u16) -> Result<TcpStream, IoError> {
         let found: Vec<SocketAddr> = match host {
             Host::Ipv4(address) => vec![SocketAddr::from((*address, port))],
@@ -115,7 +116,7 @@ impl Connector {
                         .map(Iterator::collect),
                 };
                 found.map_err(|error| {
-                    let message = format!("no address of {name}");
+                    let message = format!("cannot resolve {name}");
                     IoError::new(IoErrorKind::Unavailable, message).because(error)
                 })?
             }
@@ -123,11 +124,12 @@ impl Connector {
         for address in &found {
             let ip = address.ip();
             if !self.is_free && !is_public(ip) && !self.addresses.contains(&ip) {
-                let message = format!("{host} is at {ip}, which is not public and not allowed");
+                let message =
+                    format!("{host} resolves to {ip}, which is not public and not allowed");
                 return Err(IoError::new(IoErrorKind::NotAllowed, message));
             }
         }
-        // A lookup of somebody else's making may say another port.
+        // A custom lookup may return a different port.
         let found = found.iter().map(|found| SocketAddr::new(found.ip(), port));
         dhlrs_dial::connect(found).await.map_err(|unreached| {
             let message = format!("{host} cannot be reached");
@@ -139,9 +141,10 @@ impl Connector {
         let bad = |message: &str| IoError::new(IoErrorKind::Config, message);
         let roots = if self.roots.is_empty() {
             let found = tokio::task::spawn_blocking(rustls_native_certs::load_native_certs).await;
-            let found = found.map_err(|error| bad("the system's certificates").because(error))?;
+            let found = found
+                .map_err(|error| bad("cannot load the system's certificates").because(error))?;
             let mut roots = store_of(self.more_roots.clone())?;
-            // Systems carry some that rustls cannot read; the others serve.
+            // Skip system certificates that rustls cannot parse, and use the rest.
             roots.add_parsable_certificates(found.certs);
             if roots.is_empty() {
                 return Err(bad("this system has no CA certificates"));
@@ -150,7 +153,7 @@ impl Connector {
         } else {
             store_of(self.roots.clone())?
         };
-        // Given by hand: a process-wide default may be another one, or none.
+        // Select the crypto provider explicitly: the process-wide default may be different or unset.
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let mut config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
@@ -166,7 +169,7 @@ fn store_of(certificates: Vec<CertificateDer<'static>>) -> Result<RootCertStore,
     let mut roots = RootCertStore::empty();
     for certificate in certificates {
         roots.add(certificate).map_err(|error| {
-            IoError::new(IoErrorKind::Config, "a root certificate").because(error)
+            IoError::new(IoErrorKind::Config, "invalid root certificate").because(error)
         })?;
     }
     Ok(roots)

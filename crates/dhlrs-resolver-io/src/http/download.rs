@@ -1,4 +1,4 @@
-//! One GET of a URL that the operator has named.
+//! Downloads an operator-supplied URL with a GET request.
 
 use url::Url;
 
@@ -6,12 +6,12 @@ use super::post::certificates_of;
 use super::{HttpConfig, HttpResolver};
 use crate::error::{IoError, IoErrorKind};
 
-/// Reads a URL as [`HttpResolver`] does, but also at a private address. `authorities` is a PEM text, whose certificates are
-/// trusted beside those of the system.
+/// Reads a URL as [`HttpResolver`] does, but also allows private addresses. `authorities` contains PEM certificates to
+/// trust in addition to the system's CAs.
 ///
 /// # Errors
 ///
-/// Those of [`HttpResolver::new`] and [`HttpResolver::resolve`].
+/// Returns the errors of [`HttpResolver::new`] and [`HttpResolver::resolve`].
 #[doc(hidden)]
 pub async fn download(
     url: &str,
@@ -27,6 +27,6 @@ pub async fn download(
         resolver.connector = resolver.connector.also_trusting(certificates_of(pem)?)?;
     }
     let url = Url::parse(url)
-        .map_err(|error| IoError::new(IoErrorKind::Config, "not a URL").because(error))?;
+        .map_err(|error| IoError::new(IoErrorKind::Config, "invalid URL").because(error))?;
     Ok(resolver.receive(url).await?.body)
 }

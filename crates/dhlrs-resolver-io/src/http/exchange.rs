@@ -16,7 +16,7 @@ use super::connect::Connection;
 use super::{HTTP_HEADER_BYTES_MAX, HttpAnswer};
 use crate::error::{IoError, IoErrorKind};
 
-/// What a server answered.
+/// The response of a server.
 pub(crate) enum Exchange {
     Received(Received),
     Redirect(String),
@@ -40,7 +40,7 @@ pub(crate) async fn get(
     .await
 }
 
-/// Sends a text, and gives whatever is answered.
+/// Posts a string, and returns the response whatever its status.
 pub(crate) async fn post(
     connection: Connection,
     url: &Url,
@@ -58,8 +58,8 @@ pub(crate) async fn post(
     .await
 }
 
-/// Sends a text. Once the status has arrived, nothing is an error: the body ends at the limit, at the deadline, or where the
-/// connection breaks. The flag tells whether it was cut in one of these ways.
+/// Sends a string. Once the status has arrived, the call cannot fail: the body is instead truncated at the size limit,
+/// at the deadline, or where the connection breaks. The returned flag indicates truncation.
 pub(crate) async fn deliver(
     connection: Connection,
     url: &Url,
@@ -117,7 +117,7 @@ async fn exchange<T>(
     let mut driver = pin!(driver);
     tokio::select! {
         done = &mut work => done,
-        // The server has closed: what came before that is still to be read, and no more will come.
+        // The server has closed the connection, but buffered data must still be read.
         _ = &mut driver => work.await,
     }
 }
@@ -128,7 +128,7 @@ fn request(
     headers: &[(HeaderName, HeaderValue)],
     body: Bytes,
 ) -> Result<Request<Full<Bytes>>, IoError> {
-    // With the port if it is not the scheme's own.
+    // This includes the port, unless it is the scheme's default port.
     let host = &url[Position::BeforeHost..Position::AfterPort];
     let target = &url[Position::BeforePath..Position::AfterQuery];
     let mut request = Request::builder()
@@ -147,7 +147,7 @@ fn request(
     request.body(Full::new(body)).map_err(|error| {
         IoError::new(
             IoErrorKind::Parameter,
-            format!("no request can be made of {url}"),
+            format!("cannot build a request for {url}"),
         )
         .because(error)
     })

@@ -1,4 +1,4 @@
-//! Texts that are sent to one URL.
+//! Sends POST requests to a fixed URL.
 
 use std::fmt;
 use std::time::{Duration, UNIX_EPOCH};
@@ -16,12 +16,12 @@ use super::connect::Connector;
 use super::{HTTP_REDIRECTS_MAX, HttpConfig, exchange};
 use crate::error::{IoError, IoErrorKind};
 
-/// The most bytes of an answer.
+/// The maximum size of a response body in bytes.
 pub const HTTP_ANSWER_BYTES_MAX: usize = 256 << 10;
 
 /// Sends JSON to a URL with POST, over HTTP/1.1. [`send`](Self::send) follows no redirect.
 ///
-/// The URL is the operator's own, so it may be one of this machine or of a private network.
+/// The operator supplies the URL, so loopback and private addresses are allowed.
 #[derive(Debug)]
 pub struct HttpPost {
     url: Url,
@@ -35,16 +35,16 @@ pub struct HttpPost {
 pub enum HttpLogin {
     /// A user's name and password.
     User(String, String),
-    /// A token, which the server calls a bearer's.
+    /// A bearer token.
     Token(String),
 }
 
-/// The answer of a server.
+/// The response of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpAnswer {
     /// The status: 200 is success.
     pub status: u16,
-    /// The text. Bytes that are no UTF-8 show as U+FFFD.
+    /// The response body. Invalid UTF-8 is replaced by U+FFFD.
     pub body: String,
 }
 
@@ -54,7 +54,7 @@ pub struct HttpAnswer {
 pub struct HttpDelivery {
     /// The status, and the part of the body that has arrived in time, up to [`HTTP_ANSWER_BYTES_MAX`].
     pub answer: HttpAnswer,
-    /// The pause that the header `Retry-After` asks for. `None`: there is no valid one.
+    /// The delay requested by the `Retry-After` header. `None` if the header is missing or invalid.
     pub retry_after: Option<Duration>,
     /// Whether a part of the body is missing.
     pub is_cut: bool,
@@ -65,10 +65,10 @@ impl HttpPost {
     ///
     /// # Errors
     ///
-    /// [`Config`](IoErrorKind::Config): no `http` or `https` URL, or one with a user in it.
+    /// [`Config`](IoErrorKind::Config) if the URL is not a valid `http` or `https` URL, or contains a user name.
     pub fn new(url: &str, login: Option<HttpLogin>) -> Result<Self, IoError> {
         let wrong = |why: &str| IoError::new(IoErrorKind::Config, format!("{url}: {why}"));
-        let parsed = Url::parse(url).map_err(|error| wrong("not a URL").because(error))?;
+        let parsed = Url::parse(url).map_err(|error| wrong("invalid URL").because(error))?;
         if !["http", "https"].contains(&parsed.scheme()) || parsed.host().is_none() {
             return Err(wrong("write http://HOST/PATH or https://HOST/PATH"));
         }
@@ -98,11 +98,11 @@ impl HttpPost {
         })
     }
 
-    /// Sends a text. Dropping the future ends the connection.
+    /// Sends a string. Dropping the future ends the connection.
     ///
     /// # Errors
     ///
-    /// When there is no whole answer. One without success is no error: see [`HttpAnswer::status`].
+    /// Fails if no complete response arrives. An unsuccessful status is not an error: see [`HttpAnswer::status`].
     pub async fn send(&self, body: String) -> Result<HttpAnswer, IoError> {
         let connection = self.connector.connect(&self.url).await?;
         exchange::post(
@@ -115,24 +115,26 @@ impl HttpPost {
         .await
     }
 
-    /// Trusts the certificate authorities of a PEM text, beside those of the system.
+    /// Trusts the CA certificates in `pem`, in addition to the system's CAs.
     ///
     /// # Errors
     ///
-    /// [`Config`](IoErrorKind::Config): the text has no certificate, or an invalid one.
+    /// [`Config`](IoErrorKind::Config) if `pem` contains no certificate, or an invalid certificate.
     pub fn also_trusting(self, pem: &[u8]) -> Result<Self, IoError> {
         let connector = self.connector.also_trusting(certificates_of(pem)?)?;
         Ok(Self { connector, ..self })
     }
 
-    /// Sends a text to a receiver that must not get it twice without need. The status counts even if the body fails. The
-    /// body is read until `patience` has passed since the start.
+    /// Sends a string, and returns the status even if reading the response body fails, so that the caller does not
+    /// retry needlessly. The body is read until `patience` has passed since the start.
     ///
-    /// It follows 307 and 308 within the scheme, host and port of the URL, [`HTTP_REDIRECTS_MAX`] times at most.
+    /// Follows up to [`HTTP_REDIRECTS_MAX`] redirects with status 307 or 308, if the scheme, host and port stay the
+    /// same.
     ///
     /// # Errors
     ///
-    /// When no status arrives. [`NotAllowed`](IoErrorKind::NotAllowed) for any other redirect; the message names its target.
+    /// Fails if no status arrives. [`NotAllowed`](IoErrorKind::NotAllowed) for a redirect that cannot be followed; the
+    /// message includes the redirect's target.
     pub async fn deliver(&self, body: String, patience: Duration) -> Result<HttpDelivery, IoError> {
         self.deliver_with(&self.headers, body, patience).await
     }
@@ -141,7 +143,8 @@ impl HttpPost {
     ///
     /// # Errors
     ///
-    /// Those of [`deliver`](Self::deliver), and [`Config`](IoErrorKind::Config) if no header can have this value.
+    /// The errors of [`deliver`](Self::deliver), and [`Config`](IoErrorKind::Config) if the value is not valid in a
+    /// header.
     pub async fn deliver_traced(
         &self,
         body: String,
@@ -150,7 +153,7 @@ impl HttpPost {
     ) -> Result<HttpDelivery, IoError> {
         let value = HeaderValue::from_str(traceparent);
         let value = value.map_err(|error| {
-            IoError::new(IoErrorKind::Config, "no valid traceparent").because(error)
+            IoError::new(IoErrorKind::Config, "invalid traceparent").because(error)
         })?;
         let mut headers = self.headers.clone();
         headers.push((HeaderName::from_static("traceparent"), value));
@@ -182,9 +185,9 @@ impl HttpPost {
                 });
             };
             let why = match url.join(&location) {
-                Err(_) => "it is no URL".to_owned(),
+                Err(_) => "it is not a URL".to_owned(),
                 Ok(_) if !matches!(answer.status, 307 | 308) => {
-                    "only 307 and 308 keep a POST".to_owned()
+                    "only 307 and 308 preserve the POST method".to_owned()
                 }
                 Ok(target) if target.origin() != self.url.origin() => {
                     "it has another scheme, host or port".to_owned()
@@ -214,7 +217,8 @@ pub(super) fn certificates_of(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>
     Ok(roots)
 }
 
-/// The pause in a `Retry-After` header: seconds, or a date like `Sun, 06 Nov 1994 08:49:37 GMT`. `now` counts from 1970.
+/// Parses the delay in a `Retry-After` header: seconds, or a date like `Sun, 06 Nov 1994 08:49:37 GMT`. `now` is the
+/// time since 1970.
 fn pause(header: &str, now: Duration) -> Option<Duration> {
     const MONTHS: [&str; 12] = [
         "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",

@@ -1,4 +1,4 @@
-//! URLs with parameters of the call in them.
+//! URL templates, whose placeholders are filled in from the call's parameters.
 
 use dhlrs_resolver::Call;
 use url::{Origin, Url};
@@ -6,12 +6,12 @@ use url::{Origin, Url};
 use crate::error::{IoError, IoErrorKind};
 use crate::parameter;
 
-/// The longest URL, filled in.
+/// The maximum length of a URL after substitution, in bytes.
 const URL_BYTES_MAX: usize = 8_192;
 
 #[derive(Debug)]
 pub(crate) struct UrlTemplate {
-    // Invariant: whatever stands for the parameters, the result is a URL of `origin`.
+    // Invariant: for any parameter values, the result is a URL of `origin`.
     pieces: Vec<Piece>,
     origin: Origin,
 }
@@ -54,14 +54,14 @@ impl UrlTemplate {
         literal.push_str(rest);
         pieces.push(Piece::Text(literal));
         let sample = fill(&pieces, |_| Ok("x".to_owned()))?;
-        let url = Url::parse(&sample).map_err(|error| bad("not a URL").because(error))?;
+        let url = Url::parse(&sample).map_err(|error| bad("invalid URL").because(error))?;
         if !matches!(url.scheme(), "http" | "https") {
             return Err(bad("the scheme must be http or https"));
         }
         if !url.username().is_empty() || url.password().is_some() || url.fragment().is_some() {
             return Err(bad("the URL cannot have a user or a fragment"));
         }
-        // A parameter may not choose the host: what comes before the first one has to say it all.
+        // A parameter must not choose the host, so the text before the first parameter must contain the whole origin.
         let beginning = match pieces.first() {
             Some(Piece::Text(text)) => text.as_str(),
             _ => "",
@@ -84,14 +84,14 @@ impl UrlTemplate {
         let refuse = |message: String| IoError::new(IoErrorKind::Parameter, message);
         let text = fill(&self.pieces, |name| {
             let value = parameter::needed(call, name)?;
-            // As a segment these two mean a place, however they are spelled.
+            // `.` and `..` act as dot segments even when percent-encoded.
             if value == "." || value == ".." {
                 return Err(refuse(format!("parameter {name:?} cannot be {value:?}")));
             }
             Ok(escaped(&value))
         })?;
         if text.len() > URL_BYTES_MAX {
-            let message = format!("a URL of {} bytes, limit {URL_BYTES_MAX}", text.len());
+            let message = format!("URL too long: {} bytes, limit {URL_BYTES_MAX}", text.len());
             return Err(refuse(message));
         }
         let url = Url::parse(&text)
@@ -117,8 +117,7 @@ fn fill(
     Ok(text)
 }
 
-/// A value as it may stand in a segment or a query: everything but letters, digits and `-._~` is
-/// escaped.
+/// Encodes a value for a segment or a query: everything but letters, digits and `-._~` is escaped.
 fn escaped(value: &str) -> String {
     let mut text = String::new();
     for byte in value.bytes() {

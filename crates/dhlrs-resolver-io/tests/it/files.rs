@@ -79,7 +79,7 @@ async fn a_file_is_read_as_what_it_is() {
         ..FileConfig::new(&root)
     };
     let fixed = FileResolver::new(fixed).unwrap();
-    // What a node says does not count then.
+    // The node's attributes are then ignored.
     let read = fixed.resolve(&call(&[("file", "raw")])).await;
     assert_eq!(text(read.unwrap()), "hello");
 }

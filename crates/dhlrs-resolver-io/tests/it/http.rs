@@ -1,4 +1,4 @@
-//! What is asked for over HTTP, and what becomes of the answer.
+//! The requests of the HTTP resolver, and its handling of responses.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -149,7 +149,7 @@ async fn a_redirect_is_followed_to_hosts_that_are_allowed() {
         .hosts
         .insert(format!("OTHER.example:{}", other.port));
     assert_eq!(get(allowed, &[]).await.unwrap(), "there");
-    // What only the first host may know stays with it.
+    // Secrets for the first host are not sent to the second.
     let heads = other.heads.lock().unwrap();
     assert!(
         !heads[0].to_ascii_lowercase().contains("authorization"),

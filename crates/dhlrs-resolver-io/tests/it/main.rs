@@ -1,4 +1,4 @@
-//! What each resolver reads, and what nobody can make it read.
+//! Integration tests of each resolver: the sources that it reads, and the sources that it must refuse.
 
 #![expect(
     clippy::unwrap_used,

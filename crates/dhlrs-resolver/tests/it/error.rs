@@ -1,4 +1,4 @@
-//! What an error says.
+//! Error messages.
 
 use std::error::Error;
 

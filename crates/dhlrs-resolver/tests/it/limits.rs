@@ -1,4 +1,4 @@
-//! What is refused when too much is asked.
+//! Requests that exceed a limit are rejected.
 
 use dhlrs_resolver::{Limits, ResolverOptions};
 

@@ -1,4 +1,4 @@
-//! What a read gets, when a resolver is called, and what is kept.
+//! Integration tests of resolvers: reads, calls and caching.
 
 #![expect(
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! What a resolver is called with, and what a changed parameter does.
+//! Resolver parameters, and the effect of changing one.
 
 use dhlrs_bag::{Attributes, Name};
 use dhlrs_resolver::ResolverOptions;

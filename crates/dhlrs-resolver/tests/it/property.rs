@@ -202,7 +202,7 @@ proptest! {
     }
 }
 
-/// What can be told from the outside, whatever is cached.
+/// Externally observable invariants, which hold in every state of the cache.
 #[derive(Default)]
 struct Laws {
     node: String,

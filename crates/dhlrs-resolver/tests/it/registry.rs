@@ -12,14 +12,14 @@ fn an_unknown_name_is_an_error_that_names_those_there() {
     assert_eq!(error.kind(), ResolveErrorKind::NotRegistered);
     assert_eq!(
         error.to_string(),
-        r#"resolver "sky" is not registered here; there is none"#
+        r#"resolver "sky" is not registered here; no resolver is registered"#
     );
 
     for name in ["sea", "earth"] {
         registry.register(name, ResolverOptions::default()).unwrap();
     }
     let error = registry.options("sky").unwrap_err();
-    let expected = r#"resolver "sky" is not registered here; there are: earth, sea"#;
+    let expected = r#"resolver "sky" is not registered here; registered resolvers: earth, sea"#;
     assert_eq!(error.to_string(), expected);
     assert_eq!(registry.names().collect::<Vec<_>>(), ["earth", "sea"]);
 }

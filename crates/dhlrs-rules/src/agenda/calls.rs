@@ -1,4 +1,5 @@
-//! The calls of a store's rules: a due match logs its call, and the outcome comes back to the match if it still holds.
+//! Function calls made by rules. A due match first logs its call. The outcome is later reported to the match, if the
+//! match still holds.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +10,14 @@ use super::{
 };
 use crate::{Key, Outcome, Record, RecordState, printing::cut, reaction::call_key};
 
-/// The most bytes of an error, and of the arguments, in a record or a warning.
+/// The maximum size in bytes of an error message or an argument list, as shown in a record or a warning.
 const SHOWN_BYTES_MAX: usize = 1_000;
 
 impl Agenda {
-    /// Takes a due match whose call is to be logged. Give the call to [`log`](Self::log).
+    /// Dequeues a due match whose call has not been logged yet. Pass the call to [`log`](Self::log).
     pub(crate) fn next_unlogged(&mut self, now: &Now<'_>) -> Option<Chosen> {
-        // A caller without a brake may never ask for a reaction, and nothing would bound its calls.
+        // By default, log no calls for a caller without a rate limit. That caller might never request a reaction, so
+        // logged calls would accumulate without bound.
         if !self.has_calls || !self.reacts.unwrap_or(now.reactions_max < u64::MAX) {
             return None;
         }
@@ -28,7 +30,7 @@ impl Agenda {
         self.set_due(now, key, State::Running);
         let (group, reacting) = (self.groups.get_mut(&key)?, &self.rules[rule]);
         if !group.has_record {
-            // A match can begin several times within one reading of the clock, and each call needs another key.
+            // A match can begin several times at the same clock time, and each call needs a distinct key.
             group.from = group.from.max(self.newest_from.saturating_add(1));
             let from = Timestamp::from_ns(group.from);
             let waiting = RecordState::Waiting { from };
@@ -55,7 +57,7 @@ impl Agenda {
         self.outbox.add(call);
     }
 
-    /// Takes back the records of an earlier process. Those of matches wait for the next step.
+    /// Restores the reaction state of an earlier process. Records are paired with their matches in the next step.
     pub(crate) fn restore(&mut self, records: impl IntoIterator<Item = Record>) {
         let mut calls = Vec::new();
         for record in records {
@@ -84,7 +86,7 @@ impl Agenda {
         calls.into_iter().for_each(|call| self.outbox.add(call));
     }
 
-    /// Takes the outcome of a logged call, by the key of its record.
+    /// Handles the outcome of a logged call. `key` is the key of the call's record.
     pub(super) fn settle_call(&mut self, now: &Now<'_>, key: Key, outcome: Outcome) {
         let Some(call) = self.outbox.get(key) else {
             return;
@@ -120,7 +122,7 @@ impl Agenda {
         };
         match self.outbox.retry(key, time, why.clone(), asked_ns) {
             None => self.warn(format!(
-                "rule {rule}: {named} has failed, and is repeated {how_long} from `pending.{rule}.{key}`: {why}"
+                "rule {rule}: {named} has failed, and is retried {how_long} from `pending.{rule}.{key}`: {why}"
             )),
             Some(since) if tries_left.is_none() && time.saturating_sub(since) >= FAILING_NS_MAX => {
                 self.give_up(now, key, &named, &why);
@@ -172,7 +174,7 @@ impl Agenda {
         self.failures.end(key);
     }
 
-    /// The match that waits for a call. A match that has ended and come back waits for another one.
+    /// Returns the match that is waiting for this call. A match that ended and began again waits for a different call.
     pub(super) fn match_of(&self, call: &Call) -> Option<&Group> {
         let group = self.groups.get(&call.of);
         group.filter(|group| group.state == State::Running && group.from == call.from.as_ns())
@@ -188,7 +190,7 @@ impl Agenda {
         self.warnings.push(Text::from(line));
     }
 
-    /// Lets the matches that have waited for a replica to catch up react.
+    /// Releases the matches that were waiting for a replica to catch up, so that they can react.
     pub(crate) fn caught_up(&mut self, now: &Now<'_>) {
         let time = now.view.now.as_ns();
         for (key, earliest) in std::mem::take(&mut self.held) {
@@ -213,7 +215,7 @@ impl Agenda {
         }
     }
 
-    /// For each function that fails: the number of its failed calls that are pending, and an error.
+    /// Returns, for each failing function, the number of calls awaiting a retry and one error message.
     pub(crate) fn failing(&self) -> BTreeMap<Text, (u64, Text)> {
         self.outbox.failing()
     }

@@ -10,29 +10,31 @@ use crate::{
     network::{Slot, View},
 };
 
-/// The most calls that run at once, beside those of functions with a [limit](crate::FunctionOptions::calls_max) of their own.
+/// The maximum number of concurrent calls, excluding calls of functions with a
+/// [limit](crate::FunctionOptions::calls_max) of their own.
 pub const CALLS_MAX: usize = 16;
 
-/// The reaction whose turn it is.
+/// The next reaction to execute.
 #[derive(Debug)]
 pub(crate) enum Next {
     Match(Chosen),
-    /// A logged call. The flag tells whether the reaction brings the record of the match: at the first attempt of a match
-    /// that holds, and has not waited.
+    /// A call from the outbox. The flag is true if the reaction includes the match's reaction record. That is the case
+    /// on the first attempt, if the match still holds and has not waited.
     Call(Box<Call>, bool),
 }
 
-/// A match whose turn it is.
+/// The match chosen to react next.
 #[derive(Clone, Debug)]
 pub(crate) struct Chosen {
-    /// The place of its rule in the text.
+    /// The index of the match's rule in the source.
     pub(crate) rule: usize,
     pub(crate) key: Key,
     pub(crate) slots: Vec<Slot>,
     pub(crate) from: Timestamp,
 }
 
-// Fewer tries, newer facts, greater identities. The rest depends on the rules.
+// Orders two matches by priority: fewer attempts, then newer facts, then greater identities. The other criteria depend
+// on the rules.
 fn compare(view: &View<'_>, a: (&Reacting, u32), b: (&Reacting, u32)) -> Ordering {
     let (first, second) = (&a.0.matches, &b.0.matches);
     let tries = |standing: &Standing| match standing {
@@ -41,7 +43,8 @@ fn compare(view: &View<'_>, a: (&Reacting, u32), b: (&Reacting, u32)) -> Orderin
     };
     let by_rule = || {
         let salience = b.0.manner.salience.cmp(&a.0.manner.salience);
-        // Compared one by one from the newest on; where one match has no further fact, the other wins.
+        // Compare the facts' change stamps pairwise, newest first. If one match runs out of facts, the other match
+        // wins.
         let stamps = || second.stamps(b.1).cmp(first.stamps(a.1));
         let order = || a.0.manner.order.cmp(&b.0.manner.order);
         salience.then_with(stamps).then_with(order)
@@ -82,7 +85,7 @@ impl Agenda {
         }
     }
 
-    /// Lets the matches of a key react, or no longer.
+    /// Sets the state of the matches with this key, which determines whether they are due to react.
     pub(super) fn set_due(&mut self, now: &Now<'_>, key: Key, state: State) {
         let Some(group) = self.groups.get_mut(&key) else {
             return;
@@ -113,7 +116,7 @@ impl Agenda {
         }
     }
 
-    /// Ends the waits whose time has come, and applies the brake.
+    /// Ends the waits that have expired, and applies the rate limit.
     pub(crate) fn ring(&mut self, now: &Now<'_>) {
         let time = now.view.now.as_ns();
         while let Some((_, key)) = self.timers.first().copied().filter(|(at, _)| *at <= time) {
@@ -128,7 +131,7 @@ impl Agenda {
         self.brake(now);
     }
 
-    /// Takes the reaction whose turn it is. Call [`ring`](Self::ring) first.
+    /// Dequeues the next reaction. Call [`ring`](Self::ring) first.
     pub(crate) fn next(&mut self, now: &Now<'_>) -> Option<Next> {
         if self.waits.is_some() {
             return None;
@@ -177,9 +180,9 @@ impl Agenda {
         }))
     }
 
-    // Takes the first logged call, unless a match with the salience `rival` goes before it.
+    // Dequeues the first call from the outbox, unless a match with salience `rival` has priority over the call.
     fn next_call(&mut self, now: &Now<'_>, rival: Option<i64>) -> Option<Next> {
-        // A logged call is made even if its rule is halted, or the text no longer has it.
+        // A call in the outbox is made even if its rule has since been halted by a limit or removed from the rule set.
         let salience = |rule: &str| {
             let index = self.by_name.get(rule);
             index.map_or(0, |index| self.rules[*index].manner.salience)
@@ -214,7 +217,7 @@ impl Agenda {
                 .is_none_or(|pause| pause.until <= time)
     }
 
-    /// The next moment at which a match may react that cannot now.
+    /// The next time at which a waiting match may react.
     pub(crate) fn next_wake(&self, now: Timestamp) -> Option<Timestamp> {
         let waits = match &self.waits {
             Some(Wait::Revision { until, .. }) => Some(*until),

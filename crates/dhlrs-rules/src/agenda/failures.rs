@@ -1,4 +1,4 @@
-//! Records of calls that were given up. They stay until they are removed, also if their matches end.
+//! Records of abandoned calls. A record is kept until it is removed, even if its match ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ impl Failures {
         self.all.insert(key, failure);
     }
 
-    /// Notes that the match of a record has ended. Returns whether the record is that of a failed call.
+    /// Marks the match of a record as ended. Returns whether the record belongs to a failed call.
     pub(super) fn end(&mut self, key: Key) -> bool {
         let failure = self.all.get(&key);
         self.ended.extend(failure.map(|failure| (failure.at, key)));
@@ -38,7 +38,7 @@ impl Failures {
         Some(failure)
     }
 
-    /// Removes the oldest failure of an ended match, if there are too many.
+    /// Limits the failure records of matches that have ended: if there are too many, removes the oldest.
     pub(super) fn evict(&mut self) -> Option<(Key, Failure)> {
         let oldest = self.ended.first();
         let (_, key) = *oldest.filter(|_| self.ended.len() > FAILED_CALLS_MAX)?;

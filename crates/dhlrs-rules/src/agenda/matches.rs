@@ -1,4 +1,4 @@
-//! Matches come and go, and with the last one of a key its record.
+//! Adds and removes matches. A key's record is removed with its last match.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,10 +18,10 @@ use crate::{
 /// The rules that led to a match. `None`: no rule did.
 type Causes = Option<Arc<Vec<Text>>>;
 
-/// How a match came to begin.
+/// The cause of a new match.
 struct Beginning {
     causes: Causes,
-    /// Whether it follows from its own rule.
+    /// Whether the match was caused by its own rule.
     is_loop: bool,
 }
 
@@ -36,7 +36,8 @@ impl Agenda {
         let begun = sources.iter().filter(|(_, delta)| !delta.plus.is_empty());
         let begun: BTreeSet<usize> = begun.map(|(source, _)| source.rule).collect();
         let unreacted = self.unreacted(now, &sources);
-        // What goes comes first, so that a match that returns at once has not ended. Only its key tells that it has returned.
+        // Process removals before additions. A match that is removed and immediately added again is recognised by its
+        // key, and does not end.
         for (source, delta) in &sources {
             let needs_keys = self.has_answers || begun.contains(&source.rule);
             if delta.clears {
@@ -65,12 +66,13 @@ impl Agenda {
                 self.begin(now, source, slots, beginning);
             }
         }
-        // A match may return when the answers of this step have led to conclusions.
+        // An ended match may reappear once conclusions have been derived from this step's call answers.
         self.suspects = ended;
     }
 
-    /// The matches that a write of their own rule ends before their turn, by their facts. If the same facts match again
-    /// with other values, the write has not made that match.
+    /// Returns the matches that had not reacted yet when their own rule's write ended them. The map is keyed by the
+    /// matches' facts. If the same facts match again with other values, the new match does not count as caused by that
+    /// write.
     fn unreacted(&mut self, now: &Now<'_>, sources: &[(Source, &Delta)]) -> BTreeMap<Key, Causes> {
         let mut found = BTreeMap::new();
         for (source, delta) in sources {
@@ -107,7 +109,7 @@ impl Agenda {
         found
     }
 
-    /// The present matches of a rule that this process has cut as loops.
+    /// Returns the current matches of a rule whose reactions this process suppressed to break a loop.
     pub(crate) fn cut_matches(&self, rule: &str) -> impl Iterator<Item = &[Slot]> {
         let pools = self
             .by_name
@@ -123,13 +125,13 @@ impl Agenda {
         })
     }
 
-    /// Forgets the matches that ended in this step, and did not return.
+    /// Forgets the matches that ended in this step and did not reappear.
     pub(crate) fn end_step(&mut self, now: &Now<'_>) {
         for key in std::mem::take(&mut self.suspects) {
             self.forget_ended(key);
         }
         for (key, record) in std::mem::take(&mut self.restored) {
-            // Nobody knows the matches of a stopped rule.
+            // A rule that a resource limit has stopped is not evaluated, so its matches are unknown.
             if self.is_stopped(&record.rule) || self.uncertain.contains(&record.rule) {
                 self.unknown.insert(key, record);
                 continue;
@@ -178,7 +180,7 @@ impl Agenda {
         self.ready.remove(&source.rule);
     }
 
-    // The match's key, if it was the last one with it.
+    // Ends a match. Returns its key if no other match has that key.
     fn end(&mut self, now: &Now<'_>, source: &Source, index: u32, needs_key: bool) -> Option<Key> {
         let rule = source.rule;
         if needs_key {
@@ -208,21 +210,24 @@ impl Agenda {
         let reacting = &mut self.rules[rule];
         let (width, depth) = (slots.len(), parts.places.len());
         if !reacting.matches.has_size(width, depth) {
-            // Those of the former text have ended.
+            // The matches of the previous rule set have ended.
             reacting.matches = Pool::new(width, depth);
         }
-        // Matches of the former text were compared by its tables until the last of them was gone.
+        // The matches of the previous rule set needed that set's tables for comparison. They are all gone now, so
+        // switch to the new tables.
         reacting.parts = Some(parts.clone());
         let stamps = parts.places.iter().map(|(place, table, _)| {
             now.view.tables[*table as usize].stamp(slots[*place as usize])
         });
-        // Without `per` no two matches have the same key, so it tells nothing where there are no others.
+        // Without `per`, no two matches have the same key. So the key is computed only if it must be compared with
+        // other keys, such as the keys of restored records.
         let is_plain = parts.per.is_none()
             && reacting.manner.after_ns == 0
             && reacting.status.matches == reacting.plain
             && self.restored.is_empty()
             && !reacting.manner.logs_calls()
             && self.unknown.is_empty()
+            && !self.is_restore
             && !beginning.is_loop;
         if is_plain {
             let standing = Standing::Plain {
@@ -255,7 +260,7 @@ impl Agenda {
         }
     }
 
-    /// The key of a match, from now on remembered with it.
+    /// Returns the key of a match, and caches it in the match.
     pub(super) fn key(&mut self, now: &Now<'_>, rule: usize, index: u32) -> Option<Key> {
         let parts = self.rules[rule].parts.clone()?;
         self.give_key(now, rule, &parts, index);
@@ -290,7 +295,8 @@ impl Agenda {
 
     fn new_group(&mut self, now: &Now<'_>, rule: usize, key: Key, beginning: Beginning) -> Group {
         let time = now.view.now.as_ns();
-        // The call of this match has failed before the match ended. Its record moves to a key that no call has or will have.
+        // An earlier match with this key ended after its call had failed. Move that failure record to a key that no
+        // call will ever use.
         if let Some(failure) = self.failures.remove(key) {
             self.changes.insert((failure.rule.clone(), key), None);
             self.newest_from = time.max(self.newest_from.saturating_add(1));
@@ -317,7 +323,7 @@ impl Agenda {
                     if self.outbox.get(record_key(key, from)).is_some() {
                         group.state = State::Running;
                     } else if group.from > earliest && manner.logs_calls() {
-                        // The last process has ended during a catch-up.
+                        // The previous process exited while the replica was catching up.
                         self.held.insert(key, earliest);
                     }
                 }
@@ -336,10 +342,10 @@ impl Agenda {
                     }
                 }
             }
-        } else if beginning.is_loop {
-            (group.state, group.is_cut) = (State::Fired, true);
-            reacting.status.loops_cut += 1;
-            if reacting.status.loops_cut == 1 {
+        } else if beginning.is_loop || self.is_restore {
+            (group.state, group.is_cut) = (State::Fired, !self.is_restore);
+            reacting.status.loops_cut += u64::from(group.is_cut);
+            if group.is_cut && reacting.status.loops_cut == 1 {
                 self.warnings.push(now.loop_warning(&manner.name));
             }
             let (at, answer) = (now.view.now, None);
@@ -404,7 +410,7 @@ impl Agenda {
 }
 
 impl Now<'_> {
-    // Whether a match that begins now follows from its own rule.
+    // Whether a match that begins now was caused by its own rule.
     fn is_loop(&self, manner: &Manner) -> bool {
         let causes = self.causes;
         causes.len() >= CAUSES_MAX || causes.contains(&manner.name) && !manner.again
@@ -415,7 +421,7 @@ impl Now<'_> {
             true => format!("a chain of {CAUSES_MAX} rules or triggers has led to a match, which does not react"),
             false => "its own write has led to a new match, which does not react unless the rule says `again`".to_owned(),
         };
-        format!("rule {rule}: a loop is cut: {why}. `dhlrs rules status` counts further ones")
+        format!("rule {rule}: a loop is cut: {why}. `dhlrs rules status` counts further loops")
             .into()
     }
 
@@ -425,7 +431,7 @@ impl Now<'_> {
 }
 
 impl Group {
-    // Matches that may react.
+    // Creates a group of matches that may react.
     fn new(rule: usize, from: i64) -> Self {
         Self {
             rule,

@@ -1,4 +1,5 @@
-//! Calls that are logged, until they are delivered or given up. They do not depend on their matches or rules.
+//! The outbox: function calls that have been recorded ("logged") for delivery. They are kept until they are delivered
+//! or abandoned. A call outlives its match and its rule.
 
 use std::{
     cmp::Reverse,
@@ -11,33 +12,33 @@ use dhlrs_bag::{Text, Timestamp, formats::value_to_json};
 use super::{PAUSE_NS_MAX, Pause, SECOND_NS};
 use crate::{CALLS_MAX, Fields, FunctionOptions, Key};
 
-/// A function rests when this many different calls have failed in a row.
+/// Calls to a function are paused after this many different calls have failed in a row.
 const FAILURES_BEFORE_REST: u32 = 5;
 const REST_NS_MAX: i64 = 60 * SECOND_NS;
 
-/// A call, with the values that its match had.
+/// A call, with the argument values captured from its match.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub(crate) rule: Text,
     /// The key of the match.
     pub(crate) of: Key,
-    /// The time in the key of the call.
+    /// The timestamp that is part of the call's idempotency key.
     pub(crate) from: Timestamp,
     pub(crate) function: Text,
     pub(crate) arguments: Fields,
-    /// Lines for the log. The first attempt takes them.
+    /// Log lines, emitted only with the first attempt.
     pub(crate) logs: Vec<Text>,
-    /// The rules that led to the call, its own included.
+    /// The chain of rules whose reactions caused the call, including the rule that makes the call.
     pub(crate) causes: Vec<Text>,
 }
 
-/// Pending calls, by the keys of their records.
+/// Pending calls, keyed by their record keys.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     calls: BTreeMap<Key, Entry>,
-    /// Calls that may be made now, by rule and function. No lane is empty.
+    /// The calls that are ready, in one queue (lane) per rule and function. No lane is empty.
     lanes: BTreeMap<(Text, Text), BTreeSet<(Turn, Key)>>,
-    /// Calls that have failed, by the time of their next attempt.
+    /// Calls that have failed, sorted by the time of their next attempt.
     retries: BTreeSet<(i64, Key)>,
     /// Functions whose last call has failed.
     troubled: BTreeMap<Text, Trouble>,
@@ -50,7 +51,7 @@ pub(super) struct Outbox {
 #[derive(Debug, Default)]
 struct Callee {
     options: FunctionOptions,
-    /// The keys of the calls, by their numbers.
+    /// The record keys of the pending calls, keyed by call sequence number.
     pending: BTreeMap<u64, Key>,
     in_flight: usize,
 }
@@ -69,11 +70,11 @@ struct Entry {
     place: Place,
     /// The time of the first failure in this process, and the last error. `None`: no attempt has failed.
     failing: Option<(i64, Text)>,
-    /// The last pause, in ns.
+    /// The most recent backoff, in ns.
     pause_ns: i64,
 }
 
-/// Calls with fewer failed attempts go first, then older ones.
+/// The sort key of a call. Calls with fewer failed attempts come first, then older calls.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct Turn {
     tries: u32,
@@ -90,12 +91,12 @@ enum Place {
 
 #[derive(Debug, Default)]
 struct Trouble {
-    /// Calls whose first attempts have failed in a row.
+    /// The number of consecutive calls whose first attempt failed.
     failures: u32,
     rest: Pause,
 }
 
-/// The key of a record that belongs to one moment of a match.
+/// Derives a record key from a match's key and a timestamp.
 pub(super) fn record_key(of: Key, at: Timestamp) -> Key {
     let mut hasher = blake3::Hasher::new();
     hasher.update(of.as_bytes());
@@ -110,7 +111,7 @@ impl Outbox {
         self.callee(&Text::new(function)).options = options;
     }
 
-    /// The attempts that a call has left after the present one. `None`: its function has no such limit.
+    /// Returns how many attempts a call has left after the current one, or `None` if its function has no attempt limit.
     pub(super) fn tries_left(&self, key: Key) -> Option<u32> {
         let entry = self.calls.get(&key)?;
         let tries_max = self
@@ -121,7 +122,7 @@ impl Outbox {
         Some((tries_max - 1).saturating_sub(entry.turn.tries))
     }
 
-    /// Adds a call, unless it is there.
+    /// Adds a call, unless it is already pending.
     pub(super) fn add(&mut self, call: Call) {
         let key = record_key(call.of, call.from);
         if self.calls.contains_key(&key) {
@@ -158,7 +159,7 @@ impl Outbox {
         self.counts.keys()
     }
 
-    /// For each function that fails: the number of its calls that have failed and are pending, and the error of the newest.
+    /// Returns, for each failing function, the number of calls awaiting a retry and the newest call's error.
     pub(super) fn failing(&self) -> BTreeMap<Text, (u64, Text)> {
         let mut entries: Vec<&Entry> = self.calls.values().collect();
         entries.sort_by_key(|entry| entry.turn.number);
@@ -172,7 +173,7 @@ impl Outbox {
         found
     }
 
-    /// The call whose turn it is, and the salience of its rule. `in_flight` counts the calls of all functions.
+    /// Returns the next call to make, and the salience of its rule. `in_flight` counts the calls of all functions.
     pub(super) fn first(
         &self,
         time: i64,
@@ -204,7 +205,7 @@ impl Outbox {
         Some((key, salience))
     }
 
-    /// Lets the calls whose pause is over wait for their turn.
+    /// Requeues the calls whose backoff has expired.
     pub(super) fn ring(&mut self, time: i64) {
         while let Some((_, key)) = self.retries.first().copied().filter(|(at, _)| *at <= time) {
             self.retries.pop_first();
@@ -215,7 +216,7 @@ impl Outbox {
         }
     }
 
-    /// Notes that a call is in flight. The flag tells whether this is its first attempt.
+    /// Marks a call as in flight. Returns the call, and whether this is its first attempt.
     pub(super) fn start(&mut self, key: Key) -> Option<(Call, bool)> {
         let mut entry = self.leave(key)?;
         let started = (entry.call.clone(), entry.turn.tries == 0);
@@ -225,21 +226,22 @@ impl Outbox {
         Some(started)
     }
 
-    /// Notes that a function has answered, so that it does not rest.
+    /// Records that a function has responded, so that calls to it are not paused.
     pub(super) fn answered(&mut self, function: &str) {
         self.troubled.remove(function);
     }
 
-    /// Lets a failed call wait, for at least `asked_ns`. Returns the time of its first failure. `None`: this is the first.
+    /// Schedules a retry after at least `asked_ns`. Returns the time of the call's first failure, or `None` if the call
+    /// has not failed before.
     pub(super) fn retry(&mut self, key: Key, time: i64, why: Text, asked_ns: i64) -> Option<i64> {
         let mut entry = self.leave(key)?;
         let since = entry.failing.take().map(|(since, _)| since);
-        // Only first attempts count. Otherwise a few calls that always fail would let their function rest again and again.
+        // Only first attempts count. Otherwise a few calls that always fail would keep pausing their function.
         if since.is_none() {
             let trouble = self.troubled.entry(entry.call.function.clone());
             let trouble = trouble.or_default();
             trouble.failures = trouble.failures.saturating_add(1);
-            // Calls that were in flight together lead to one rest.
+            // Calls that were in flight together cause only one pause.
             if trouble.failures >= FAILURES_BEFORE_REST && trouble.rest.until <= time {
                 trouble.rest.double(time, REST_NS_MAX);
                 trouble.rest.until = trouble.rest.until.max(time.saturating_add(asked_ns));
@@ -261,7 +263,8 @@ impl Outbox {
             ..
         } = self.leave(key)?;
         self.callee(&call.function).pending.remove(&turn.number);
-        // Only failed calls show in the status that a function rests, so the rest ends with the last of them.
+        // End a function's pause when its last failed call is removed. The status lists only failed calls, so a
+        // remaining pause would be invisible.
         let fails = |other: &Entry| other.failing.is_some() && other.call.function == call.function;
         if failing.is_some()
             && self.troubled.contains_key(&call.function)
@@ -278,7 +281,7 @@ impl Outbox {
         Some(call)
     }
 
-    /// The next time after `time` at which a pause or a rest ends.
+    /// The next time after `time` at which the backoff of a call or a function expires.
     pub(super) fn next_wake(&self, time: i64) -> Option<i64> {
         let rests = self.lanes.keys();
         let rests = rests.map(|(_, function)| self.rests_until(function));
@@ -295,7 +298,7 @@ impl Outbox {
         trouble.map_or(i64::MIN, |trouble| trouble.rest.until)
     }
 
-    // Puts an entry in its place.
+    // Inserts an entry into the queue that corresponds to its state.
     fn enter(&mut self, key: Key, entry: Entry) {
         let Call { rule, function, .. } = &entry.call;
         match entry.place {
@@ -312,7 +315,7 @@ impl Outbox {
         self.calls.insert(key, entry);
     }
 
-    // Takes an entry out of its place. It still counts as pending.
+    // Removes an entry from its queue. The call still counts as pending.
     fn leave(&mut self, key: Key) -> Option<Entry> {
         let entry = self.calls.remove(&key)?;
         let Call { rule, function, .. } = &entry.call;
@@ -336,7 +339,7 @@ impl Outbox {
     }
 }
 
-/// A call as a rule spells it: `sms(to: "nurse")`.
+/// Displays a call in rule syntax, such as `sms(to: "nurse")`.
 pub(crate) struct Spelled<'a>(pub(crate) &'a str, pub(crate) &'a Fields);
 
 impl fmt::Display for Spelled<'_> {

@@ -1,4 +1,4 @@
-//! What becomes of reactions.
+//! Handles the outcomes of reactions.
 
 use std::collections::BTreeSet;
 
@@ -12,12 +12,13 @@ use crate::{
     reaction::{call_key, call_time},
 };
 
-/// How long the next reaction waits for the rules to see a write.
+/// The maximum time in ns that the next reaction waits for the rules to evaluate the previous write.
 const SEEN_NS_MAX: i64 = 5 * SECOND_NS;
 
 impl Agenda {
-    /// Takes the outcome of a reaction: of a write, with the last revision that was seen, or of the call with that key. If the
-    /// reaction is no logged call, and its match has ended, it changes nothing but the pause of its target.
+    /// Handles the outcome of a reaction. For a write, the caller passes the last evaluated revision, and for a call,
+    /// the call's key. If the match has ended and the reaction is not a logged call, only the target's backoff is
+    /// updated.
     pub(crate) fn settle(
         &mut self,
         now: &Now<'_>,
@@ -67,7 +68,7 @@ impl Agenda {
             }),
             _ => None,
         };
-        // The match may have ended and come back since: its own call has another key.
+        // The match may have ended and begun again, in which case its new call has a different key.
         let from = self.groups.get(&key).map(|group| group.from);
         let own = from.map(|from| call_key(key, Timestamp::from_ns(from)));
         if call.is_some_and(|call| own.as_ref() != Some(call)) {
@@ -120,7 +121,7 @@ impl Agenda {
             return;
         };
         if let Some(why) = why {
-            // The next call is that of another match.
+            // Lower this match's priority, so that another match makes the next call.
             group.tries += 1;
             let since = *group.failing_since.get_or_insert(time);
             if time.saturating_sub(since) >= FAILING_NS_MAX {
@@ -147,12 +148,14 @@ impl Agenda {
                 RecordState::Failed { at, why }
             }
             _ => {
-                // Only answers that conclusions follow from are kept.
+                // Keep the answer only if the rule derives conclusions from it.
                 let mut answer = text.filter(|_| rule.manner.keeps_answer);
-                // A store would refuse the record, and the call would be made again.
+                // Limit the answer's size. A store would refuse a record with an oversized answer, and the call would
+                // then be made again.
                 if let Some(long) = answer.as_mut().filter(|own| own.len() > VALUE_BYTES_MAX) {
                     *long = Text::new(&long[..long.floor_char_boundary(VALUE_BYTES_MAX)]);
-                    let line = format!("rule {name}: an answer is cut at {VALUE_BYTES_MAX} bytes");
+                    let line =
+                        format!("rule {name}: an answer was truncated at {VALUE_BYTES_MAX} bytes");
                     self.warnings.push(line.into());
                 }
                 group.answer.clone_from(&answer);
@@ -172,7 +175,7 @@ impl Agenda {
         self.set_due(now, key, state);
     }
 
-    /// The rules have evaluated a revision.
+    /// Records that the rules have evaluated a revision of a store.
     pub(crate) fn seen(&mut self, store: &str, revision: u64) {
         let is_seen = |wait: &Wait| match wait {
             Wait::Revision {
@@ -187,7 +190,8 @@ impl Agenda {
         }
     }
 
-    /// Lets a match that has reacted or failed try again, as a new one. The key of a pending call drops this call.
+    /// Resets a match that has reacted or failed, so that it reacts again. If `key` identifies a pending call, drops
+    /// that call.
     pub(crate) fn forget(&mut self, now: &Now<'_>, key: Key) {
         self.end_call(now, key, None);
         self.unknown.remove(&key);
@@ -205,7 +209,7 @@ impl Agenda {
         if group.state == State::Failed {
             rule.status.failed = rule.status.failed.saturating_sub(1);
         }
-        // A call that is made again has another key.
+        // The new call must get a different idempotency key.
         group.from = now.view.now.as_ns().max(group.from.saturating_add(1));
         (group.has_record, group.tries, group.failing_since) = (false, 0, None);
         (group.answer, group.is_cut) = (None, false);
@@ -217,7 +221,7 @@ impl Agenda {
         self.set_due(now, key, State::Due);
     }
 
-    /// Lets a halted rule go on. What is due now does not count for the brake.
+    /// Resumes a rule that the rate limit has halted. Matches that are already due do not count towards the rate limit.
     pub(crate) fn resume(&mut self, rule: &str) {
         if let Some(index) = self.by_name.get(rule) {
             let rule = &mut self.rules[*index];
@@ -227,7 +231,7 @@ impl Agenda {
         }
     }
 
-    /// Counts all matches that may still react as if they had.
+    /// Marks all matches that may still react as having reacted.
     pub(crate) fn skip_all(&mut self, now: &Now<'_>) {
         for rule in 0..self.rules.len() {
             let all: Vec<u32> = self.rules[rule]
@@ -238,7 +242,8 @@ impl Agenda {
             all.into_iter()
                 .for_each(|index| _ = self.key(now, rule, index));
         }
-        // A caller that reacts has logged the calls of the matches that it wants to skip. Otherwise they are earlier ones.
+        // If reactions are on, the running calls belong to the matches being skipped. Otherwise they are earlier calls,
+        // and are kept.
         let called = self.groups.iter().filter(|_| self.reacts != Some(false));
         let called = called.filter(|(_, group)| group.state == State::Running);
         let called = called.map(|(key, group)| record_key(*key, Timestamp::from_ns(group.from)));
@@ -259,7 +264,7 @@ impl Agenda {
         }
     }
 
-    /// The matches' cause, and the rule that reacts to them.
+    /// Returns the rules that caused the match, followed by the rule that reacts to it.
     pub(crate) fn causes(&self, key: Key, rule: &Text) -> Vec<Text> {
         let known = self
             .groups
@@ -274,7 +279,7 @@ impl Agenda {
         self.refused(now, key, rule, why);
     }
 
-    /// A reaction without a store has been carried out.
+    /// Records that a reaction in a reasoner without a store has been executed.
     pub(crate) fn fire(&mut self, now: &Now<'_>, key: Key) {
         self.waits = None;
         self.conclude(now, key, State::Fired, None);

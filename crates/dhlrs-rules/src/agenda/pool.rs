@@ -1,4 +1,4 @@
-//! The matches of one rule, found by their facts.
+//! The matches of one rule, indexed by their facts.
 
 use std::hash::BuildHasher;
 
@@ -9,12 +9,12 @@ use triomphe::Arc;
 
 use crate::{Key, network::Slot};
 
-/// Matches of one width, each named by a number until it is removed.
+/// A pool of matches that all have the same number of facts. Each match keeps its index until it is removed.
 #[derive(Debug, Default)]
 pub(super) struct Pool {
-    /// How many slots a match has.
+    /// How many facts (table slots) a match has.
     width: usize,
-    /// How many stamps a match has.
+    /// How many timestamps a match has.
     depth: usize,
     slots: Vec<Slot>,
     stamps: Vec<u64>,
@@ -23,25 +23,25 @@ pub(super) struct Pool {
     by_slots: HashTable<u32>,
 }
 
-/// What is known of a match.
+/// The state of a match.
 #[derive(Clone, Debug, Default)]
 pub(super) enum Standing {
-    /// The number names no match.
+    /// An unused index.
     #[default]
     Gone,
-    /// It may react, and nothing is remembered of it. Its key is made when something needs it.
+    /// The match may react, and has no reaction state. Its key is computed on demand.
     Plain {
-        /// From when on it may react.
+        /// The earliest time at which the match may react.
         from: i64,
-        /// The rules that led to it; `None`: none.
+        /// The chain of rules that caused the match. `None`: no rule caused it.
         causes: Option<Arc<Vec<Text>>>,
     },
-    /// It belongs to the matches with this key.
+    /// The match belongs to the group of matches that share a key.
     Keyed {
         key: Key,
-        /// Its place among them.
+        /// The match's index within its group.
         at: u32,
-        /// How often its call has failed.
+        /// The number of failed attempts of the match's call.
         tries: u32,
     },
 }
@@ -51,7 +51,7 @@ fn hash(slots: &[Slot]) -> u64 {
 }
 
 impl Pool {
-    /// For matches of this size. There are none now.
+    /// Creates an empty pool for matches with `width` facts and `depth` timestamps.
     pub(super) fn new(width: usize, depth: usize) -> Self {
         Self {
             width,
@@ -69,7 +69,7 @@ impl Pool {
         &self.slots[start..start + self.width]
     }
 
-    /// When its facts changed, the newest first.
+    /// Returns the change stamps of a match's facts, newest first.
     pub(super) fn stamps(&self, index: u32) -> &[u64] {
         let start = index as usize * self.depth;
         &self.stamps[start..start + self.depth]
@@ -128,7 +128,7 @@ impl Pool {
         }
     }
 
-    /// All matches, with what is known of each.
+    /// All matches, with their states.
     pub(super) fn all(&self) -> impl Iterator<Item = (u32, &Standing)> {
         let all = (0..).zip(&self.standings);
         all.filter(|(_, standing)| !matches!(standing, Standing::Gone))

@@ -1,11 +1,11 @@
-//! The matches of one rule that may react, the first on top.
+//! A priority queue of one rule's due matches.
 
-/// A binary heap from which any item can be taken. The order comes in with each call, because it
-/// depends on facts that are kept elsewhere.
+/// A binary heap that supports removing any item. Each call takes the comparator, because the order
+/// depends on facts stored elsewhere.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     items: Vec<u32>,
-    /// By item; `NONE` for one that is not in the queue.
+    /// The heap position of each item; `NONE` if it is not queued.
     places: Vec<u32>,
 }
 
@@ -43,7 +43,7 @@ impl Queue {
         }
     }
 
-    // Both end with all places noted.
+    // Both sift operations leave all recorded positions up to date.
     fn rise(&mut self, mut place: usize, precedes: &impl Fn(u32, u32) -> bool) -> usize {
         let item = self.items[place];
         while place > 0 {
@@ -96,7 +96,7 @@ mod tests {
     proptest! {
         #[test]
         fn first_item_precedes_all_others(steps in prop::collection::vec((0..30_u32, any::<bool>()), 1..80)) {
-            // In an order of its own.
+            // Use an order that differs from the numeric order.
             let precedes = |a: u32, b: u32| a * 7 % 31 < b * 7 % 31;
             let mut queue = Queue::default();
             let mut items = std::collections::BTreeSet::new();

@@ -1,4 +1,4 @@
-//! What follows from a match: conclusions, or one reaction.
+//! Checks the actions of a rule: conclusions, or one reaction.
 
 use dhlrs_bag::{Text, Value};
 use dhlrs_path::PatternStep;
@@ -25,7 +25,7 @@ pub(super) fn then(checker: &mut Checker<'_>, tree: &RuleTree, rule: &Rule) -> C
 }
 
 impl Checker<'_> {
-    /// Notes which types are made by rules, and the fields that all must name.
+    /// Records which types the rules emit, and which fields every `emit` of each type must set.
     pub(super) fn find_emitted(&mut self, rules: &[RuleTree]) {
         let actions = rules.iter().flat_map(|rule| &rule.actions);
         for action in actions {
@@ -61,14 +61,14 @@ impl Checker<'_> {
             tree.again,
         ];
         if let Some(at) = reacts.into_iter().flatten().next() {
-            let message = "a conclusion lasts as long as its match; salience, per, after and again are for reactions";
+            let message = "a conclusion lasts as long as its match; salience, per, after and again apply only to reactions";
             return self.wrong(MistakeKind::Place, at, message);
         }
         let mut rows = Vec::new();
         for action in &tree.actions {
             let ActionKind::Emit(row) = &action.what else {
                 let message = format_args!(
-                    "a rule that emits does not react; move this to a rule on the type that line {} emits",
+                    "a rule that emits cannot also react; move this action to a rule on the type that line {} emits",
                     self.mistake(MistakeKind::Place, first, "").line()
                 );
                 return self.wrong(MistakeKind::Place, action.at, message);
@@ -105,14 +105,14 @@ impl Checker<'_> {
         {
             let known = list(known.iter().map(Text::as_str));
             let message = format_args!(
-                "all that makes a {} names the same fields, and another rule names {known}",
+                "every rule that produces a {} must name the same fields, but another rule names {known}",
                 fact.name
             );
             return self.wrong(MistakeKind::Name, tree.name.at, message);
         }
         let mut values = row.values.iter().flatten();
         if values.clone().any(has_now) {
-            let message = "a conclusion has no `now`, or it would change all the time; emit the time of a fact";
+            let message = "a conclusion cannot use `now`, because it would change all the time; emit the time of a fact";
             return self.wrong(MistakeKind::Place, tree.name.at, message);
         }
         let is_computed = |value: &Expression| {
@@ -139,7 +139,7 @@ impl Checker<'_> {
             let index = self.field_of(fact, &name.text, name.at)?;
             let value = self.value_for(fact, index, node, names)?;
             if values[index].replace(value).is_some() {
-                let message = format_args!("\"{}\" stands twice; leave one out", name.text);
+                let message = format_args!("\"{}\" appears twice; remove one", name.text);
                 return self.wrong(MistakeKind::Name, name.at, message);
             }
         }
@@ -156,12 +156,12 @@ impl Checker<'_> {
         let (value, kind) = self.expression(node, names)?;
         let field = &self.types[fact].fields[index];
         let is_null = value == Expression::Value(Value::Null);
-        // Texts are read as what the field holds, and every value can be a text.
+        // Strings are parsed as the field's type, and every value converts to a string.
         let fits =
             kind.meets(field.kind) || kind == FieldKind::Text || field.kind == FieldKind::Text;
         if !fits && !is_null {
             let message = format_args!(
-                "\"{}\" holds {}, and this is of type {}; convert it, or change the `fact` line",
+                "\"{}\" holds {}, but this value is of type {}; convert it, or change the `fact` line",
                 field.name,
                 field.kind.name(),
                 kind.name()
@@ -183,7 +183,8 @@ impl Checker<'_> {
         let is_write = !matches!(action.what, ActionKind::Call { .. } | ActionKind::Log(_));
         let is_call = matches!(action.what, ActionKind::Call { .. });
         if (has_call && is_write) || (is_call && (has_call || !actions.writes.is_empty())) {
-            let message = "a rule either writes or makes one call; move this to a rule of its own";
+            let message =
+                "a rule can either write or make one call; move this action to a rule of its own";
             return self.wrong(MistakeKind::Place, action.at, message);
         }
         let (written, write) = match &action.what {
@@ -200,8 +201,8 @@ impl Checker<'_> {
                 let (place, fact) = self.written(variable, rule)?;
                 let index = self.field_of(fact, &field.text, field.at)?;
                 if matches!(self.types[fact].fields[index].origin, Origin::Step(_)) {
-                    let message = "this is a step of the path, and a node that moves is another fact; \
-                                   use `put` and `remove`";
+                    let message = "cannot set this field, because it is a step of the path that \
+                                   identifies the fact; use `put` and `remove`";
                     return self.wrong(MistakeKind::Place, field.at, message);
                 }
                 let value = self.value_for(fact, index, value, &names)?;
@@ -227,7 +228,7 @@ impl Checker<'_> {
                 actions.logs.push(self.expression(node, &names)?.0);
                 return Ok(());
             }
-            // Handled with all others of their rule.
+            // All `emit` actions of a rule are checked together elsewhere.
             ActionKind::Emit(_) => return Ok(()),
         };
         let source = self.types[written].source.as_ref();
@@ -237,8 +238,8 @@ impl Checker<'_> {
         let first = store.get_or_insert_with(|| written.clone());
         if *first != written {
             let message = format_args!(
-                "one rule writes to one store, and this rule writes to `{first}`; move the write to `{written}` to a \
-                 rule of its own"
+                "a rule can write to only one store, and this rule already writes to `{first}`; move the write to \
+                 `{written}` to a rule of its own"
             );
             return self.wrong(MistakeKind::Place, action.at, message);
         }
@@ -246,12 +247,13 @@ impl Checker<'_> {
         Ok(())
     }
 
-    // The place of a fact that `set` or `remove` can write.
+    // Resolves the target variable of `set` or `remove` to its position in the match, and checks that the fact is
+    // writable.
     fn written(&self, variable: &Word, rule: &Rule) -> Checked<(u32, usize)> {
         let place = self.place(variable, &rule.places)?;
         let Holds::Fact(fact) = rule.places[place].holds else {
             let message = format_args!(
-                "`{}` is computed; write the facts that it comes from",
+                "`{}` is computed, and cannot be written; write its source facts instead",
                 variable.text
             );
             return self.wrong(MistakeKind::Place, variable.at, message);
@@ -263,20 +265,21 @@ impl Checker<'_> {
     fn check_written(&self, fact: usize, word: &Word) -> Checked<()> {
         let name = &self.types[fact].name;
         if self.emitted.contains_key(&fact) {
-            let message =
-                format_args!("rules conclude {name}; write the facts that it follows from");
+            let message = format_args!(
+                "rules conclude {name}, so it cannot be written; write the facts that it follows from"
+            );
             return self.wrong(MistakeKind::Place, word.at, message);
         }
         if self.how == Use::Store && self.types[fact].source.is_none() {
             let message = format_args!(
-                "{name} has no place in a store; add `at \"STORE/PATTERN\"` to its `fact` line, or use `emit`"
+                "{name} has no path in a store; add `at \"STORE/PATTERN\"` to its `fact` line, or use `emit`"
             );
             return self.wrong(MistakeKind::Place, word.at, message);
         }
         Ok(())
     }
 
-    // The path that `put` writes to must be known.
+    // Checks that the path to which `put` writes is fully determined.
     fn check_place(&self, row: &Row, tree: &RowTree) -> Checked<()> {
         self.check_written(row.fact, &tree.name)?;
         let fact = &self.types[row.fact];
@@ -284,7 +287,7 @@ impl Checker<'_> {
             let is_place = matches!(field.origin, Origin::Step(_)) || fact.key.contains(&index);
             if is_place && row.values[index].is_none() {
                 let message = format_args!(
-                    "\"{}\" says which fact is written; add `{0}: …`",
+                    "\"{}\" is required to identify the fact to write; add `{0}: …`",
                     field.name
                 );
                 return self.wrong(MistakeKind::Name, tree.name.at, message);
@@ -322,19 +325,19 @@ impl Checker<'_> {
         let own = names(rule, None);
         let mut arguments: Vec<(Text, Expression)> = Vec::new();
         for (name, node) in &function.fields {
-            // `key` is added to each call.
+            // The argument name `key` is reserved, because every call gets that argument automatically.
             let is_taken =
                 &*name.text == "key" || arguments.iter().any(|(known, _)| **known == *name.text);
             if is_taken || arguments.len() == crate::FIELDS_MAX {
-                let message = format_args!("\"{}\" is taken; choose another name", name.text);
+                let message =
+                    format_args!("\"{}\" is already in use; choose another name", name.text);
                 return self.wrong(MistakeKind::Name, name.at, message);
             }
             arguments.push((Text::new(&name.text), self.expression(node, &own)?.0));
         }
         let into = match into {
             Some(tree) if self.how == Use::Alone => {
-                let message =
-                    "without a tree a call gives no conclusion; insert a fact with its answer";
+                let message = "without a tree, a call cannot produce a conclusion; insert a fact with its answer";
                 return self.wrong(MistakeKind::Place, tree.name.at, message);
             }
             Some(tree) => Some(self.conclusion(

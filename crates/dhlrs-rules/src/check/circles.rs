@@ -1,4 +1,4 @@
-//! Types that depend on each other in a circle.
+//! Types that depend on each other in a cycle.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -9,12 +9,12 @@ use crate::{
     rules::{Row, Rule, Test, Then},
 };
 
-// One type is made from another.
+// A dependency: one type is derived from another type.
 struct Link {
     from: usize,
     to: usize,
     at: usize,
-    /// Why no circle may have it.
+    /// The reason why this dependency must not be part of a cycle.
     refused: Option<&'static str>,
 }
 
@@ -34,7 +34,7 @@ impl Checker<'_> {
             .map(|fact| self.types[fact].name.as_str())
             .collect();
         let message = format!(
-            "{} depend on each other in a circle, which {reason}",
+            "{} depend on each other in a cycle, which {reason}",
             names.join(" → ")
         );
         let mistake = self.mistake(MistakeKind::Circle, link.at, message);
@@ -88,14 +88,14 @@ impl Checker<'_> {
     }
 }
 
-/// The circle that each type is part of, by a number that all its types share.
+/// Returns a component number for each type. Types in the same cycle share a number.
 fn parts(types: usize, links: &[Link]) -> Vec<usize> {
     let pairs = links.iter().map(|link| (link.from, link.to));
     strong_parts(types, pairs.collect())
 }
 
-/// Numbers the nodes of a graph so that two have one number if each can reach the other. A number
-/// is smaller than those of all that its nodes can reach (Kosaraju's algorithm).
+/// Numbers the strongly connected components of a graph in topological order (Kosaraju's
+/// algorithm): a component's number is smaller than that of every other component it can reach.
 pub(crate) fn strong_parts(nodes: usize, links: BTreeSet<(usize, usize)>) -> Vec<usize> {
     let mut onward = vec![Vec::new(); nodes];
     let mut backward = vec![Vec::new(); nodes];
@@ -134,7 +134,7 @@ pub(crate) fn strong_parts(nodes: usize, links: BTreeSet<(usize, usize)>) -> Vec
     parts
 }
 
-// A shortest way from one type to another, both included.
+// A shortest path from one type to another, including both ends.
 fn way(links: &[Link], from: usize, to: usize) -> Vec<usize> {
     let mut next: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for link in links {

@@ -1,4 +1,4 @@
-//! The conditions of a rule, and what stands beside its name.
+//! Checks the conditions of a rule, and the options after its name.
 
 use dhlrs_bag::Text;
 
@@ -68,7 +68,10 @@ impl Checker<'_> {
                 .iter()
                 .any(|place| place.name.as_deref() == Some(&*name.text))
         {
-            let message = format_args!("`{}` names a fact already; choose another name", name.text);
+            let message = format_args!(
+                "`{}` is already bound to a fact; choose another name",
+                name.text
+            );
             return self.wrong(MistakeKind::Name, name.at, message);
         }
         let (what, holds) = match &tree.what {
@@ -115,7 +118,7 @@ impl Checker<'_> {
         Ok(Select { fact, tests })
     }
 
-    // Tests that must all hold, one by one; each may depend on the time in its own way.
+    // Splits a conjunction into separate tests, because each test may depend on the time differently.
     fn parts(
         &self,
         test: Expression,
@@ -174,7 +177,7 @@ impl Checker<'_> {
         }
         match fields.iter().any(|(known, _)| **known == *name.text) {
             true => {
-                let message = format_args!("\"{}\" stands twice; choose another name", name.text);
+                let message = format_args!("\"{}\" appears twice; choose another name", name.text);
                 self.wrong(MistakeKind::Name, name.at, message)
             }
             false => Ok(()),
@@ -192,7 +195,7 @@ impl Checker<'_> {
             "list" => Reducer::List,
             other => {
                 let message = format_args!(
-                    "`take` knows no \"{other}\"; there are sum, count, min, max, avg, list"
+                    "`take` does not support \"{other}\"; expected one of sum, count, min, max, avg, list"
                 );
                 return self.wrong(MistakeKind::Name, name.at, message);
             }
@@ -201,7 +204,10 @@ impl Checker<'_> {
             [] if reducer == Reducer::Count => None,
             [argument] => Some(argument),
             _ => {
-                let message = format_args!("{} takes one value, as in `{0}(amount)`", name.text);
+                let message = format_args!(
+                    "{} requires exactly one value, as in `{0}(amount)`",
+                    name.text
+                );
                 return self.wrong(MistakeKind::Type, name.at, message);
             }
         };
@@ -216,7 +222,7 @@ impl Checker<'_> {
             let is_sum = matches!(reducer, Reducer::Sum | Reducer::Avg);
             if is_sum && !value_kind.meets(FieldKind::Number) {
                 let message = format_args!(
-                    "{} needs numbers, and this is of type {}",
+                    "{} needs numbers, but this value is of type {}",
                     name.text,
                     value_kind.name()
                 );

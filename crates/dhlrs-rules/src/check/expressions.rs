@@ -1,4 +1,4 @@
-//! Names and types of expressions.
+//! Name resolution and type checking of expressions.
 
 use dhlrs_bag::{Text, Value};
 use regex::RegexBuilder;
@@ -12,29 +12,29 @@ use crate::{
     value::{Builtin, is_zone},
 };
 
-/// What names mean where an expression stands.
+/// The names that are in scope for an expression.
 #[derive(Clone, Copy)]
 pub(super) struct Names<'a> {
     pub(super) places: &'a [Place],
     pub(super) conditions: &'a [Condition],
-    /// The type of the pattern's own fact, which stands behind `places`.
+    /// The type of the fact that the current pattern matches. Its position comes right after `places`.
     pub(super) own: Option<usize>,
-    /// Whether `answer` is that of the rule's call.
+    /// Whether the name `answer` refers to the answer to the rule's call.
     pub(super) answer: bool,
 }
 
 type Typed = (Expression, FieldKind);
 
-/// Marks the table of a field that a `from` condition makes.
+/// A flag bit in a table number, marking a field as produced by a `from` condition.
 pub(crate) const GROUPS: u32 = 1 << 31;
 
 impl Checker<'_> {
-    /// An expression that is true or false.
+    /// Checks an expression that must be boolean.
     pub(super) fn test(&mut self, node: &Node, names: &Names<'_>) -> Checked<Expression> {
         let (test, kind) = self.expression(node, names)?;
         if !kind.meets(FieldKind::Bool) {
             let message = format_args!(
-                "this is of type {}, and a test is true or false; compare it, as in `… == …`",
+                "this value is of type {}, but a test must be true or false; compare it, as in `… == …`",
                 kind.name()
             );
             return self.wrong(MistakeKind::Type, node.at, message);
@@ -66,8 +66,10 @@ impl Checker<'_> {
             Tree::Negative(inner) => {
                 let (value, kind) = self.expression(inner, names)?;
                 if !kind.meets(FieldKind::Number) {
-                    let message =
-                        format_args!("`-` needs a number, and this is of type {}", kind.name());
+                    let message = format_args!(
+                        "`-` needs a number, but this value is of type {}",
+                        kind.name()
+                    );
                     return self.wrong(MistakeKind::Type, inner.at, message);
                 }
                 (Expression::Negative(Box::new(value)), kind)
@@ -98,7 +100,7 @@ impl Checker<'_> {
                     format!("`{name}` is a fact; write one of its fields, as in `{name}.field`")
                 }
                 false => format!(
-                    "only patterns have fields of their own; write `variable.{name}`, or \"{name}\" for a text"
+                    "a bare field name is allowed only inside a pattern; write `variable.{name}`, or \"{name}\" for a string"
                 ),
             };
             return self.wrong(MistakeKind::Name, at, message);
@@ -107,9 +109,9 @@ impl Checker<'_> {
         Ok(self.field_at(names.places.len(), fact, index))
     }
 
-    /// The right side of a comparison, where an unknown word is often a text without its quotes.
+    /// Checks the right side of a comparison, where an unknown word is often a string without its quotes.
     fn compared(&mut self, node: &Node, names: &Names<'_>) -> Checked<Typed> {
-        // `on-hold` is read as a difference.
+        // `on-hold` parses as a subtraction.
         let first = match &node.tree {
             Tree::Row(first, rest)
                 if matches!(
@@ -133,7 +135,10 @@ impl Checker<'_> {
         if let (Tree::Name(name), Some(fact)) = (&first.tree, names.own)
             && self.types[fact].field(name).is_none()
         {
-            let message = format!("{}; a text needs double quotes", self.no_field(fact, name));
+            let message = format!(
+                "{}; a string needs double quotes",
+                self.no_field(fact, name)
+            );
             return self.wrong(MistakeKind::Name, node.at, message);
         }
         self.expression(node, names)
@@ -183,11 +188,11 @@ impl Checker<'_> {
                 };
                 Ok((Expression::Field(field), fields[index].1))
             }
-            Holds::Start => self.wrong(MistakeKind::Name, variable.at, "this is no fact"),
+            Holds::Start => self.wrong(MistakeKind::Name, variable.at, "expected a fact"),
         }
     }
 
-    /// The place of a variable.
+    /// Returns the position in the match of the fact that a variable is bound to.
     pub(super) fn place(&self, variable: &Word, places: &[Place]) -> Checked<usize> {
         let name = &*variable.text;
         let found = places
@@ -201,12 +206,11 @@ impl Checker<'_> {
             .filter_map(|place| place.name.as_deref())
             .collect();
         let known = match known.is_empty() {
-            true => "name a fact in a condition before it".to_owned(),
+            true => "bind a fact in an earlier condition".to_owned(),
             false => format!("there are {}", super::list(known.into_iter())),
         };
-        let message = format_args!(
-            "no condition before this names `{name}`; {known}, as in `{name}: Type()`"
-        );
+        let message =
+            format_args!("no earlier condition binds `{name}`; {known}, as in `{name}: Type()`");
         self.wrong(MistakeKind::Name, variable.at, message)
     }
 
@@ -223,7 +227,7 @@ impl Checker<'_> {
                     optional => format!("{} to {most}", most - optional),
                 };
                 let message = format_args!(
-                    "{} takes {wanted} arguments, and there are {}",
+                    "{} takes {wanted} arguments, but got {}",
                     name.text,
                     arguments.len()
                 );
@@ -236,7 +240,7 @@ impl Checker<'_> {
             let wanted = signature.map_or(FieldKind::Any, |known| known.arguments[index]);
             if !kind.meets(wanted) {
                 let message = format_args!(
-                    "{} takes {} here, and this is of type {}; convert it, as in `text(…)`",
+                    "{} takes {} here, but this value is of type {}; convert it, as in `text(…)`",
                     name.text,
                     wanted.name(),
                     kind.name()
@@ -262,7 +266,7 @@ impl Checker<'_> {
         })
     }
 
-    // Notes a literal time zone that is unknown.
+    // Records a warning if a time zone literal is unknown.
     fn zone(&mut self, node: &Node) {
         let Tree::Value(Value::Text(zone)) = &node.tree else {
             return;
@@ -285,7 +289,7 @@ impl Checker<'_> {
 
     fn matches(&mut self, name: &Word, arguments: &[Node], names: &Names<'_>) -> Checked<Typed> {
         let [text, pattern] = arguments else {
-            let message = "matches takes 2 arguments: a text, and a regular expression";
+            let message = "`matches` takes 2 arguments: a string, and a regular expression";
             return self.wrong(MistakeKind::Type, name.at, message);
         };
         let Tree::Value(Value::Text(spelled)) = &pattern.tree else {
@@ -294,7 +298,10 @@ impl Checker<'_> {
         };
         let (value, kind) = self.expression(text, names)?;
         if !kind.meets(FieldKind::Text) {
-            let message = format_args!("matches takes a text, and this is of type {}", kind.name());
+            let message = format_args!(
+                "`matches` needs a string, but this value is of type {}",
+                kind.name()
+            );
             return self.wrong(MistakeKind::Type, text.at, message);
         }
         if let Some(known) = self.regexes.get(&**spelled) {
@@ -306,8 +313,7 @@ impl Checker<'_> {
         }
         if self.regexes.len() == REGEXES_MAX {
             let message = format_args!(
-                "this is another regular expression than {REGEXES_MAX} before it, which is the limit; use `starts_with` \
-                 or `contains`"
+                "too many different regular expressions, limit {REGEXES_MAX}; use `starts_with` or `contains`"
             );
             return self.wrong(MistakeKind::Limit, pattern.at, message);
         }
@@ -326,17 +332,17 @@ impl Checker<'_> {
             }
             Err(regex::Error::CompiledTooBig(_)) => {
                 let message = format_args!(
-                    "this regular expression takes over {REGEX_BYTES_MAX} bytes; repeat less, as in `a+` for `a{{1000}}`"
+                    "this regular expression compiles to more than {REGEX_BYTES_MAX} bytes; use fewer repetitions, such as `a+` instead of `a{{1000}}`"
                 );
                 self.wrong(MistakeKind::Limit, pattern.at, message)
             }
             Err(cause) => {
-                // The library draws over several lines; its last one says what is wrong.
+                // The library's message spans several lines, and the last line describes the error.
                 let cause = cause.to_string();
                 let cause = cause.lines().last().unwrap_or_default();
                 let cause = cause.trim().trim_start_matches("error: ");
                 let message = format_args!(
-                    "this is no regular expression: {cause}; write `\\\\` before signs"
+                    "invalid regular expression: {cause}; write `\\\\` before special characters"
                 );
                 self.wrong(MistakeKind::Syntax, pattern.at, message)
             }
@@ -378,7 +384,7 @@ impl Checker<'_> {
     ) -> Checked<Typed> {
         let [a, b] = sides;
         let (left, left_kind) = self.expression(a, names)?;
-        // Items are typed one by one, so that each is compared with the left side.
+        // List items are type-checked one by one, so that each is compared with the left side.
         let mut right_kind = FieldKind::List;
         let (right, message) = match (&b.tree, comparison) {
             (Tree::List(nodes), Comparison::In) => {
@@ -394,7 +400,10 @@ impl Checker<'_> {
             }
             (_, Comparison::In) => {
                 let (right, kind) = self.expression(b, names)?;
-                let message = format!("`in` needs a list, and this is of type {}", kind.name());
+                let message = format!(
+                    "`in` needs a list, but this value is of type {}",
+                    kind.name()
+                );
                 (right, (!kind.meets(FieldKind::List)).then_some(message))
             }
             _ => {
@@ -407,7 +416,7 @@ impl Checker<'_> {
         let null = Expression::Value(Value::Null);
         let is_test = matches!(comparison, Comparison::Equal | Comparison::Unequal);
         if !is_test && (left == null || right == null) {
-            let message = "only `==` and `!=` compare with null; this is never true";
+            let message = "only `==` and `!=` can compare with null; this comparison is never true";
             return self.wrong(MistakeKind::Type, a.at, message);
         }
         if let Some(message) = message {
@@ -421,8 +430,8 @@ impl Checker<'_> {
         Ok((compare, FieldKind::Bool))
     }
 
-    // A join, or a test for a constant, finds its facts by hash, and never compares values that differ. So their misfits are
-    // counted when facts arrive.
+    // Joins and equality tests against constants look facts up by hash, so they never compare unequal values. Their
+    // type mismatches must therefore be counted when facts arrive.
     fn note_lookup(
         &mut self,
         own: (&Expression, FieldKind),
@@ -450,7 +459,7 @@ fn never(a: FieldKind, b: FieldKind) -> String {
     )
 }
 
-// The type of a result; `None` if it is always Null.
+// Returns the result type of an operator, or `None` if the result is always Null.
 fn result(operator: Operator, a: FieldKind, b: FieldKind) -> Option<FieldKind> {
     use FieldKind::{Any, Decimal, Float, Int, Number, Text, Timestamp};
     Some(match (operator, a, b) {

@@ -1,4 +1,4 @@
-//! `fact` lines.
+//! Checks `fact` declarations.
 
 use std::collections::BTreeSet;
 
@@ -13,11 +13,12 @@ use crate::{
     tokens::{Spelled, tokens},
 };
 
-/// The built-in type whose only fact has the present minute.
+/// The built-in type whose only fact contains the current time, to the minute.
 const CLOCK: &str = "Clock";
 
 impl Checker<'_> {
-    /// Adds the built-in type `Clock` if the text names it, and declares none. Returns the byte of its first use.
+    /// Adds the built-in type `Clock` if the source uses it without declaring a type of that name. Returns the byte
+    /// offset of the first use.
     pub(super) fn add_clock(&mut self) -> Option<usize> {
         if self.by_name.contains_key(CLOCK) || !self.text.contains(CLOCK) {
             return None;
@@ -49,7 +50,7 @@ impl Checker<'_> {
             .clock
             .is_some_and(|clock| self.emitted.contains_key(&clock))
         {
-            let message = "Clock is built in, and no rule can make it; choose another name, or add a line `fact Clock(…)`";
+            let message = "Clock is built in, and no rule can produce it; choose another name, or add a line `fact Clock(…)`";
             self.mistakes
                 .push(self.mistake(MistakeKind::Name, at, message));
         }
@@ -65,7 +66,7 @@ impl Checker<'_> {
         };
         let index = self.types.len();
         if self.by_name.insert(fact.name.clone(), index).is_some() {
-            let message = format_args!("{} has two `fact` lines; leave one out", fact.name);
+            let message = format_args!("{} has two `fact` lines; remove one", fact.name);
             let mistake = self.mistake(MistakeKind::Name, line.name.at, message);
             self.mistakes.push(mistake);
         }
@@ -88,14 +89,15 @@ impl Checker<'_> {
             }
         }
         if let Some(word) = line.key.as_ref().and_then(|key| key.get(KEY_FIELDS_MAX)) {
-            let message = format_args!("a key has at most {KEY_FIELDS_MAX} fields; leave some out");
+            let message =
+                format_args!("a key must have at most {KEY_FIELDS_MAX} fields; leave some out");
             return self.wrong(MistakeKind::Limit, word.at, message);
         }
         let is_read = line.pattern.is_some();
         let mut fields: Vec<FactField> = Vec::new();
         for field in &line.fields {
             if fields.iter().any(|known| *known.name == *field.name.text) {
-                let message = format_args!("\"{}\" stands twice; leave one out", field.name.text);
+                let message = format_args!("\"{}\" appears twice; remove one", field.name.text);
                 return self.wrong(MistakeKind::Name, field.name.at, message);
             }
             fields.push(self.field(field, is_read)?);
@@ -113,7 +115,7 @@ impl Checker<'_> {
         };
         for name in line.key.iter().flatten() {
             if is_read {
-                let message = "the path identifies a fact with `at`; leave out `key`";
+                let message = "a fact with `at` is identified by its path; leave out `key`";
                 return self.wrong(MistakeKind::Place, name.at, message);
             }
             let Some(index) = fact.field(&name.text) else {
@@ -125,13 +127,13 @@ impl Checker<'_> {
                 return self.wrong(MistakeKind::Name, name.at, message);
             };
             if fact.key.contains(&index) {
-                let message = format_args!("\"{}\" stands twice in the key", name.text);
+                let message = format_args!("\"{}\" appears twice in the key", name.text);
                 return self.wrong(MistakeKind::Name, name.at, message);
             }
             fact.key.push(index);
         }
         if let Some(fresh) = line.fresh.filter(|_| !is_read) {
-            let message = "`fresh` limits the age of a source; add `at`, or leave it out";
+            let message = "`fresh` limits the age of a source; add `at`, or remove `fresh`";
             return self.wrong(MistakeKind::Place, fresh.at, message);
         }
         Ok(fact)
@@ -144,8 +146,8 @@ impl Checker<'_> {
                 Some(kind) => kind,
                 None => {
                     let message = format_args!(
-                        "there is no type of values \"{}\"; there are bool, int, float, decimal, number, text, \
-                         timestamp, list",
+                        "there is no value type \"{}\"; expected one of bool, int, float, decimal, number, \
+                         text, timestamp, list",
                         name.text
                     );
                     return self.wrong(MistakeKind::Name, name.at, message);
@@ -156,7 +158,8 @@ impl Checker<'_> {
         let origin = match (&field.from, is_read) {
             (Some(from), true) => Origin::Path(self.place_of_value(from)?),
             (Some(from), false) => {
-                let message = "only a type with `at` reads its fields; leave out `= \"…\"`";
+                let message =
+                    "only a type with `at` can read its fields from a path; leave out `= \"…\"`";
                 return self.wrong(MistakeKind::Place, from.at, message);
             }
             (None, true) => match Path::from_labels([&*name]) {
@@ -172,7 +175,7 @@ impl Checker<'_> {
         let path = match Path::parse(&from.text) {
             Ok(path) => path.into_owned(),
             Err(cause) => {
-                let message = format_args!("this is no path below the fact's node: {cause}");
+                let message = format_args!("expected a path below the fact's node: {cause}");
                 return self.wrong(MistakeKind::Syntax, from.at, message);
             }
         };
@@ -205,11 +208,13 @@ impl Checker<'_> {
             )));
         };
         let store = StoreName::new(store)
-            .map_err(|cause| syntax(&format_args!("this is no store: {cause}; {example}")))?;
+            .map_err(|cause| syntax(&format_args!("invalid store name: {cause}; {example}")))?;
         let pattern = Pattern::parse(steps)
-            .map_err(|cause| syntax(&format_args!("this is no pattern: {cause}; {example}")))?;
+            .map_err(|cause| syntax(&format_args!("invalid pattern: {cause}; {example}")))?;
         if pattern.query().is_some() || steps.is_empty() {
-            return Err(syntax(&format_args!("the pattern names nodes; {example}")));
+            return Err(syntax(&format_args!(
+                "the pattern must match bag nodes; {example}"
+            )));
         }
         let mut names = BTreeSet::new();
         let mut texts = Vec::new();
@@ -221,8 +226,7 @@ impl Checker<'_> {
                     continue;
                 }
                 PatternStep::AnyDepth | PatternStep::Displaced { .. } => {
-                    let message =
-                        "each step is a label, `*` or `{name}`; `**` and `~` have no meaning here";
+                    let message = "each step must be a label, `*` or `{name}`; `**` and `~` have no meaning here";
                     return Err(syntax(&message));
                 }
             };
@@ -240,7 +244,7 @@ impl Checker<'_> {
                     .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
             if !is_name || !names.insert(name.to_owned()) {
                 let message =
-                    format_args!("`{{{name}}}` must be a name of its own, as in `{{well}}`");
+                    format_args!("`{{{name}}}` must be a valid, unique name, as in `{{well}}`");
                 return Err(syntax(&message));
             }
             texts.push("*");
@@ -274,7 +278,7 @@ impl Checker<'_> {
             }
         }
         let pattern = Pattern::parse(&texts.join("."))
-            .map_err(|cause| syntax(&format_args!("this is no pattern: {cause}; {example}")))?;
+            .map_err(|cause| syntax(&format_args!("invalid pattern: {cause}; {example}")))?;
         Ok(Source { store, pattern })
     }
 }

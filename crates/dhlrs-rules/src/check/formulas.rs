@@ -1,4 +1,4 @@
-//! Checks expressions that stand alone, as the tests of a pattern over one type.
+//! Checks standalone expressions, as the tests of a pattern over one type.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::expression::Expression;
 use crate::syntax::Node;
 use crate::{FactField, FactType, FieldKind, Functions, Origin};
 
-/// The index of a field in the result is its place in `fields`.
+/// The index of a field in the result is its position in `fields`.
 pub(crate) fn check(
     text: &str,
     nodes: &[Node],

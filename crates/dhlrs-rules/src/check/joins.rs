@@ -1,4 +1,4 @@
-//! Warns of conditions that nothing joins: each fact combines with each match there.
+//! Warns about conditions without a join, which produce a cross product of facts and matches.
 
 use super::Checker;
 use crate::{
@@ -8,7 +8,7 @@ use crate::{
 };
 
 pub(super) fn warn(checker: &mut Checker<'_>, rule: &Rule) {
-    // Places that some test names together have one number.
+    // Positions that appear together in some test get the same component number.
     let mut parts: Vec<usize> = (0..=rule.places.len()).collect();
     for condition in &rule.conditions {
         let tests = match &condition.what {
@@ -22,7 +22,7 @@ pub(super) fn warn(checker: &mut Checker<'_>, rule: &Rule) {
         |condition: &&Condition| matches!(condition.what, Test::Some(_) | Test::From { .. });
     let places = rule.places.iter().zip(&parts);
     let places = places.filter(|(place, _)| place.holds != Holds::Start);
-    // A group without `by` has one row, and so has the clock.
+    // A group without `by` and the clock each have only one row.
     let clock = checker.clock.map(Holds::Fact);
     let mut many = places
         .zip(rule.conditions.iter().filter(gives_a_fact))

@@ -1,23 +1,24 @@
-//! Where `now` may stand, so that the moment at which a test changes can be computed.
+//! Restricts the use of `now`, so that the time at which a test changes can be computed.
 
 use crate::{
     expression::Expression,
     syntax::{Comparison, Operator},
 };
 
-/// Which facts a test with `now` may name.
+/// Which facts a test with `now` may refer to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Reach {
     /// All facts of the match.
     Match,
-    /// That of the pattern alone.
+    /// Only the fact of the pattern itself.
     Own,
 }
 
-const SHAPE: &str = "`now` stands alone on one side of `<`, `<=`, `>` or `>=`, or with a term added or subtracted, as \
-                     in `at > now - 3d`";
+const SHAPE: &str = "`now` must be alone on one side of `<`, `<=`, `>` or `>=`, or with a term added or subtracted, \
+                     as in `at > now - 3d`";
 
-/// Refuses a test whose change could not be foreseen. `own` is the place of the pattern's fact.
+/// The engine must be able to compute when a test with `now` changes its result, so this function refuses all other
+/// uses of `now`. `own` is the position of the pattern's fact in the match.
 pub(super) fn check(test: &Expression, own: usize, reach: Reach) -> Result<(), &'static str> {
     if !has_now(test) {
         return Ok(());
@@ -42,19 +43,21 @@ pub(super) fn check(test: &Expression, own: usize, reach: Reach) -> Result<(), &
         |part: &Expression| matches!(part, Expression::Field(field) if field.place as usize != own);
     if reach == Reach::Own && test.any(&is_foreign) {
         return Err(
-            "a test with `now` in `not`, `exists` or `from` uses fields of its own fact alone; \
-                    name the fact in a condition of its own",
+            "a test with `now` in `not`, `exists` or `from` can use only the fields of its own \
+                    fact; bind the fact in a separate condition",
         );
     }
     Ok(())
 }
 
-/// Refuses `now` and facts of other conditions in a value that a group is made of.
+/// Refuses a grouping or aggregate expression that uses `now` or the facts of other conditions.
 pub(super) fn check_value(value: &Expression, own: usize) -> Result<(), &'static str> {
     let is_foreign =
         |part: &Expression| matches!(part, Expression::Field(field) if field.place as usize != own);
     if has_now(value) || value.any(&is_foreign) {
-        return Err("a group consists of values of its own facts; use others in an `if` after it");
+        return Err(
+            "a group can use only values of its own facts; use other values in an `if` after the group",
+        );
     }
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! Warns of an `after` that may never end: without `per`, each new value in the reaction makes another match.
+//! Warns about an `after` delay that may never expire. Without `per`, each change of a value used in the reaction
+//! creates a new match, which restarts the delay.
 
 use dhlrs_bag::Text;
 
@@ -9,7 +10,7 @@ use crate::{
     rules::{Holds, Rule, Test, Then},
 };
 
-/// Returns the text of the warning. `None`: the rule needs none.
+/// Returns the text of the warning, or `None` if the rule needs no warning.
 pub(super) fn warn(checker: &mut Checker<'_>, rule: &Rule) -> Option<Text> {
     let Then::React(actions) = &rule.then else {
         return None;

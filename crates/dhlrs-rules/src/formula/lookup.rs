@@ -11,23 +11,25 @@ use crate::parser::formulas::LABEL;
 use crate::syntax::Comparison;
 use crate::value::{order, ranks_order};
 
-/// One field of records, read as a formula reads it.
+/// Reads one field from records, in the same way as a formula.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct RecordField(Named);
 
-/// A comparison of a field with a constant. Each record that passes its formula passes it too.
+/// A comparison of a field with a constant. Every record that satisfies the whole formula also satisfies this
+/// comparison.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct FieldTest {
     /// The name for [`RecordField::new`].
     pub field: String,
     comparison: Comparison,
-    /// The lesser and the greater reading of the constant: `0.1` is a float beside a float, and exact beside a decimal.
+    /// The two possible values of the constant, lower first. They can differ: `0.1` is a float when compared with a
+    /// float, and exact when compared with a decimal.
     pub constant: [Value; 2],
 }
 
-/// The order of values in an upward sort.
+/// The order of values in an ascending sort.
 #[doc(hidden)]
 #[must_use]
 pub fn value_order(a: &Value, b: &Value) -> Ordering {
@@ -35,7 +37,7 @@ pub fn value_order(a: &Value, b: &Value) -> Ordering {
 }
 
 impl Formula {
-    /// The field that is the whole first expression. `None`: that expression computes something.
+    /// Returns the field name if the first expression is just a field, and `None` otherwise.
     pub fn first_field(&self) -> Option<&str> {
         self.field_name(self.expressions.first()?)
     }
@@ -46,7 +48,8 @@ impl Formula {
         self.expressions.iter().any(|whole| whole.any(&is_now))
     }
 
-    /// The comparisons that all matches pass. Constants are evaluated in `any_node`, and read nothing of it.
+    /// Returns the comparisons that every matching record must satisfy. `any_node` only provides a context for
+    /// evaluating constants, and is never read.
     pub fn field_tests(&self, any_node: BagNode<'_>) -> Vec<FieldTest> {
         let scope = InRecord {
             formula: self,
@@ -117,7 +120,8 @@ impl FieldTest {
         self.comparison == Comparison::Equal
     }
 
-    /// Whether a value lies before, among or behind those that may pass, in [`value_order`].
+    /// Returns whether a value sorts before, within or after the range of values that may pass the test, in
+    /// [`value_order`].
     pub fn locate(&self, value: &Value) -> Ordering {
         let [least, greatest] = &self.constant;
         let Some((to_least, to_greatest)) = order(value, least).zip(order(value, greatest)) else {
@@ -138,13 +142,13 @@ impl RecordField {
         Self(Named::new(name.to_owned()))
     }
 
-    /// Null if the record lacks the field.
+    /// Returns the field's value, or Null if the record lacks the field.
     pub fn value(&mut self, record: BagNode<'_>) -> Value {
         self.0.computed.take();
         self.0.value(record).cloned().unwrap_or_default()
     }
 
-    /// The field as a formula names it.
+    /// Returns the field's name in formula syntax.
     pub fn spelling(&self) -> String {
         let name = self.0.name.as_str();
         let bare = Formula::parse(

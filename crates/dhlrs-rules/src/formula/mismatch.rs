@@ -1,4 +1,4 @@
-//! Operations on values of a type that they do not take. Null fits everywhere.
+//! Type mismatches in operations. Null is accepted everywhere.
 
 use std::fmt;
 use std::mem::discriminant;
@@ -15,9 +15,9 @@ const CONVERSIONS: &str = "`float(…)`, `time(…)` and `text(…)` convert";
 /// A type mismatch. It prints its cause and a remedy.
 #[derive(Clone, Copy)]
 pub(super) struct Mismatch<'a> {
-    /// The expression whose value does not fit.
+    /// The expression whose value has the wrong type.
     pub(super) source: &'a Expression,
-    /// The type of that value.
+    /// The actual type of the value.
     found: &'static str,
     cause: Cause,
 }
@@ -25,10 +25,10 @@ pub(super) struct Mismatch<'a> {
 #[derive(Clone, Copy)]
 enum Cause {
     Test,
-    /// The function or operator with this name does not take the type.
+    /// The function or operator with this name does not accept the value's type.
     Operand(&'static str),
     Conversion(FieldKind),
-    /// The value is compared with one of this type.
+    /// The value is compared with another value of this type.
     Comparison(&'static str),
     ContainsOfList,
     InText,
@@ -58,7 +58,7 @@ impl<'a> Mismatch<'a> {
             Operation::Undefined(operator, mut operands) => {
                 let cause = Cause::Operand(operator.spelling());
                 let has_null = operands.iter().any(|(_, value)| value.is_null());
-                // A timestamp fits some arithmetic, so the other operand is the first suspect.
+                // Some arithmetic accepts timestamps, so blame the other operand first.
                 let is_time = |(_, value): &Operand<'_>| FieldKind::Timestamp.has(value);
                 operands.sort_by_key(is_time);
                 operands
@@ -85,12 +85,13 @@ impl<'a> Mismatch<'a> {
         }
     }
 
-    /// The mismatch of two values that are compared. It names a side that has a field.
+    /// Returns the type mismatch between two compared values. The mismatch is reported for an operand that refers to a
+    /// field.
     pub(super) fn between(
         a: (&'a Expression, &Value),
         b: (&'a Expression, &Value),
     ) -> Option<Self> {
-        // Lists hold no lists, which bounds the recursion.
+        // Lists cannot be nested, which bounds the recursion.
         if let (Value::List(left), Value::List(right)) = (a.1, b.1) {
             let mut pairs = left.items().iter().zip(right.items());
             return pairs.find_map(|(left, right)| Self::between((a.0, left), (b.0, right)));
@@ -103,7 +104,7 @@ impl<'a> Mismatch<'a> {
         Self::new(named, Cause::Comparison(other.type_name()))
     }
 
-    /// The reason why `in` cannot find `wanted` in a bag, of which it sees only the scalar values.
+    /// Explains why `in` cannot find `wanted` in a bag. `in` searches only the bag's scalar values.
     pub(super) fn in_bag(wanted: &Value, source: &'a Expression, bag: BagNode<'_>) -> Option<Self> {
         if wanted.is_null() {
             return None;
@@ -163,9 +164,11 @@ impl fmt::Display for Mismatch<'_> {
         match self.cause {
             Cause::Test => write!(
                 f,
-                "a test is true or false, not {found}; compare it, as in `… != null`"
+                "a test must be true or false, not {found}; compare it, as in `… != null`"
             ),
-            Cause::Operand(name) => write!(f, "`{name}` takes no {found} here; {CONVERSIONS}"),
+            Cause::Operand(name) => {
+                write!(f, "`{name}` does not accept {found} here; {CONVERSIONS}")
+            }
             Cause::Conversion(kind) => write!(
                 f,
                 "this {found} cannot be converted to {}, and counts as null",
@@ -176,13 +179,13 @@ impl fmt::Display for Mismatch<'_> {
                 "{found} is compared with {other}; use values of one type: {CONVERSIONS}"
             ),
             Cause::ContainsOfList => {
-                f.write_str("`contains` takes texts; for a list, write `ITEM in LIST`")
+                f.write_str("`contains` requires strings; for a list, write `ITEM in LIST`")
             }
             Cause::InText => {
-                f.write_str("`in` takes a list; for a text, write `contains(TEXT, PART)`")
+                f.write_str("`in` requires a list; for a string, write `contains(TEXT, PART)`")
             }
             Cause::InKeys => f.write_str(
-                "`in` sees the values of an object; for a key, write `OBJECT.KEY != null`",
+                "`in` searches the values of an object; for a key, write `OBJECT.KEY != null`",
             ),
             Cause::InNested => f.write_str(
                 "`in` does not look into nested objects and lists; name their fields by a path",

@@ -1,4 +1,4 @@
-//! The order of a sort, in which a leading `-` turns a key downwards.
+//! Sort order. A leading `-` makes a key descending.
 
 use std::cmp::Ordering;
 use std::slice;
@@ -9,11 +9,11 @@ use crate::FieldKind;
 use crate::syntax::{Node, Tree};
 use crate::value::{negative, ranks_order};
 
-/// A total order of the results of a formula. Null is the least in both directions, and 1 equals 1.0.
+/// A total order of the results of a formula. Null sorts first in both directions, and 1 equals 1.0.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct SortOrder {
-    /// For each key, whether it runs downwards.
+    /// For each key, whether it is descending.
     downwards: Vec<bool>,
 }
 
@@ -38,11 +38,12 @@ impl SortOrder {
         self.downwards.first() == Some(&true)
     }
 
-    /// Negates the numbers of downward keys, because the cursors of all releases hold them so.
+    /// Negates the numbers of descending keys, because the cursors of all releases store them
+    /// negated.
     pub fn negate_numbers(&self, values: &mut [Value]) {
         for (value, is_downwards) in values.iter_mut().zip(&self.downwards) {
             if *is_downwards && FieldKind::Number.has(value) {
-                // Only the least Int has no negative of its own type.
+                // `i64::MIN` is the only number whose negation does not fit its type.
                 *value = negative(value).unwrap_or(Value::Float(-(i64::MIN as f64)));
             }
         }

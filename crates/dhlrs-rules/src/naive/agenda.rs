@@ -1,4 +1,4 @@
-//! Reactions chosen by looking at all matches each time. `run` reacts in the same order.
+//! A reference agenda that scans all matches to choose each reaction. `run` must react in the same order.
 
 use std::{
     cmp::Reverse,
@@ -106,7 +106,7 @@ fn used(rule: &Rule, actions: &Actions, found: &Match) -> Vec<Value> {
         .collect()
 }
 
-/// What tells a match from others: its facts, and the values that its reaction uses.
+/// The identity of a match: its facts, and the values that its reaction uses.
 pub(super) fn key(rule: &Rule, actions: &Actions, found: &Match) -> String {
     let ids = rule
         .places
@@ -126,10 +126,11 @@ pub(super) fn key(rule: &Rule, actions: &Actions, found: &Match) -> String {
 /// Fields that a write sets.
 type Written = Vec<(usize, Value)>;
 
-/// Salience, changes from the newest on, the order of the text, and identities. The greatest is first.
+/// The priority of a match: salience, then the facts' change times (newest first), then source order, then fact
+/// identities. The greatest rank reacts first.
 type Rank = (i64, Vec<u64>, Reverse<usize>, Vec<(usize, Text)>);
 
-/// The lines of `log`, in order.
+/// Runs all reactions, and returns the lines that `log` wrote, in order.
 fn react(rules: &Rules, functions: &Functions, given: &[(&str, Vec<Value>)]) -> Vec<String> {
     let mut world = World::default();
     for (fact, values) in given {

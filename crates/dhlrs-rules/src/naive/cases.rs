@@ -1,4 +1,4 @@
-//! Random rule sets and changes. Values are few, so that facts meet.
+//! Random rule sets and changes. The value range is small, so that facts often join.
 
 use std::fmt::Write;
 
@@ -17,7 +17,7 @@ pub(super) struct Case {
 pub(super) struct Moment {
     pub(super) now: Timestamp,
     pub(super) changes: Vec<(&'static str, String, Option<Vec<Value>>)>,
-    /// Another text from here on.
+    /// A replacement rule text that applies from this step on.
     pub(super) rules: Option<Vec<String>>,
 }
 
@@ -63,7 +63,7 @@ pub(super) fn case(dice: &mut Random) -> Case {
     Case { rules, steps }
 }
 
-// Some rules of another text, and new ones.
+// Generates a rule set from some of the `known` rules and some new rules.
 fn rules(dice: &mut Random, known: &[String]) -> Vec<String> {
     let kept = known.iter().filter(|_| !dice.one_in(3));
     let mut rules: Vec<String> = kept.cloned().collect();

@@ -1,4 +1,4 @@
-//! The network agrees with the nested loops after every step.
+//! Tests that the network agrees with the naive implementation after every step.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,14 +15,14 @@ use super::{
 };
 use crate::{Changes, Functions, Reasoner, Rules, Step, rules::Then, value::convert};
 
-/// How many rule sets are tried, if the environment does not say.
+/// The default number of rule sets to try.
 const CASES: u64 = 400;
 const CASES_VARIABLE: &str = "DHLRS_RULE_SETS";
 const SEED_VARIABLE: &str = "DHLRS_RULE_SEED";
 
 type Shown = BTreeMap<Text, Vec<Value>>;
 
-/// Changes conclusions as a step says, and checks that it says the truth.
+/// Applies the changes of a step to the conclusions, and checks that they are consistent.
 fn show(shown: &mut Shown, step: Step) -> Result<(), String> {
     for change in step.conclusions {
         let values = |fields: Option<Vec<(Text, Value)>>| -> Option<Vec<Value>> {
@@ -52,7 +52,7 @@ fn differ(expected: &Shown, shown: &Shown, what: &str) -> Result<(), String> {
     }
 }
 
-/// How many conclusions there were after each step, in sum.
+/// Runs a test case, and returns the number of conclusions summed over all steps.
 fn run(case: &Case) -> Result<usize, String> {
     let parse =
         |rules: &[String]| Rules::parse(&Case::text(rules)).map_err(|error| error.to_string());
@@ -143,7 +143,7 @@ fn tried(case: &Case) -> Result<usize, String> {
     result.unwrap_or_else(|_| Err("panicked".to_owned()))
 }
 
-/// Leaves out whatever the failure does not need.
+/// Minimises a failing test case.
 fn shrink(mut case: Case) -> Case {
     loop {
         let mut smaller: Vec<Case> = Vec::new();
@@ -186,7 +186,7 @@ fn number(variable: &str, default: u64) -> u64 {
     std::env::var(variable).map_or(default, |number| number.parse().unwrap())
 }
 
-/// `DHLRS_RULE_SETS=20000` tries more; `DHLRS_RULE_SEED` says where to begin.
+/// Set `DHLRS_RULE_SETS=20000` to try more rule sets, and `DHLRS_RULE_SEED` to choose the first seed.
 #[test]
 fn network_agrees_with_nested_loops() {
     let first = number(SEED_VARIABLE, 1);
@@ -204,7 +204,7 @@ fn network_agrees_with_nested_loops() {
             }
         }
     }
-    // Rule sets from which nothing follows would agree on anything.
+    // If the rule sets derived no conclusions, the two implementations would agree trivially.
     assert!(
         cases < 100 || conclusions > cases * 10,
         "{conclusions} conclusions"

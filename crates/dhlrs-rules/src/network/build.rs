@@ -1,4 +1,4 @@
-//! Nodes come and go with the texts that need them.
+//! Adds and removes network nodes as the rule text changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ use super::{
 use crate::{FactType, check::strong_parts};
 
 impl Network {
-    /// The node that does this.
+    /// Returns the node for this operation.
     pub(super) fn node(&mut self, op: Op) -> NodeId {
         if let Some(node) = self.by_op.get(&op) {
             return *node;
@@ -105,7 +105,7 @@ impl Network {
         }
     }
 
-    // Gives a new node what its inputs have now, and connects it to them.
+    // Fills a new node from the current content of its inputs, and connects it to them.
     fn start(&mut self, id: NodeId) {
         let op = self.nodes[id as usize].op.clone();
         if *op == Op::Start {
@@ -125,10 +125,10 @@ impl Network {
         for (input, side) in op.inputs() {
             let source = &self.nodes[input as usize];
             let given = match *source.op {
-                // An index is read, not given.
+                // An index is only queried, and emits no tuples.
                 Op::Index { .. } => Slots::new(),
                 Op::Start => self.tuples(input),
-                // An input that is new as well gives all it has when it runs.
+                // An input that is also new emits all its tuples when it runs.
                 _ if source.is_new => Slots::new(),
                 _ => self.tuples(input),
             };
@@ -146,7 +146,7 @@ impl Network {
         }
     }
 
-    /// Takes out all nodes that no rule of the text needs, and orders the others.
+    /// Removes the nodes that no current rule needs, and sorts the remaining nodes by dependency.
     pub(crate) fn prune(&mut self, planned: &Planned) {
         let ends = planned.rules.iter().flat_map(|rule| &rule.ends);
         let mut waiting: Vec<NodeId> = ends.chain(&planned.types).copied().collect();
@@ -176,7 +176,7 @@ impl Network {
         self.order(&is_used);
     }
 
-    // Takes back what followed from a node that goes.
+    // Retracts everything derived from a node that is being removed.
     fn take_back(&mut self, id: NodeId, is_used: &[bool]) {
         let node = &self.nodes[id as usize];
         if node.is_new || node.is_stopped {
@@ -233,7 +233,8 @@ impl Network {
         self.free.push(id);
     }
 
-    // Numbers the parts so that inputs come first, and queues all nodes that have something to do.
+    // Numbers the strongly connected components (parts) so that inputs come first, and queues all nodes that have
+    // pending work.
     fn order(&mut self, is_used: &[bool]) {
         let mut links = BTreeSet::new();
         for (id, node) in self.nodes.iter().enumerate().filter(|(id, _)| is_used[*id]) {
@@ -261,7 +262,7 @@ impl Network {
             node.cancels = cancels;
             self.queue.insert((node.part, id as NodeId));
         }
-        // What reads a node has a greater part.
+        // The consumers of a node have a higher part number.
         let all: Vec<(u32, NodeId)> = self.queue.iter().rev().copied().collect();
         for (_, id) in all {
             self.nodes[id as usize].may_clear = self.may_clear(&self.nodes[id as usize]);
@@ -289,7 +290,8 @@ impl Node {
     }
 }
 
-// Facts find a filter by a constant that one of its tests wants.
+// Returns the field and constant of a filter's first equality test, such as `kind == "pump"`. The constant is used to
+// route facts to the filter.
 fn first_constant<'a>(op: &'a Op, input: &Op) -> Option<(u32, &'a Value)> {
     match (op, input) {
         (Op::Filter { tests, .. }, Op::Facts(_) | Op::Rows(_)) => tests.iter().find_map(constant),

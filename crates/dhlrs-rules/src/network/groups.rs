@@ -1,4 +1,4 @@
-//! Groups of facts, from which a fact can be taken out again.
+//! Incremental grouping of facts, which also supports removing a fact from its group.
 
 use std::{
     cmp::Ordering,
@@ -36,18 +36,19 @@ pub(crate) struct Groups {
 
 #[derive(Debug, Default)]
 struct Group {
-    /// The tuple on the left that it belongs to.
+    /// The left input tuple that the group belongs to.
     left: SmallVec<[Slot; 4]>,
-    /// The values that the facts have in common, in the least of their spellings.
+    /// The grouping values, in the lowest-sorting representation among the facts.
     by: Vec<Value>,
-    /// The number of facts with the spelling of `by`.
+    /// The number of facts whose grouping values have exactly the representation in `by`.
     count: u64,
-    /// Other spellings, as `2.0` for `2`, in ascending order, each with the number of its facts.
+    /// Other representations of the grouping values, such as `2.0` for `2`. Sorted in ascending order, each with its
+    /// number of facts.
     others: Vec<(Vec<Value>, u64)>,
     states: Vec<Reduced>,
-    /// The row that shows the group.
+    /// The output row of the group.
     row: Option<Slot>,
-    /// A group without `by` lasts as long as its tuple.
+    /// Whether the group is kept even when empty. A group without `by` lasts as long as its left tuple.
     is_kept: bool,
     is_touched: bool,
 }
@@ -80,7 +81,7 @@ impl Groups {
         }
     }
 
-    /// Counts a fact in, or out, of the group of a tuple on the left.
+    /// Adds a fact to, or removes it from, the group of a left tuple.
     pub(crate) fn count(
         &mut self,
         left: &[Slot],
@@ -113,7 +114,7 @@ impl Groups {
         }
     }
 
-    /// Groups that belong to no match have one tuple on the left, which is empty.
+    /// Sets up a grouping that does not depend on a match. Its left input is a single empty tuple.
     pub(crate) fn begin_alone(&mut self, grouping: &Grouping, hash: u32) {
         self.left.insert(&[], hash);
         if grouping.by.is_empty() {
@@ -121,7 +122,7 @@ impl Groups {
         }
     }
 
-    /// Keeps the only group of a tuple although it may have no facts, or no longer does.
+    /// Sets whether a tuple's only group is kept even when it has no facts.
     pub(crate) fn keep(&mut self, left: &[Slot], takes: &[Take], is_kept: bool) {
         let group = self.find(left, &[], takes);
         self.groups[group as usize].is_kept = is_kept;
@@ -167,7 +168,8 @@ impl Groups {
         index
     }
 
-    /// What changed since the last call: tuples of the left, with the row of a group each.
+    /// Returns the changes since the last call. Each entry is a tuple of the left input, extended with the row of its
+    /// group.
     pub(crate) fn changes(&mut self, takes: &[Take], table: &mut Table) -> Delta {
         let mut out = Delta::default();
         for index in std::mem::take(&mut self.touched) {
@@ -238,7 +240,8 @@ fn hash(left: &[Slot], by: &[Value]) -> u64 {
     state.finish()
 }
 
-// A group shows a spelling that one of its facts has, because keys of stored reactions contain it.
+// Equal grouping values can differ in representation, such as `2` and `2.0`. A group uses the representation from one
+// of its facts, because the keys of stored reactions depend on it.
 impl Group {
     fn add(&mut self, by: Vec<Value>) {
         if self.count == 0 || self.by == by {

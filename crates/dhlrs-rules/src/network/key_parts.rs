@@ -1,4 +1,4 @@
-//! What the key of a match is made of.
+//! The components of a match's key.
 
 use std::{cmp::Ordering, collections::BTreeSet};
 
@@ -18,15 +18,16 @@ use crate::{
     value::row_order,
 };
 
-/// The facts and values that tell one match of a rule from others.
+/// The facts and values that distinguish one match of a rule from others.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct KeyParts {
     /// The random id of the store.
     pub(crate) store: [u8; 16],
     pub(crate) rule: Text,
-    /// The place of each fact of a match, its table, and what identifies it there.
+    /// One entry for each fact of a match. An entry holds the fact's position in the match, the fact's table, and how
+    /// the fact is identified in that table.
     pub(crate) places: Vec<(u32, u32, Identity)>,
-    /// The places that `per` names; `None`: all.
+    /// The positions of the facts listed in `per`. `None`: all facts are part of the key.
     pub(crate) per: Option<Vec<u32>>,
     /// Values that the reaction uses.
     pub(crate) values: Vec<Field>,
@@ -34,11 +35,11 @@ pub(crate) struct KeyParts {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Identity {
-    /// The id that its table keeps.
+    /// The fact is identified by the id stored in its table.
     Id(Text),
-    /// The label that its values give.
+    /// The fact is identified by the label derived from its values.
     Label(FactType),
-    /// The first values, which a group has in common.
+    /// A group row is identified by this many leading values, which are its grouping values.
     Group(usize),
 }
 
@@ -47,7 +48,7 @@ impl KeyParts {
         self.key_with(&self.values, tuple, bytes)
     }
 
-    /// A key that stays when the values of the facts change.
+    /// Returns a key that depends only on the identities of the facts, not on their values.
     pub(crate) fn facts_key(&self, tuple: &Tuple<'_>, bytes: &mut Vec<u8>) -> Key {
         self.key_with(&[], tuple, bytes)
     }
@@ -71,7 +72,7 @@ impl KeyParts {
 }
 
 impl KeyParts {
-    /// The order of two matches by the identities of their facts.
+    /// Compares two matches by the identities of their facts.
     pub(crate) fn compare(&self, view: &View<'_>, a: &[Slot], b: &[Slot]) -> Ordering {
         let orders = self.places.iter().map(|(place, table, identity)| {
             let table = &view.tables[*table as usize];
@@ -110,7 +111,7 @@ impl Identity {
     }
 }
 
-/// What tells the matches of a rule from each other.
+/// The components that distinguish the matches of a rule.
 pub(super) fn key_parts(
     context: &Context<'_>,
     rule: &Rule,

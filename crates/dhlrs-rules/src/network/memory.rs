@@ -1,4 +1,5 @@
-//! Tuples of slots, found by the hash of their join values and by themselves.
+//! Stores tuples of facts (table slots). Each tuple is indexed twice: by the hash of its join values, and by the whole
+//! tuple.
 
 use std::hash::{BuildHasher, Hasher};
 
@@ -11,11 +12,11 @@ use super::table::Slot;
 pub(crate) type Entry = u32;
 
 const NONE: Entry = Entry::MAX;
-/// In [`Link::previous`]: the entry was taken out.
+/// The value of [`Link::previous`] that marks an entry as removed.
 const GONE: Entry = Entry::MAX - 1;
 
-/// Tuples with equal hashes form a list, so that a join walks only what may fit, and a removal
-/// touches nothing but its tuple.
+/// A hash index of tuples. Tuples with equal hashes form a list, so that a join walks only candidates, and a removal
+/// touches only the removed tuple.
 #[derive(Debug)]
 pub(crate) struct Memory {
     width: usize,
@@ -24,7 +25,7 @@ pub(crate) struct Memory {
     free: Vec<Entry>,
     // The newest entry of each hash.
     heads: HashTable<Entry>,
-    /// Made when the first tuple is looked for. Many memories are filled and cleared without that.
+    /// Built on the first lookup by tuple. Many memories never need it.
     by_tuple: Option<HashTable<Entry>>,
 }
 
@@ -33,11 +34,11 @@ struct Link {
     hash: u32,
     next: Entry,
     previous: Entry,
-    /// For a `not` or `exists`: a fact that fits; `NONE`: none does.
+    /// For a `not` or `exists`, one matching fact, or `NONE` if no fact matches.
     fact: Slot,
 }
 
-// The table takes its place from low bits and its tag from high ones.
+// The table derives the bucket from the low bits, and the tag from the high bits.
 fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
@@ -73,17 +74,17 @@ impl Memory {
         &self.slots[start..start + self.width]
     }
 
-    /// The hash of its join values.
+    /// Returns the hash of an entry's join values.
     pub(crate) fn hash(&self, entry: Entry) -> u32 {
         self.links[entry as usize].hash
     }
 
-    /// Of a `not` or `exists`: a fact that fits the tuple.
+    /// For a `not` or `exists`, a fact that matches the tuple.
     pub(crate) fn fact(&self, entry: Entry) -> Option<Slot> {
         Some(self.links[entry as usize].fact).filter(|fact| *fact != NONE)
     }
 
-    /// Notes another fact that fits the tuple, whose join values have this hash.
+    /// Replaces the matching fact recorded for a tuple. `hash` is the hash of the tuple's join values.
     pub(crate) fn set_fact(&mut self, entry: Entry, hash: u32, fact: Option<Slot>) {
         self.unlink(entry);
         self.link(entry, hash, fact);
@@ -94,7 +95,8 @@ impl Memory {
         self.insert_with(tuple, hash, None)
     }
 
-    /// The same for a `not` or `exists`, with a fact that fits. Such a tuple is found by the fact, not by its join values.
+    /// Inserts a tuple of a `not` or `exists`, with a matching fact. Such a tuple is found by the fact, not by its join
+    /// values.
     pub(crate) fn insert_with(&mut self, tuple: &[Slot], hash: u32, fact: Option<Slot>) -> Entry {
         let entry = match self.free.pop() {
             Some(entry) => {
@@ -121,7 +123,7 @@ impl Memory {
         entry
     }
 
-    // Puts an entry into the list of its hash, or of its fact.
+    // Links an entry into the list of entries with the same hash, or with the same matching fact.
     fn link(&mut self, entry: Entry, hash: u32, fact: Option<Slot>) {
         let hash = fact.map_or(hash, hash_of_fact);
         let links = &self.links;
@@ -175,9 +177,9 @@ impl Memory {
         self.links.len() == self.free.len()
     }
 
-    /// Takes all tuples out.
+    /// Removes all tuples.
     pub(crate) fn clear(&mut self) {
-        // To empty a table costs its size, so only those are kept that were filled.
+        // Clearing a table costs O(capacity), so only well-filled tables are reused.
         let is_filled = self.heads.capacity() <= 4 * self.links.len();
         let heads = std::mem::take(&mut self.heads);
         self.slots.clear();
@@ -209,7 +211,7 @@ impl Memory {
         self.by_tuple = Some(by_tuple);
     }
 
-    /// Takes a tuple out. Its entry can be read until the next insertion.
+    /// Removes a tuple. Its entry can be read until the next insertion.
     pub(crate) fn remove(&mut self, tuple: &[Slot]) -> Option<Entry> {
         self.index();
         let (slots, width) = (&self.slots, self.width);
@@ -226,7 +228,7 @@ impl Memory {
         self.with_hash(hash).next != NONE
     }
 
-    /// The tuples of a `not` or `exists` for which this fact is remembered.
+    /// Returns the tuples of a `not` or `exists` whose recorded matching fact is `fact`.
     pub(crate) fn with_fact(&self, fact: Slot) -> impl Iterator<Item = Entry> {
         let entries = self.with_hash(hash_of_fact(fact));
         entries.filter(move |entry| self.fact(*entry) == Some(fact))
@@ -244,7 +246,7 @@ impl Memory {
         }
     }
 
-    /// This entry, and those behind it that have the same hash.
+    /// Iterates over `entry` and the following entries with the same hash.
     pub(crate) fn from(&self, entry: Entry) -> Chain<'_> {
         Chain {
             links: &self.links,

@@ -1,4 +1,4 @@
-//! The parts of the network, and what travels between them.
+//! The nodes of the network, and the deltas that pass between them.
 
 use std::collections::BTreeSet;
 
@@ -13,15 +13,15 @@ use crate::{FactType, expression::Expression, rules::Take};
 
 pub(crate) type NodeId = u32;
 
-/// The slots of a few tuples: most steps change one.
+/// The facts (table slots) of a few tuples, stored inline because most steps change only one tuple.
 pub(crate) type Slots = SmallVec<[Slot; 4]>;
 
-/// What a node does. Two nodes that would do the same are one.
+/// The operation of a node. Nodes with equal operations are shared.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Op {
-    /// One tuple that stands for nothing.
+    /// A single empty tuple.
     Start,
-    /// The facts of a type that come from outside.
+    /// The input facts of a type, as opposed to derived conclusions.
     Facts(FactType),
     /// The conclusions of a type.
     Rows(FactType),
@@ -30,25 +30,25 @@ pub(crate) enum Op {
         input: NodeId,
         tests: Vec<Expression>,
     },
-    /// Tuples for which all tests hold now.
+    /// Tuples that pass all time-dependent tests at the current time.
     Timed {
         input: NodeId,
         tests: Vec<Expression>,
     },
-    /// Facts by their join values, for all nodes that look for them by the same ones. Facts of which one is Null are left
-    /// out, because it equals nothing.
+    /// Facts indexed by their join values, shared by all nodes that join on the same values. A fact with a Null join
+    /// value is omitted, because Null equals nothing.
     Index {
         input: NodeId,
         keys: Vec<Expression>,
     },
-    /// Tuples with each fact that fits.
+    /// Joins each tuple with every matching fact.
     Join(Pair),
-    /// Tuples for which a fact fits (`exists`), or none does.
+    /// Tuples that have a matching fact if `exists` is true, or no matching fact if it is false.
     Lone { pair: Pair, exists: bool },
-    /// Tuples with a row for each group of facts that fit. Without a left side there is one tuple,
-    /// which is empty.
+    /// Extends each tuple with one row per group of matching facts. If there is no left input, uses a single empty
+    /// tuple.
     Group { pair: Pair, grouping: Grouping },
-    /// A row for each tuple, given to a `Rows` node.
+    /// Builds a conclusion row from each tuple, and sends it to a `Rows` node.
     Conclude {
         input: NodeId,
         rows: NodeId,
@@ -58,29 +58,29 @@ pub(crate) enum Op {
     React { input: NodeId, key: Arc<KeyParts> },
 }
 
-/// The fields that the facts of a group share, and what is taken from the others.
+/// The grouping fields, and the aggregates over the other fields.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Grouping {
     pub(crate) by: Vec<u32>,
     pub(crate) takes: Vec<Take>,
 }
 
-/// Two inputs, and what a fact on the right must have to fit a tuple on the left.
+/// Two inputs, and the condition that joins a fact on the right with a tuple on the left.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Pair {
     pub(crate) left: Option<NodeId>,
-    /// An [`Op::Index`], except for groups.
+    /// The right input. This is an [`Op::Index`] node, except when grouping.
     pub(crate) right: NodeId,
-    /// Values of the left that must equal values of the right.
+    /// The join keys: pairs of a left and a right expression that must be equal.
     pub(crate) keys: Vec<(Expression, Expression)>,
-    /// Tests on both.
+    /// Further tests that involve both inputs.
     pub(crate) tests: Vec<Expression>,
 }
 
-/// Tuples of one width, one behind the other.
+/// Tuples of one width, stored contiguously.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Delta {
-    /// Takes back all tuples that the node has given before. `minus` then names none of them.
+    /// Whether all tuples that the node has emitted are retracted. If so, `minus` does not list them.
     pub(crate) clears: bool,
     pub(crate) minus: Slots,
     pub(crate) plus: Slots,
@@ -89,17 +89,18 @@ pub(crate) struct Delta {
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) op: Arc<Op>,
-    /// How many slots a tuple has that the node gives.
+    /// The number of facts in an output tuple.
     pub(crate) width: usize,
-    /// How many slots a tuple has that it reads on the left.
+    /// The number of facts in a left input tuple.
     pub(crate) left_width: usize,
-    /// The table of the last fact in its tuples.
+    /// The table of the last fact in the node's output tuples.
     pub(crate) table: u32,
-    /// Nodes of a lower part come first. Those of one part depend on each other.
+    /// The node's strongly connected component. Lower-numbered components are evaluated first. Nodes within a component
+    /// depend on each other.
     pub(crate) part: u32,
-    /// Whether a tuple may come and go in one step.
+    /// Whether a tuple may be both added and removed in one step.
     pub(crate) cancels: bool,
-    /// Whether all that read the node understand [`Delta::clears`].
+    /// Whether all consumers of the node support [`Delta::clears`].
     pub(crate) may_clear: bool,
     /// The node has not run yet.
     pub(crate) is_new: bool,
@@ -109,11 +110,11 @@ pub(crate) struct Node {
     /// Rows for a `Rows` node.
     pub(crate) values: Values,
     pub(crate) state: State,
-    /// For an `exists` in a circle: tuples that lost a fact which fits in this step.
+    /// For an `exists` in recursive rules: the tuples that lost a matching fact in this step.
     pub(crate) doubtful: BTreeSet<Vec<Slot>>,
-    /// How many tuples the node has given and not taken back.
+    /// The number of tuples that the node has emitted and not retracted.
     pub(crate) held: u64,
-    /// The node holds too much, or depends on one that does.
+    /// Whether this node, or a node that it depends on, has exceeded a limit.
     pub(crate) is_stopped: bool,
 }
 
@@ -123,7 +124,7 @@ pub(crate) enum Side {
     Right,
 }
 
-/// Rows of a type, one behind the other.
+/// Rows of a type, stored contiguously.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Values {
     pub(crate) minus: Vec<Value>,
@@ -133,7 +134,7 @@ pub(crate) struct Values {
 #[derive(Debug)]
 pub(crate) enum State {
     Empty,
-    /// Facts from outside, by id.
+    /// Input facts, keyed by id.
     Facts(HashTable<Slot>),
     /// The facts of an [`Op::Index`].
     Index(Box<Memory>),
@@ -144,7 +145,7 @@ pub(crate) enum State {
 }
 
 impl Op {
-    /// The nodes that this one reads, each with the side on which it does.
+    /// The input nodes, each with the side that it feeds.
     pub(crate) fn inputs(&self) -> impl Iterator<Item = (NodeId, Side)> {
         let (left, right) = match self {
             Self::Start | Self::Facts(_) | Self::Rows(_) => (None, None),
@@ -164,8 +165,8 @@ impl Op {
 }
 
 impl Op {
-    /// Whether a fact that comes on the right can end a match. Such facts come from outside of a
-    /// circle, and are all there when it begins.
+    /// Whether a new fact on the right input can end a match. In recursive rules, such facts come from outside the
+    /// cycle, and are all known before the cycle is evaluated.
     pub(crate) const fn ends_by_facts(&self) -> bool {
         matches!(self, Self::Lone { exists: false, .. } | Self::Group { .. })
     }
@@ -185,7 +186,7 @@ impl Delta {
         self.plus.extend_from_slice(&other.plus);
     }
 
-    /// Leaves out tuples that come and go.
+    /// Cancels out tuples that are both added and removed.
     pub(crate) fn cancel(&mut self, width: usize) {
         if self.minus.is_empty() || self.plus.is_empty() {
             return;

@@ -1,4 +1,5 @@
-//! Where a node's tuples go. Facts go only to those tests of a constant that they may pass.
+//! Routes a node's output tuples. A filter that compares a field with a constant receives only the facts that may pass
+//! the comparison.
 
 use std::hash::{BuildHasher, Hasher};
 
@@ -20,7 +21,8 @@ use crate::{
 pub(crate) struct Outputs {
     pub(crate) all: Vec<(NodeId, Side)>,
     constants: HashTable<Constant>,
-    /// The fields that constants are compared with, each with the number of its constants.
+    /// The fields that filters compare with constants. Each entry is a field's index and the count of constants for
+    /// that field.
     fields: Vec<(u32, u32)>,
 }
 
@@ -31,7 +33,7 @@ struct Constant {
     targets: Vec<NodeId>,
 }
 
-/// A field that must equal a constant, if a test says so.
+/// If a test compares a field with a constant for equality, returns the field's index and the constant.
 pub(crate) fn constant(test: &Expression) -> Option<(u32, &Value)> {
     let Expression::Compare(Comparison::Equal, sides) = test else {
         return None;
@@ -41,7 +43,7 @@ pub(crate) fn constant(test: &Expression) -> Option<(u32, &Value)> {
     else {
         return None;
     };
-    // `== null` is a test of its own.
+    // `== null` is a null check, not an equality test.
     (!value.is_null()).then_some((field.index, value))
 }
 
@@ -93,7 +95,7 @@ impl Outputs {
         }
     }
 
-    /// Each of the facts with the tests of a constant that it passes.
+    /// Pairs each fact with the constant-equality tests that the fact passes.
     pub(crate) fn by_constant<'a>(
         &'a self,
         table: &'a Table,

@@ -1,4 +1,4 @@
-//! Tuples on the left meet facts on the right.
+//! Joins left tuples with right facts.
 
 use std::collections::BTreeSet;
 
@@ -14,33 +14,34 @@ use super::{
 };
 use crate::{PAIRS_MAX, expression::Expression, value::equal};
 
-/// Why a node gives up.
+/// The limit that a node has exceeded.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Exploded {
-    /// It would hold more tuples than it may.
+    /// The node would exceed its limit on tuples.
     Matches,
-    /// It compared more pairs in one step than it may.
+    /// The node exceeded its limit on pairs compared in one step.
     Pairs,
 }
 
-/// What a node has given, and how it may take that back.
+/// The output that a node has emitted, kept so that it can be retracted.
 pub(crate) struct Given {
-    /// Tuples.
+    /// The number of tuples emitted and not yet retracted.
     pub(crate) held: u64,
-    /// The most tuples that it may hold.
+    /// The maximum number of tuples that the node may hold.
     pub(crate) held_max: u64,
-    /// Whether [`Delta::clears`] may take all of them back.
+    /// Whether [`Delta::clears`] may be used to retract all tuples at once.
     pub(crate) may_clear: bool,
 }
 
 impl Given {
-    // Once a side has nothing left, no tuple can remain: none of them needs to be named.
+    // Returns whether the whole output can be retracted at once. If one input of a join is empty, no tuple can remain,
+    // so the removed tuples need not be listed.
     fn clears(&self, is_empty: bool) -> bool {
         self.may_clear && self.held > 0 && is_empty
     }
 }
 
-/// Changes of an index that a node has not seen yet: an index takes them before the nodes that read it.
+/// Index changes that a node has not seen yet. An index is updated before the nodes that read it.
 struct Unseen {
     new: HashSet<Slot, FixedState>,
     gone: Memory,
@@ -53,7 +54,7 @@ fn has_time(view: &View<'_>) -> Result<(), Exploded> {
     }
 }
 
-// Tuples are a few slots long: a loop is faster than a call that copies them.
+// Tuples contain only a few facts, so a loop is faster than a call to `memcpy`.
 fn push_joined(out: &mut Slots, tuple: &[Slot], fact: Slot) {
     tuple.iter().for_each(|slot| out.push(*slot));
     out.push(fact);
@@ -80,7 +81,7 @@ impl Pair {
         self.keys.iter().all(are_equal) && both.passes(&self.tests)
     }
 
-    /// The facts of a memory that fit a tuple.
+    /// The facts of a memory that match a tuple.
     pub(crate) fn facts<'a>(
         &'a self,
         view: &'a View<'a>,
@@ -91,7 +92,7 @@ impl Pair {
         self.facts_with(view, left, hash, right)
     }
 
-    // The same, where the hash is known.
+    // Looks up the facts by a precomputed hash.
     fn facts_with<'a>(
         &'a self,
         view: &'a View<'a>,
@@ -104,7 +105,7 @@ impl Pair {
         facts.filter(move |fact| self.fits(view, left, *fact))
     }
 
-    /// `late`: facts that the index has, and that come to the node later.
+    /// Joins the changes of both inputs. `late` contains facts that are already in the index but reach this node later.
     pub(crate) fn join(
         &self,
         view: &View<'_>,
@@ -147,7 +148,8 @@ impl Pair {
                 true => Ok(()),
                 false => Err(Exploded::Matches),
             };
-        // If every fact fits, the number of new tuples is known without making them. Each new text tries such a rule again.
+        // If every fact matches, the number of new tuples is known without building them. This shortcut matters because
+        // a rule that exceeded the match limit is retried whenever the rule set changes.
         let tuples = (change.0.plus.len() / width) as u64;
         let all_fit = self.keys.is_empty() && self.tests.is_empty();
         if all_fit && tuples.saturating_mul(right.len() as u64) > given.held_max {
@@ -182,7 +184,7 @@ impl Pair {
         Unseen { new, gone }
     }
 
-    // Adds the tuples that a fact fits, each with the fact.
+    // Appends to `out` each tuple that matches `fact`, extended with that fact.
     fn tuples(&self, view: &View<'_>, left: &Memory, fact: Slot, out: &mut Slots) {
         let Some(hash) = self.right_hash(view, fact) else {
             return;
@@ -195,11 +197,12 @@ impl Pair {
         }
     }
 
-    /// Passes tuples for which some fact fits (`exists`), or none does. Of each tuple one fact is remembered that fits, and
-    /// another one is looked for only when that one goes.
+    /// Passes the tuples for which some fact matches (`exists`), or no fact matches. One matching fact is remembered
+    /// per tuple, and a replacement is sought only when that fact is removed.
     ///
-    /// In a circle of types another fact could follow from the tuple itself. `doubtful` then notes the tuples that lose their
-    /// fact, and [`fits_again`](Self::fits_again) looks when all has gone that followed from them.
+    /// With recursive rules, the replacement fact could be derived from the tuple itself. `doubtful` then records the
+    /// tuples that lose their fact, and [`fits_again`](Self::fits_again) rechecks them once everything derived from
+    /// them is retracted.
     pub(crate) fn lone(
         &self,
         view: &View<'_>,
@@ -227,8 +230,8 @@ impl Pair {
             true => (&mut out.minus, &mut out.plus),
             false => (&mut out.plus, &mut out.minus),
         };
-        // Each search goes on where the last one among the same facts has ended, or "no newer reading" would take the square of
-        // the readings.
+        // Each search resumes where the previous search over the same facts ended. Otherwise a condition such as "no
+        // newer reading" would be quadratic in the number of readings.
         let mut last: HashMap<u32, Entry, FixedState> = HashMap::default();
         let mut find = |tuple: &[Slot], hash: Option<u32>| {
             let hash = hash?;
@@ -278,7 +281,7 @@ impl Pair {
             has_time(view)?;
             let hash = self.left_hash(view, tuple);
             let fact = find(tuple, hash);
-            // A Null fits nothing; its hash only finds the tuple a list.
+            // A Null matches nothing. Its hash only selects a list for the tuple.
             left.insert_with(tuple, hash.unwrap_or_default(), fact);
             if fact.is_some() == exists {
                 out.plus.extend_from_slice(tuple);
@@ -287,7 +290,7 @@ impl Pair {
         Ok(out)
     }
 
-    /// Looks for another fact for a tuple that has lost its own. Whether there is one.
+    /// Looks for a replacement for a tuple's removed fact. Returns whether one was found.
     pub(crate) fn fits_again(
         &self,
         view: &View<'_>,
@@ -303,7 +306,7 @@ impl Pair {
         fact.is_some()
     }
 
-    /// Counts facts in and out of the groups of each tuple.
+    /// Updates the groups of each tuple for the added and removed facts.
     pub(crate) fn group(
         &self,
         view: &View<'_>,

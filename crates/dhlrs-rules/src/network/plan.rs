@@ -1,4 +1,4 @@
-//! Makes nodes of rules. Equal parts of rules are one node, also across texts.
+//! Compiles rules into network nodes. Identical parts of rules share a node, even across rule texts.
 
 use std::collections::BTreeSet;
 
@@ -19,40 +19,41 @@ use crate::{
     value::convert,
 };
 
-/// The nodes of a text.
+/// The nodes of a rule set.
 #[derive(Debug, Default)]
 pub(crate) struct Planned {
-    /// By type.
+    /// The node of each fact type, indexed by type.
     pub(crate) types: Vec<NodeId>,
-    /// By rule.
+    /// The nodes of each rule, indexed by rule.
     pub(crate) rules: Vec<PlannedRule>,
 }
 
 #[derive(Debug)]
 pub(crate) struct PlannedRule {
-    /// The node that has what is left after each condition.
+    /// For each condition, the network node that outputs the tuples satisfying the condition.
     pub(crate) conditions: Vec<NodeId>,
-    /// What follows from the matches.
+    /// The terminal nodes that consume the matches.
     pub(crate) ends: Vec<NodeId>,
-    /// The table of each place.
+    /// The table of the fact at each position of a match.
     pub(crate) tables: Vec<u32>,
     pub(crate) key: Option<Arc<KeyParts>>,
-    /// The answers to the rule's calls, if conclusions follow from them.
+    /// The network node that holds the results of the rule's function calls. `None`: the rule derives no conclusions
+    /// from the results.
     pub(crate) answers: Option<NodeId>,
-    /// Why the rule does no more.
+    /// The resource limit that stopped the rule's evaluation, if any.
     pub(crate) stopped: Option<HaltReason>,
 }
 
-/// What the rules of a text have in common.
+/// The context shared by all rules of a rule set.
 pub(super) struct Context<'a> {
     pub(super) rules: &'a Rules,
     pub(super) types: &'a [NodeId],
-    /// The types that rules make.
+    /// The types that rules derive.
     pub(super) made: BTreeSet<usize>,
     pub(super) store: [u8; 16],
 }
 
-/// The row that a match gives, as the type's fields hold it.
+/// Builds the conclusion row for a match, converting the values to the fields' types.
 pub(crate) fn row(fact: &FactType, values: &[Expression], tuple: &Tuple<'_>) -> Vec<Value> {
     let mut row: Vec<Value> = Vec::with_capacity(values.len());
     for (value, field) in values.iter().zip(&fact.fields) {
@@ -68,10 +69,10 @@ pub(crate) fn row(fact: &FactType, values: &[Expression], tuple: &Tuple<'_>) -> 
 }
 
 impl Network {
-    /// Takes on a text. What the former one had in common with it keeps its memory; the rest is
-    /// filled by the next [`run`](Network::run), after [`prune`](Network::prune).
+    /// Loads a rule set. Nodes shared with the previous rule set keep their state. The other nodes are filled by the
+    /// next [`run`](Network::run), after [`prune`](Network::prune).
     pub(crate) fn plan(&mut self, rules: &Rules, store: [u8; 16]) -> Planned {
-        // What has stopped begins anew. A node that is gone may have a successor that does the same.
+        // Stopped nodes start afresh. A removed node may have a successor with the same operation.
         for (id, node) in (0..).zip(&self.nodes) {
             let is_stopped = node.is_stopped || node.is_frozen();
             if is_stopped && self.by_op.get(&node.op) == Some(&id) {
@@ -82,7 +83,7 @@ impl Network {
         let mut types = Vec::new();
         for (index, fact) in rules.types.iter().enumerate() {
             let mut fact = fact.clone();
-            // The age of a source changes nothing here.
+            // The freshness limit of a source does not affect the network.
             fact.fresh_ns = None;
             let op = match made.contains(&index) {
                 true => Op::Rows(fact),
@@ -116,7 +117,8 @@ impl Network {
         }
         let mut conditions = Vec::new();
         for (index, condition) in rule.conditions.iter().enumerate() {
-            // Tests that follow a pattern belong to its join, which may find its facts by them.
+            // Tests that follow a pattern are merged into the pattern's join, so that the join can use the tests to
+            // look up facts.
             let is_joined = index > 0
                 && matches!(condition.what, Test::If(_))
                 && !matches!(rule.conditions[index - 1].what, Test::Lone { .. });
@@ -217,7 +219,7 @@ impl Network {
                 select, by, takes, ..
             } => {
                 let mut pair = self.pair(current, select, tables, types);
-                // Groups that do not depend on the match are made once.
+                // Groups that do not depend on the match are computed only once.
                 let is_alone = pair.keys.is_empty() && pair.tests.is_empty();
                 if is_alone {
                     pair.left = None;
@@ -246,7 +248,7 @@ impl Network {
         }
     }
 
-    // Tuples with each fact of a source that fits. The fact's table is the last one.
+    // Joins tuples with each matching fact of a source. The fact's table is the last one.
     fn joined(
         &mut self,
         current: Option<NodeId>,
@@ -359,7 +361,7 @@ fn made_types(rules: &Rules) -> BTreeSet<usize> {
     rows.map(|row| row.fact).collect()
 }
 
-// Facts whose answers a call gives: the key of the match, and the fields that the rule reads.
+// The fact type for a call's answers: the key of the match, and the fields that the rule reads.
 fn answer_type(rule: &Text, row: &Row) -> FactType {
     let mut names = BTreeSet::new();
     for value in row.values.iter().flatten() {
@@ -369,7 +371,7 @@ fn answer_type(rule: &Text, row: &Row) -> FactType {
             }
         });
     }
-    // No name of a text has a space.
+    // This name cannot clash with a field, because names in rule source cannot contain a space.
     let key = Text::new("the key");
     let fields = [key].into_iter().chain(names).map(|name| FactField {
         name,

@@ -1,4 +1,4 @@
-//! Nodes at work: each takes what its inputs gave, and gives what follows.
+//! Evaluates nodes: each consumes the deltas of its inputs, and emits its own delta.
 
 use dhlrs_bag::Value;
 use smallvec::SmallVec;
@@ -22,7 +22,7 @@ enum Phase {
 }
 
 impl Network {
-    /// Brings all nodes up to date, those first on which others depend.
+    /// Updates all nodes in dependency order.
     pub(crate) fn run(&mut self) {
         while let Some((part, node)) = self.queue.pop_first() {
             match self.circles.get(&part) {
@@ -35,7 +35,8 @@ impl Network {
         }
     }
 
-    // Takes back all that depended on what went, then derives again (DRed).
+    // Retracts everything that depended on removed facts, then re-derives the conclusions that still hold (the DRed
+    // algorithm).
     fn run_circle(&mut self, part: u32, circle: &[NodeId]) {
         for phase in [Phase::Minus, Phase::Plus] {
             if phase == Phase::Plus {
@@ -84,7 +85,8 @@ impl Network {
         }
     }
 
-    // Gives tuples back for which a fact still exists that does not follow from them.
+    // Restores each retracted tuple that still has a supporting fact. That fact must not be derived from the tuple
+    // itself.
     fn fit_again(&mut self, id: NodeId) {
         let node = &mut self.nodes[id as usize];
         let doubtful = std::mem::take(&mut node.doubtful);
@@ -131,7 +133,7 @@ impl Network {
         }
         let (width, left_width, table) = (node.width, node.left_width, node.table as usize);
         let is_new = std::mem::take(&mut node.is_new);
-        // What has given nothing has nothing to take back.
+        // A new node has emitted nothing, so it has nothing to retract.
         left.clears &= !is_new;
         if is_new || node.cancels {
             left.cancel(left_width);
@@ -282,7 +284,8 @@ impl Network {
         self.deliver(id, &out);
     }
 
-    // Gives facts to the nodes that have a tuple which they may fit. The others find them when one comes.
+    // Passes changed facts only to the nodes that hold a tuple that may match them. Any other node looks the facts up
+    // in the index when a suitable tuple arrives.
     fn tell_readers(&mut self, id: NodeId, changes: &[Indexed]) {
         let outputs = std::mem::take(&mut self.nodes[id as usize].outputs);
         for (target, _) in &outputs.all {
@@ -344,7 +347,8 @@ impl Network {
         self.nodes[id as usize].outputs = outputs;
     }
 
-    /// Stops a node and all that depends on it. Types that it makes lose nothing from now on.
+    /// Stops evaluating a node and its dependants, because a resource limit was exceeded. Conclusions of the types that
+    /// the node produces are no longer retracted.
     fn stop(&mut self, id: NodeId) {
         let mut waiting = vec![id];
         while let Some(id) = waiting.pop() {
@@ -367,7 +371,7 @@ impl Network {
     }
 }
 
-// A fact that came into an index or went.
+// A fact that was added to or removed from an index.
 struct Indexed {
     fact: Slot,
     hash: u32,
@@ -403,7 +407,7 @@ fn indexed(
     changes
 }
 
-/// The tuples that pass.
+/// Returns the tuples that pass the tests.
 pub(super) fn kept(
     tuples: &[Slot],
     width: usize,

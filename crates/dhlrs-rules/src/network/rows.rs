@@ -19,18 +19,18 @@ use crate::{
 #[derive(Debug, Default)]
 pub(crate) struct Rows {
     by_row: HashTable<Slot>,
-    /// By slot.
+    /// The number of supporting matches of each row, indexed by table slot.
     supports: Vec<u32>,
-    /// By label; only of types with a key.
+    /// The competing rows, keyed by label. Used only for types that declare a key.
     keys: HashMap<Text, Key, FixedState>,
-    /// Rows with numbers in their key, by the canonical key. Only the greatest of each competes in
-    /// `keys`: `2` and `2.0` are one key, but each keeps its label, which stored reactions name.
+    /// Rows with numbers in their key, grouped by canonical key. Only the greatest row of each entry competes in
+    /// `keys`. `2` and `2.0` are the same key, but each keeps its label because stored reactions refer to the label.
     numbered: HashMap<SmallVec<[Value; 2]>, Rivals, FixedState>,
-    /// Rows of a circle that lost a support in this step.
+    /// Rows of a cycle that lost a support in this step.
     doubtful: Vec<Slot>,
-    /// What readers of the store see change.
+    /// The changes that are visible to readers of the store.
     pub(crate) shown: Delta,
-    /// Conclusions may come, but not go: a rule that makes them has stopped.
+    /// Conclusions may be added but not retracted, because a resource limit has stopped a rule that produces them.
     pub(crate) is_frozen: bool,
 }
 
@@ -40,12 +40,12 @@ struct Key {
     shown: Option<Slot>,
 }
 
-/// Rows of which one counts, in ascending order.
+/// Competing rows, in ascending order. Only one takes effect.
 #[derive(Debug, Default)]
 struct Rivals(SmallVec<[Slot; 2]>);
 
 impl Rows {
-    /// Counts supports, and gives the rows that came and went.
+    /// Updates the support counts, and reports the added and removed rows.
     pub(crate) fn change(&mut self, fact: &FactType, table: &mut Table, change: &Values) -> Delta {
         let mut touched = Vec::new();
         for row in change.minus.chunks(table.width()) {
@@ -73,7 +73,7 @@ impl Rows {
         out
     }
 
-    // The slot of the row whose support was counted.
+    // Updates the support count of a row, and returns the row's table slot.
     fn support(
         &mut self,
         fact: &FactType,
@@ -198,8 +198,8 @@ impl Rows {
         }
     }
 
-    /// In a circle of types: takes back each row that loses a support, though others may remain.
-    /// They could support each other.
+    /// Retracts each row of a recursive type that loses a supporting match. The remaining supports cannot be trusted
+    /// yet, because rows could support each other in a cycle.
     pub(crate) fn doubt(&mut self, fact: &FactType, table: &mut Table, change: &Values) -> Delta {
         let mut out = Delta::default();
         for row in change.minus.chunks(table.width()) {
@@ -212,8 +212,8 @@ impl Rows {
         out
     }
 
-    /// In a circle, when all that depended on lost supports is taken back: what still has a support
-    /// has one that does not depend on itself.
+    /// Re-derives the rows of a recursive type that still have a supporting match. Everything that depended on lost
+    /// matches has been retracted by now, so a remaining match is independent of the row itself.
     pub(crate) fn derive_again(&mut self, table: &mut Table) -> Delta {
         let mut out = Delta::default();
         for index in 0..self.doubtful.len() {
@@ -226,7 +226,7 @@ impl Rows {
         out
     }
 
-    /// In a circle: adds rows with a new support.
+    /// In a cycle: adds rows with a new support.
     pub(crate) fn derive(&mut self, fact: &FactType, table: &mut Table, change: &Values) -> Delta {
         let mut out = Delta::default();
         for row in change.plus.chunks(table.width()) {
@@ -238,7 +238,7 @@ impl Rows {
         out
     }
 
-    /// In a circle, at its end: forgets rows that did not come back.
+    /// At the end of a cycle, discards the rows that were not re-derived.
     pub(crate) fn settle(&mut self, table: &mut Table) {
         let mut back = Delta::default();
         for slot in std::mem::take(&mut self.doubtful) {
@@ -248,7 +248,7 @@ impl Rows {
                 self.forget(table, slot);
             }
         }
-        // All that could read these rows has stopped.
+        // No network node needs this change: a resource limit has stopped all nodes that could read these rows.
         self.shown.append(&back);
     }
 }
@@ -268,7 +268,7 @@ impl Rivals {
     }
 }
 
-// Whether an equal value may have another label.
+// Whether an equal value can have a different label, as with `2` and `2.0`.
 const fn has_spellings(value: &Value) -> bool {
     matches!(
         value,

@@ -1,4 +1,4 @@
-//! Tests of a condition, by what they need.
+//! Groups the tests of a condition by the inputs that they need.
 
 use crate::{
     expression::{Expression, Field},
@@ -6,12 +6,12 @@ use crate::{
     syntax::Comparison,
 };
 
-/// Tests of a condition by what they need.
+/// The tests of a condition, grouped by the inputs that they need.
 pub(super) struct Split {
-    /// Of the fact alone.
+    /// Tests that involve only the fact.
     pub(super) own: Vec<Expression>,
     pub(super) own_timed: Vec<Expression>,
-    /// A value of the match that equals one of the fact.
+    /// The join keys: pairs of a match value and a fact value that must be equal.
     pub(super) keys: Vec<(Expression, Expression)>,
     pub(super) both: Vec<Expression>,
     pub(super) timed: Vec<Expression>,
@@ -71,7 +71,8 @@ pub(super) fn has_now(test: &Expression) -> bool {
     test.any(&|part| *part == Expression::Now)
 }
 
-/// Names the tables of all fields. With `own`, only facts of that place are read, at place 0.
+/// Fills in the table of every field reference. If `own` is set, the expression reads only the fact at that position,
+/// which is remapped to position 0.
 pub(crate) fn placed(expression: &Expression, tables: &[u32], own: Option<u32>) -> Expression {
     expression.map(&|part| match part {
         Expression::Field(field) => Some(Expression::Field(Field {
@@ -86,7 +87,7 @@ pub(crate) fn placed(expression: &Expression, tables: &[u32], own: Option<u32>) 
     })
 }
 
-/// What a rule does, with the tables of its facts.
+/// The actions of a rule, bound to the tables of its facts.
 pub(crate) fn placed_actions(actions: &Actions, tables: &[u32]) -> Actions {
     let placed = |value: &Expression| placed(value, tables, None);
     let placed_row = |row: &Row| Row {

@@ -1,29 +1,29 @@
-//! Facts of one type as rows of one vector. A row keeps its slot until the step after its end.
+//! The facts of one type, stored as rows in one vector. A removed row's slot is not reused until the next step.
 
 use dhlrs_bag::{Text, Value};
 
-/// A row that never changes: a fact that changes takes another slot.
+/// The index of an immutable row. A fact that changes moves to a new slot.
 pub(crate) type Slot = u32;
 
 #[derive(Debug)]
 pub(crate) struct Table {
-    // At least 1, so that rows can be counted.
+    // The number of values per row. At least 1, so that rows can be counted.
     width: usize,
     values: Vec<Value>,
     rows: Vec<Row>,
     free: Vec<Slot>,
-    // Rows that ended in this step. Their values are still needed to undo what followed from them.
+    // Rows that were removed in this step. Their values are still needed to retract their consequences.
     ended: Vec<Slot>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Row {
-    /// What tells the fact from others of its type; empty where the values do.
+    /// Identifies the fact within its type. Empty if the values identify it.
     id: Text,
-    /// When the fact changed, in the order of all changes; 0: before all others.
+    /// The sequence number of the fact's last change. 0 sorts before all changes.
     stamp: u64,
     is_present: bool,
-    /// When a conclusion came, among all conclusions; 0 for other facts.
+    /// The sequence number at which a conclusion was derived, or 0 for an input fact.
     born: u32,
 }
 
@@ -66,7 +66,7 @@ impl Table {
         slot
     }
 
-    /// Gives the slot back at the end of the step.
+    /// Frees the row's slot for reuse at the end of the step.
     pub(crate) fn end(&mut self, slot: Slot) {
         self.rows[slot as usize].is_present = false;
         self.ended.push(slot);
@@ -119,7 +119,7 @@ impl Table {
         self.rows[slot as usize].is_present = is_present;
     }
 
-    /// The rows that are facts now.
+    /// Returns the table slots of the current facts.
     pub(crate) fn present(&self) -> impl Iterator<Item = Slot> {
         let rows = (0..).zip(&self.rows);
         rows.filter(|(_, row)| row.is_present).map(|(slot, _)| slot)

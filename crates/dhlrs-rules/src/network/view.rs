@@ -19,7 +19,7 @@ use crate::{
     value::hash_value,
 };
 
-/// What expressions read beside their match.
+/// The data that expressions can read in addition to their match.
 #[derive(Clone, Copy)]
 pub(crate) struct View<'a> {
     pub(crate) tables: &'a [Table],
@@ -35,7 +35,7 @@ pub(crate) struct View<'a> {
 pub(crate) struct Tuple<'a> {
     pub(crate) view: &'a View<'a>,
     pub(crate) slots: &'a [Slot],
-    /// A fact that is tried at the next place.
+    /// A candidate fact for the next position of the match.
     pub(crate) last: Slot,
 }
 
@@ -49,7 +49,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The hash of join values; `None` if one is Null, which equals nothing.
+    /// Hashes join values. Returns `None` if any value is Null, because Null equals nothing.
     pub(crate) fn join_hash<'k>(
         &self,
         keys: impl Iterator<Item = &'k Expression>,
@@ -72,7 +72,7 @@ impl<'a> View<'a> {
 }
 
 impl Tuple<'_> {
-    /// Shows the value of an expression, without a copy if it is a field.
+    /// Passes the value of an expression to `see`, without copying it if it is a field.
     pub(crate) fn read<T>(&self, expression: &Expression, see: impl FnOnce(&Value) -> T) -> T {
         match expression {
             Expression::Field(field) => see(self.field(*field)),

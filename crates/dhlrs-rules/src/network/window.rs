@@ -1,4 +1,4 @@
-//! The time in which tests with `now` hold for given facts.
+//! The time interval in which tests with `now` hold for given facts.
 
 use dhlrs_bag::{Timestamp, Value};
 
@@ -10,7 +10,7 @@ use crate::{
     value::{ns_of_seconds, order},
 };
 
-/// From a moment on, and before another one. In ns; the limits of `i128` stand for always.
+/// A half-open time interval in ns. The limits of `i128` mean unbounded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Window {
     from: i128,
@@ -24,7 +24,7 @@ const ALWAYS: Window = Window {
 const NEVER: Window = Window { from: 0, until: 0 };
 
 impl Window {
-    /// When all tests hold.
+    /// Returns the interval during which all tests hold.
     pub(crate) fn of(tests: &[Expression], scope: &impl Scope) -> Self {
         tests.iter().fold(ALWAYS, |window, test| {
             let other = of_test(test, scope);
@@ -78,7 +78,7 @@ fn of_test(test: &Expression, scope: &impl Scope) -> Window {
             (equal, equal + 1)
         }
         Shift::Difference => {
-            // Only a number other than NaN compares with seconds.
+            // A number of seconds can only be compared with a number that is not NaN.
             if order(&other, &Value::Int(0)).is_none() {
                 return NEVER;
             }
@@ -87,7 +87,7 @@ fn of_test(test: &Expression, scope: &impl Scope) -> Window {
                 match order(&value, &other) {
                     Some(order) if is_greater => order.is_gt(),
                     Some(order) => order.is_ge(),
-                    // Beyond the calendar.
+                    // The result is outside the range of timestamps.
                     None => ns > 0,
                 }
             };
@@ -109,7 +109,7 @@ fn of_test(test: &Expression, scope: &impl Scope) -> Window {
 }
 
 enum Shift {
-    /// `now` plus so many ns.
+    /// `now` plus this many ns.
     By(i128),
     /// `now` minus an instant, which is a number of seconds.
     Difference,
@@ -136,7 +136,7 @@ fn shift(side: &Expression, scope: &impl Scope) -> Shift {
     Shift::By(ns)
 }
 
-// The first ns that passes a test which all later ones pass too.
+// The earliest time in ns that satisfies a monotonic predicate.
 fn first(passes: impl Fn(i64) -> bool) -> i128 {
     if !passes(i64::MAX) {
         return i128::MAX;
@@ -152,7 +152,7 @@ fn first(passes: impl Fn(i64) -> bool) -> i128 {
     passing
 }
 
-// A scope at another time.
+// A scope in which `now` is overridden.
 struct At<'a, S>(&'a S, Timestamp);
 
 impl<S: Scope> Scope for At<'_, S> {

@@ -1,4 +1,4 @@
-//! Expressions. Only what is in parentheses, lists and calls, or behind a sign, makes them deeper.
+//! Parses expressions. Only parentheses, lists, calls and unary operators increase the nesting depth.
 
 use dhlrs_bag::{Decimal, Value};
 
@@ -84,7 +84,7 @@ impl Parser<'_> {
         };
         let right = self.sum()?;
         if self.comparison().is_some() {
-            let remedy = "two comparisons in a row; write `a < b and b < c`";
+            let remedy = "comparisons cannot be chained; write `a < b and b < c`";
             return self.wrong(at, remedy);
         }
         let tree = Tree::Compare(comparison, Box::new([left, right]));

@@ -1,4 +1,4 @@
-//! Expressions that stand alone. Their names are paths in a record, or arguments.
+//! Standalone expressions. A name in such an expression is either a path within a record or an argument.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::{Parsed, Parser, RESERVED};
 use crate::syntax::{Node, Tree};
 use crate::tokens::{Token, tokens};
 
-/// The name of the field that has the record's label. It is no path.
+/// The name of the pseudo-field that contains the record's label. This name is not a valid path.
 pub(crate) const LABEL: &str = "#";
 
 pub(super) struct Record<'a> {
@@ -17,7 +17,7 @@ pub(super) struct Record<'a> {
     fields: BTreeSet<String>,
 }
 
-/// The expressions between the commas of a text, and the fields that they name.
+/// Parses comma-separated expressions, and collects the fields that they refer to.
 pub(crate) fn parse(
     text: &str,
     arguments: &Attributes,
@@ -58,7 +58,7 @@ pub(crate) fn parse(
 }
 
 impl Parser<'_> {
-    /// Takes a field or an argument. `None`: the next word is neither.
+    /// Parses a field or an argument. Returns `None` if the next word is neither.
     pub(super) fn of_record(&mut self) -> Parsed<Option<Tree>> {
         let (Some(Record { arguments, .. }), word) = (&self.record, self.spelling(0)) else {
             return Ok(None);
@@ -73,7 +73,7 @@ impl Parser<'_> {
         );
         self.skip();
         let field = match (word, argument) {
-            // Like a number in the text, it is exact beside a decimal.
+            // Like a numeric literal, a float argument is treated as exact if the other operand is a decimal.
             (_, Some(Some(Value::Float(number)))) => {
                 return Ok(Some(Tree::Number(
                     number,
@@ -92,13 +92,13 @@ impl Parser<'_> {
             _ if self.take_sign("(") => self.quoted_field()?,
             _ => self.dotted_field(word)?,
         };
-        // The rights of a caller end at the record.
+        // A caller may not access anything outside the record.
         let is_within = |path: Path<'_>| {
             path.steps()
                 .all(|step| matches!(step, Step::Label(_) | Step::Index(_)))
         };
         if word != "$label" && !Path::parse(&field).is_ok_and(is_within) {
-            return self.wrong(at, "this is no path within a record; write labels, `#0` or `?attribute`, as in field(\"items.#0\")");
+            return self.wrong(at, "expected a path within a record; write labels, `#0` or `?attribute`, as in field(\"items.#0\")");
         }
         if let Some(record) = &mut self.record {
             record.fields.insert(field.clone());
@@ -106,7 +106,7 @@ impl Parser<'_> {
         Ok(Some(Tree::Name(field.into())))
     }
 
-    /// Refuses the `desc` or `asc` of SQL behind the key that begins at the byte `start`.
+    /// Rejects an SQL-style `desc` or `asc` after the sort key that begins at byte offset `start`.
     fn refuse_direction(&self, start: usize) -> Parsed<()> {
         let word = self.spelling(0);
         let (sign, direction) = match word.to_ascii_lowercase().as_str() {
@@ -121,7 +121,7 @@ impl Parser<'_> {
         };
         self.wrong(
             self.at(),
-            format_args!("a sort takes no `{word}`; write `{key}` to sort {direction}"),
+            format_args!("a sort does not accept `{word}`; write `{key}` to sort {direction}"),
         )
     }
 

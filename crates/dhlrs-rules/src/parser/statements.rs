@@ -1,4 +1,4 @@
-//! `fact` lines and rules.
+//! Parses `fact` declarations and rules.
 
 use super::{Parsed, Parser};
 use crate::{
@@ -48,7 +48,7 @@ impl Parser<'_> {
                 return Ok(fact);
             };
             if !is_new {
-                return self.wrong(at, "this stands twice in one `fact` line; leave one out");
+                return self.wrong(at, "this appears twice in one `fact` line; remove one");
             }
         }
     }
@@ -56,11 +56,11 @@ impl Parser<'_> {
     fn field(&mut self) -> Parsed<FieldTree> {
         let name = self.name("a field")?;
         let kind = match self.take_sign(":") {
-            true => Some(self.name("a type of values")?),
+            true => Some(self.name("a value type")?),
             false => None,
         };
         let from = match self.take_sign("=") {
-            true => Some(self.string("the place of the value")?),
+            true => Some(self.string("the path of the value")?),
             false => None,
         };
         Ok(FieldTree { name, kind, from })
@@ -100,7 +100,7 @@ impl Parser<'_> {
                 break;
             };
             if !is_new {
-                return self.wrong(at, "this stands twice in one rule; leave one out");
+                return self.wrong(at, "this appears twice in one rule; remove one");
             }
         }
         if !self.take_word("when") {
@@ -127,7 +127,7 @@ impl Parser<'_> {
     fn salience(&mut self) -> Parsed<i64> {
         let sign = if self.take_sign("-") { -1 } else { 1 };
         let Token::Int(number) = self.peek().token else {
-            return self.expected("a whole number");
+            return self.expected("an integer");
         };
         self.skip();
         Ok(sign * number)

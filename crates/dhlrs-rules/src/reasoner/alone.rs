@@ -1,4 +1,4 @@
-//! Rules without a tree: a program inserts facts, and reactions change them at once.
+//! Standalone use of rules, without a store: a program inserts facts, and reactions change the facts immediately.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ use crate::{
     rules::{Action, Actions, Holds, Then},
 };
 
-/// Names a fact that a program inserted.
+/// Identifies a fact that a program inserted.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct FactId {
     fact: Text,
@@ -35,11 +35,11 @@ pub struct InsertError {
 pub struct Run {
     /// How many matches reacted.
     pub reactions: u64,
-    /// The lines of `log`.
+    /// The lines written by `log` actions.
     pub logs: Vec<Text>,
-    /// Rules that were stopped, because they held too many matches.
+    /// Rules that the engine stopped because they exceeded the limit on matches.
     pub halted: Vec<Halted>,
-    /// Why it ended.
+    /// Why the run ended.
     pub end: RunEnd,
 }
 
@@ -51,19 +51,19 @@ pub enum RunEnd {
     Done,
     /// A rule called `halt()`.
     Halt,
-    /// As many matches reacted as were allowed.
+    /// The reaction limit was reached.
     Limit,
-    /// A rule calls a function. Settle its outcome, then run again.
+    /// A rule calls a function. Make the call, report its outcome with `settle`, then call `run` again.
     Call(Box<Reaction>),
 }
 
 impl Reasoner {
-    /// Adds a fact, or replaces the one with the same key. Fields that are not given are Null. Rules see
-    /// it in the next [`run`](Self::run).
+    /// Adds a fact, or replaces the fact with the same key. Fields that are not given are Null. Rules see the change in
+    /// the next [`run`](Self::run).
     ///
     /// # Errors
     ///
-    /// When there is no such type or field, or rules conclude the type.
+    /// When there is no such type or field, or the type is derived by rules.
     pub fn insert<'a>(
         &mut self,
         fact: &str,
@@ -83,7 +83,9 @@ impl Reasoner {
         if self.network.made_type(self.planned.types[index]).is_some() {
             return Err(refuse(
                 MistakeKind::Place,
-                format!("rules conclude {fact}; insert what it follows from"),
+                format!(
+                    "rules conclude {fact}, so it cannot be inserted; insert the facts that it follows from"
+                ),
             ));
         }
         let mut values = vec![Value::Null; known.fields.len()];
@@ -108,7 +110,7 @@ impl Reasoner {
         Ok(FactId { fact, id })
     }
 
-    /// Removes a fact. Rules see it in the next [`run`](Self::run).
+    /// Removes a fact. Rules see the removal in the next [`run`](Self::run).
     pub fn remove(&mut self, fact: &FactId) {
         self.pending.push(Change {
             fact: fact.fact.clone(),
@@ -135,10 +137,10 @@ impl Reasoner {
         rows.collect()
     }
 
-    /// Lets matches react one by one until none may, each after the changes of the one before.
+    /// Runs reactions one at a time until none is due. Each reaction sees the changes of the previous one.
     ///
-    /// The text comes from [`Rules::parse_alone`](crate::Rules::parse_alone). Rules may lead to themselves; `reactions_max`
-    /// ends an endless chain.
+    /// The rule set must come from [`Rules::parse_alone`](crate::Rules::parse_alone). Rules may trigger themselves, so
+    /// `reactions_max` is needed to stop an endless chain.
     pub fn run(&mut self, now: Timestamp, reactions_max: u64) -> Run {
         self.advance(now);
         let mut run = Run {
@@ -151,7 +153,7 @@ impl Reasoner {
         loop {
             self.apply(&changes);
             self.evaluate(None, &[]);
-            // No store keeps them.
+            // Discard the reaction records, because there is no store to persist them.
             self.agenda.take_records();
             self.agenda.warnings.clear();
             run.halted.extend(self.agenda.take_halted());
@@ -192,7 +194,7 @@ impl Reasoner {
         }
     }
 
-    // The facts as a reaction leaves them, one change for each.
+    // Returns the fact changes that a reaction makes, with one change per fact.
     fn written(&mut self, chosen: &Chosen, logs: &mut Vec<Text>) -> Vec<Change> {
         let Then::React(Actions {
             writes,
@@ -278,7 +280,7 @@ impl Reasoner {
     }
 }
 
-// The label of the key, or a number that no other fact has had.
+// Returns the id for a new fact: the label of its key or, if the type has no key, a unique number.
 fn new_id(fact: &FactType, values: &[Value], inserted: &mut u64) -> Text {
     if !fact.key.is_empty() {
         return label(fact, values);

@@ -1,4 +1,4 @@
-//! The time of the rules, and the built-in fact `Clock` that shows it to the minute.
+//! The reasoner's current time, and the built-in fact `Clock`, which exposes that time to the minute.
 
 use dhlrs_bag::{Text, Timestamp};
 
@@ -7,7 +7,7 @@ use super::Reasoner;
 const MINUTE_NS: i64 = 60_000_000_000;
 
 impl Reasoner {
-    /// Goes to another time. The next evaluation finds what follows from it.
+    /// Advances the time. The next evaluation computes the consequences.
     pub(super) fn advance(&mut self, now: Timestamp) {
         self.network.advance(now);
         let Some(clock) = self.rules.clock else {
@@ -22,7 +22,7 @@ impl Reasoner {
         }
     }
 
-    /// When the clock or a test with `now` changes next.
+    /// Returns the next time at which the `Clock` fact or the result of a test with `now` changes.
     pub(super) fn next_alarm(&self) -> Option<Timestamp> {
         let alarm = self.network.next_alarm();
         if self.rules.clock.is_none() {

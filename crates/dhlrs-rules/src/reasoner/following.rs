@@ -1,4 +1,4 @@
-//! What follows from changed facts: conclusions, then matches that react.
+//! Propagates changed facts: first to conclusions, then to matches that react.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,8 @@ use crate::{
 };
 
 impl Reasoner {
-    // Evaluates what has changed. `changed` has conclusions that are gone with their types.
+    // Evaluates the changes. `changed` initially contains the conclusions that disappeared because their types were
+    // removed.
     pub(super) fn finish(&mut self, mut changed: Changed, causes: &[Text]) -> Step {
         self.evaluate(Some(&mut changed), causes);
         if self.network.faults.has_news.take() {
@@ -29,7 +30,7 @@ impl Reasoner {
         }
     }
 
-    // Brings matches and conclusions up to date. `changed` gets the conclusions that come and go.
+    // Brings matches and conclusions up to date. `changed` collects the added and removed conclusions.
     pub(super) fn evaluate(&mut self, mut changed: Option<&mut Changed>, causes: &[Text]) {
         loop {
             self.propagate(changed.as_deref_mut(), causes);
@@ -46,10 +47,11 @@ impl Reasoner {
         self.network.finish_step();
     }
 
-    /// Goes to another time before changes with these causes. The matches that time makes have no cause. No call is logged
-    /// for them until the changes count too.
-    pub(super) fn advance_before(&mut self, now: Timestamp, causes: &[Text]) -> Changed {
-        let is_separate = !causes.is_empty() && self.next_alarm().is_some_and(|alarm| alarm <= now);
+    /// Advances the time before changes are applied. Matches that begin only because time has passed are then not
+    /// attributed to the rule or restore that caused the changes. The calls of these matches are not added to the
+    /// outbox until the changes have been applied too.
+    pub(super) fn advance_before(&mut self, now: Timestamp, has_cause: bool) -> Changed {
+        let is_separate = has_cause && self.next_alarm().is_some_and(|alarm| alarm <= now);
         self.advance(now);
         let mut changed = Changed::new();
         if is_separate {
@@ -102,7 +104,7 @@ impl Reasoner {
         }
     }
 
-    // Stops rules that hold too much, and those that depend on them.
+    // Stops the rules that exceeded a limit, and all rules that depend on them.
     fn stop_rules(&mut self) {
         let why = match std::mem::take(&mut self.network.exploded).first() {
             Some(Exploded::Matches) => HaltReason::Explosion {
@@ -122,10 +124,11 @@ impl Reasoner {
         }
     }
 
-    // Makes facts of answers that came, and removes those of matches that ended. Whether there were any.
+    // Turns new answers into facts, and removes the answers of ended matches. Returns whether any answer was added or
+    // removed.
     fn answer(&mut self) -> bool {
         let mut is_new = false;
-        // Of several answers of a match the last one counts.
+        // If a match has several answers, the last answer wins.
         let answers = std::mem::take(&mut self.agenda.answers).into_iter();
         let answers: BTreeMap<_, _> = answers
             .map(|(rule, key, answer)| ((rule, key), answer))

@@ -10,8 +10,8 @@ use crate::{
 };
 
 impl Reasoner {
-    /// The values that could not be converted, and the texts that were compared with numbers or timestamps, since the text
-    /// came into force. [`Step::warnings`](crate::Step::warnings) names each place once.
+    /// The type mismatches since the rule set was loaded: values that could not be converted, and strings that were
+    /// compared with numbers or timestamps. [`Step::warnings`](crate::Step::warnings) reports each location once.
     pub fn misfits(&self) -> Vec<Misfit> {
         let misfits = self.network.faults.misfits.borrow();
         let misfits = misfits.iter().map(|(site, counted)| Misfit {
@@ -34,7 +34,7 @@ impl Reasoner {
         }
     }
 
-    /// Counts the value that a change has for a field of a type.
+    /// Counts a type mismatch in one field of a changed fact.
     pub(super) fn note_misfit(
         &self,
         change: &Change,
@@ -48,14 +48,15 @@ impl Reasoner {
         }
     }
 
-    /// Counts the values of a change that no lookup will find.
+    /// Counts the type mismatches in a changed fact's lookup fields. A hash lookup never finds a value of the wrong
+    /// type, so no later comparison would count the mismatch.
     pub(super) fn note_lookups(&self, change: &Change, fact: usize) {
         for (place, kind) in self.rules.lookups.range((fact, 0)..(fact + 1, 0)) {
             let value = change
                 .values
                 .as_ref()
                 .and_then(|values| values.get(place.1));
-            // Most values are told by this alone.
+            // This check is sufficient for most values.
             let value =
                 value.filter(|value| value.as_text().is_some() != (*kind == FieldKind::Text));
             if value.is_some_and(|value| is_mixed(FieldKind::of(value), *kind)) {

@@ -1,4 +1,4 @@
-//! Reactions, as a store carries them out.
+//! The interface through which a store executes reactions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,16 +18,17 @@ use crate::{
 };
 
 impl Reasoner {
-    /// The reaction whose turn it is; `None` if no match may react now. Report its outcome by
-    /// [`settle`](Self::settle), unless it only logs. `None`, too, while [`next_wake`](Self::next_wake)
-    /// names a time that has come: call [`step`](Self::step) first.
+    /// Returns the next reaction, or `None` if no match may react now. Report the outcome with
+    /// [`settle`](Self::settle), unless the reaction only logs. Also returns `None` while
+    /// [`next_wake`](Self::next_wake) is due: call [`step`](Self::step) first.
     ///
-    /// Reactions that write come one by one, and wait until the rules have evaluated the revision
-    /// that the last one made. Up to [`CALLS_MAX`](crate::CALLS_MAX) calls run at once. Before a call is made, the records of
-    /// all steps must be on disk; if [`has_news`](Self::has_news), take one more step for them.
+    /// Reactions that write are returned one at a time. Each waits until the rules have evaluated the revision that the
+    /// previous write created. Up to [`CALLS_MAX`](crate::CALLS_MAX) calls run concurrently. Before a call is made, the
+    /// records of all steps must be on disk. If [`has_news`](Self::has_news) returns `true`, call `step` once more to
+    /// collect the remaining records.
     pub fn next(&mut self, now: Timestamp) -> Option<Reaction> {
         self.agenda.reacts.get_or_insert(true);
-        // Matches may have ended by time alone, and only a step can tell what follows.
+        // Matches may have expired, and only a step can compute the consequences.
         if self.next_alarm().is_some_and(|alarm| alarm <= now) {
             return None;
         }
@@ -56,7 +57,7 @@ impl Reasoner {
         agenda.next(&now)
     }
 
-    // Logs the calls of due matches, with the values that their facts have now.
+    // Adds the calls of due matches to the outbox, using the current values of the matches' facts.
     pub(super) fn log_calls(&mut self) {
         loop {
             let (agenda, now) = self.agenda_now(&[]);
@@ -147,10 +148,10 @@ impl Reasoner {
                     field,
                     value,
                 } => {
-                    let fact = fact_at(*place).ok_or_else(|| Text::new("this is no fact"))?;
+                    let fact = fact_at(*place).ok_or_else(|| Text::new("expected a fact"))?;
                     let field = &fact.fields[*field];
                     let Origin::Path(path) = &field.origin else {
-                        return Err(Text::new("the field has no place in a store"));
+                        return Err(Text::new("the field has no path in a store"));
                     };
                     let write = Write::Set {
                         id: id(*place),
@@ -191,9 +192,9 @@ impl Reasoner {
         })
     }
 
-    /// Takes the outcome of a reaction. Conclusions may follow from the answer of a call.
+    /// Reports the outcome of a reaction. The answer to a call may produce new conclusions.
     pub fn settle(&mut self, now: Timestamp, reaction: &Reaction, outcome: Outcome) -> Step {
-        let changed = self.advance_before(now, &reaction.causes);
+        let changed = self.advance_before(now, !reaction.causes.is_empty());
         let seen = match &reaction.action {
             Does::Write(transaction) => self.revisions.get(&transaction.store).copied(),
             _ => None,
@@ -207,50 +208,54 @@ impl Reasoner {
         self.finish(changed, &reaction.causes)
     }
 
-    /// Takes back the records of an earlier process, before the first [`step`](Self::step). Records
-    /// whose match that step does not find are removed by it, except those of pending and failed calls.
+    /// Restores the reaction state of an earlier process. Call this before the first [`step`](Self::step). That step
+    /// removes each record whose match no longer exists, except records of pending and failed calls.
     pub fn restore(&mut self, records: impl IntoIterator<Item = Record>) {
         self.agenda.restore(records);
     }
 
-    /// Names the rules whose facts may be older than their [restored](Self::restore) records. Such a record stays until its
-    /// match is found, or until the first step after the rule is no longer named.
+    /// Sets the rules whose facts may be out of date, for example because a mirror lags. A [restored](Self::restore)
+    /// reaction record of such a rule is kept until its match is found, or until the first step after the rule is
+    /// removed from this set.
     #[doc(hidden)]
     pub fn set_uncertain(&mut self, rules: BTreeSet<Text>) {
         self.agenda.set_uncertain(rules);
     }
 
-    /// Names the rules whose matches must not react for now.
+    /// Sets the rules that are on hold. Their matches do not react until the hold is lifted.
     #[doc(hidden)]
     pub fn hold(&mut self, rules: BTreeSet<Text>) {
         self.agenda.on_hold = rules;
     }
 
-    /// Sets how the rules of a store call a function. The caller applies the timeout.
+    /// Sets the delivery options of a function. The caller is responsible for enforcing the timeout.
     pub fn set_function_options(&mut self, function: &str, options: FunctionOptions) {
         self.agenda.set_function_options(function, options);
     }
 
-    /// Takes back that the brake had halted a rule in an earlier process. Say it before the first [`step`](Self::step).
+    /// Restores a halt that the rate limit imposed in an earlier process. Call it before the first
+    /// [`step`](Self::step).
     pub fn halt(&mut self, halted: &Halted) {
         self.agenda.halt(&halted.rule, halted.why);
     }
 
-    /// Sets the brake: [`Options::reactions_max`](crate::Options::reactions_max). `u64::MAX` for a store that does not react.
+    /// Sets the rate limit: [`Options::reactions_max`](crate::Options::reactions_max). Use `u64::MAX` for a store that
+    /// does not react.
     pub fn brake_at(&mut self, reactions_max: u64) {
         self.options.reactions_max = reactions_max;
     }
 
-    /// Says whether the caller executes reactions. If it does not, no calls are logged, and [`next`](Self::next) gives only
-    /// those that were logged before. By default it does; with a brake of `u64::MAX`, only from its first call of
-    /// [`next`](Self::next) on.
+    /// Sets whether the caller executes reactions. If `reacts` is false, no new calls are queued, and
+    /// [`next`](Self::next) returns only the calls that are already queued. The default is true. With a rate limit of
+    /// `u64::MAX`, however, the default is false until [`next`](Self::next) is first called.
     pub fn set_reacts(&mut self, reacts: bool) {
         self.agenda.reacts = Some(reacts);
     }
 
-    /// Ends the wait of the matches that have begun with [`Changes::catching_up`](crate::Changes::catching_up).
+    /// Signals that the replica has caught up. Releases the matches created by changes marked with
+    /// [`Changes::catching_up`](crate::Changes::catching_up).
     pub fn caught_up(&mut self, now: Timestamp) -> Step {
-        // Matches that have ended by time alone get no call.
+        // Advance the time first, so that matches that have expired make no call.
         self.advance(now);
         let mut changed = Default::default();
         self.evaluate(Some(&mut changed), &[]);
@@ -259,19 +264,20 @@ impl Reasoner {
         self.finish(changed, &[])
     }
 
-    /// The functions that fail, each with the number of its calls that wait to be repeated, and the error of the newest.
+    /// Returns each failing function, with the number of its calls awaiting a retry and the newest call's error.
     /// O(pending calls).
     pub fn failing(&self) -> BTreeMap<Text, (u64, Text)> {
         self.agenda.failing()
     }
 
-    /// Whether [`next`](Self::next) has led to records or halted rules, which the next [`step`](Self::step) reports.
+    /// Whether [`next`](Self::next) has changed a reaction record, or has halted a rule for exceeding a limit. The next
+    /// [`step`](Self::step) reports these changes.
     pub fn has_news(&self) -> bool {
         self.agenda.has_news()
     }
 
-    /// Notes that a record was removed. Its match may then react again. If it is the record of a pending call, this call is
-    /// dropped.
+    /// Tells the reasoner that a record was removed, so that the record's match may react again. If the record belongs
+    /// to a pending call, that call is dropped.
     pub fn forget(&mut self, now: Timestamp, key: Key) -> Step {
         self.advance(now);
         let (agenda, now) = self.agenda_now(&[]);
@@ -279,10 +285,10 @@ impl Reasoner {
         self.finish(Default::default(), &[])
     }
 
-    /// Counts all matches that there are as if they had reacted, and drops their pending calls.
+    /// Marks all current matches as having reacted, and drops their pending calls.
     ///
-    /// To keep the calls that are logged already, turn [`set_reacts`](Self::set_reacts) off from before the step that brings
-    /// the new matches until after this call.
+    /// To keep calls that are already queued, turn [`set_reacts`](Self::set_reacts) off before the step that creates
+    /// the new matches. Turn it on again after `skip_all` returns.
     pub fn skip_all(&mut self, now: Timestamp) -> Step {
         self.advance(now);
         let (agenda, now) = self.agenda_now(&[]);
@@ -290,7 +296,7 @@ impl Reasoner {
         self.finish(Default::default(), &[])
     }
 
-    /// How the reactions of a rule go; `None` for a rule that does not react.
+    /// The status of a rule's reactions; `None` for a rule that does not react.
     pub fn status(&self, rule: &str) -> Option<RuleStatus> {
         self.agenda.status(rule)
     }
@@ -331,7 +337,7 @@ fn logged(call: Call, is_new: bool) -> Reaction {
     }
 }
 
-/// A line for the log.
+/// Evaluates a `log` expression to a log line.
 pub(super) fn line_of(log: &Expression, tuple: &Tuple<'_>) -> Text {
     match log.value(tuple) {
         Value::Text(line) => line,
@@ -339,10 +345,10 @@ pub(super) fn line_of(log: &Expression, tuple: &Tuple<'_>) -> Text {
     }
 }
 
-// The node that a row describes, and its fields.
+// Builds the write for a `put` action: the target path and the field values.
 fn put(fact: &FactType, row: &Row, tuple: &Tuple<'_>) -> Result<Write, Text> {
     let Some(Source { pattern, .. }) = fact.source() else {
-        return Err(Text::new("the type has no place in a store"));
+        return Err(Text::new("the type has no path in a store"));
     };
     let mut labels: Vec<String> = pattern
         .steps()
@@ -358,7 +364,7 @@ fn put(fact: &FactType, row: &Row, tuple: &Tuple<'_>) -> Result<Write, Text> {
         };
         let value: Value = convert(value.value(tuple), field.kind).unwrap_or_default();
         match &field.origin {
-            // Null is no label.
+            // Null is not a label.
             Origin::Step(step) if value.is_null() => labels[*step].clear(),
             Origin::Step(step) => labels[*step] = value.to_string(),
             Origin::Path(path) => fields.push((path.clone(), value)),

@@ -1,4 +1,5 @@
-//! The reactions that another text would repeat. A record belongs to the names of its rule and types, so a new name loses it.
+//! Finds the reactions that a new rule set would execute again. Reaction records are tied to the names of the rule and
+//! its types, so renaming either loses the records.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +9,8 @@ use super::Reasoner;
 use crate::{Action, Write, agenda::Spelled};
 
 impl Reasoner {
-    /// The due reactions of `trial` that do the same as one that has happened here, each with the name of its rule. Rules
-    /// that only log are left out. O(matches of both).
+    /// Returns the due reactions of `trial` that duplicate a reaction already executed by `self`, each with the name of
+    /// its rule. Rules that only log are omitted. O(matches of both reasoners).
     #[doc(hidden)]
     pub fn repeated_by(&self, trial: &Self) -> Vec<(Text, String)> {
         let done: BTreeSet<String> = self.actions_of(true).map(|(_, action)| action).collect();

@@ -1,4 +1,4 @@
-//! Texts come into force, and take each other's place.
+//! Loads and replaces rule sets.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::{
 };
 
 impl Reasoner {
-    // Puts the planned nodes in force, and those of the former text out of it.
+    // Activates the network nodes built for the new rule set, and retires the nodes of the previous rule set.
     pub(super) fn take_on(&mut self, planned: Planned) {
         self.planned = planned;
         self.minute = None;
@@ -87,8 +87,8 @@ impl Reasoner {
         }
     }
 
-    /// The types whose facts [`replace`](Self::replace) must be given, because the text in force
-    /// does not read them, or not in this way.
+    /// Returns the types that are new or declared differently in `rules`, compared with the current rule set. All facts
+    /// of these types must be passed to [`replace`](Self::replace).
     pub fn missing<'a>(&self, rules: &'a Rules) -> Vec<&'a FactType> {
         let read = rules.types().iter().filter(|fact| fact.source().is_some());
         read.filter(|fact| !self.has_type(fact)).collect()
@@ -102,15 +102,15 @@ impl Reasoner {
         known.is_some_and(|known| known.fields == fact.fields && known.source == fact.source)
     }
 
-    /// Puts another text in force. The parts that both texts have in common keep their state, and records stay with the
-    /// names of rules. Rules that had stopped begin anew.
+    /// Replaces the rule set. Parts that both sets share keep their state, and reaction state is kept by rule name.
+    /// Rules that a resource limit had stopped start again.
     ///
-    /// `changes` has all facts of the types that [`missing`](Self::missing) names, and those of other
-    /// types that changed. Facts without a source keep their fields by name.
+    /// `changes` must contain all facts of the types that [`missing`](Self::missing) returns, and the changed facts of
+    /// all other types. Facts without a source keep their field values, matched by field name.
     ///
     /// # Errors
     ///
-    /// When the text calls functions that the reasoner does not have. Nothing has changed then.
+    /// When the rules call functions that the reasoner does not have. The reasoner is then unchanged.
     pub fn replace(
         &mut self,
         now: Timestamp,
@@ -161,7 +161,8 @@ impl Reasoner {
             }
         }
         self.take_on(planned);
-        // Not before: what goes with the former text is taken back as it was derived.
+        // Advance the time only at this point, so that the previous rule set's conclusions are retracted exactly as
+        // they were derived.
         self.advance(now);
         for (store, revision) in changes.revisions {
             self.revisions.insert(store, revision);
@@ -178,12 +179,13 @@ impl Reasoner {
         Ok(step)
     }
 
-    /// Lets a halted rule go on. Matches that are due now do not count for the brake.
+    /// Resumes a rule that was halted for exceeding a limit. Matches that are already due do not count towards the rate
+    /// limit.
     ///
     /// # Errors
     ///
-    /// Never for a rule that the brake halted; as for [`replace`](Self::replace) for one that held too
-    /// many matches, since the network is made anew for it.
+    /// Never fails for a rule that the rate limit halted. For a rule that exceeded the limit on matches, the network is
+    /// rebuilt, and the errors of [`replace`](Self::replace) apply.
     pub fn resume(&mut self, now: Timestamp, rule: &str) -> Result<Step, RulesError> {
         let why = self.agenda.status(rule).and_then(|status| status.halted);
         let is_stopped = !matches!(why, Some(HaltReason::Flood { .. }));

@@ -1,4 +1,4 @@
-//! Why a conclusion exists, down to stored nodes.
+//! Explains why a conclusion exists, by tracing it back to stored bag nodes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -16,15 +16,16 @@ use crate::{
 struct Support {
     rule: usize,
     facts: Vec<Witness>,
-    /// The newest of its conclusions is older than what it supports.
+    /// Whether every conclusion that this match reads was derived before the conclusion that the match supports.
     is_older: bool,
 }
 
 impl Reasoner {
-    /// Why there is a conclusion, by its path (`Dry.w7`), or a record (`fired.RULE.KEY`): the rule and its facts, then the
-    /// reasons of each conclusion among these. Empty if there is no such thing.
+    /// Explains the conclusion (such as `Dry.w7`) or reaction record (`fired.RULE.KEY`) at a path. Returns the rule and
+    /// its matching facts, followed by the reasons for each fact that is itself a conclusion. Returns an empty list if
+    /// nothing exists at the path.
     ///
-    /// Looks at all matches of the rules that could have led to it.
+    /// Scans all matches of the rules that could have produced the conclusion or record.
     pub fn why(&self, place: &str) -> Vec<Reason> {
         let mut reasons = Vec::new();
         let mut waiting = VecDeque::new();
@@ -115,7 +116,7 @@ impl Reasoner {
                 }
             }
         }
-        // In a circle, newer facts may follow from this conclusion itself.
+        // In a cycle, newer facts may follow from this conclusion itself.
         supports.into_iter().min_by_key(|support| {
             let paths = support.facts.iter().map(|fact| fact.path.clone());
             (!support.is_older, support.rule, paths.collect::<Vec<_>>())

@@ -12,19 +12,19 @@ use crate::{
     value::equal,
 };
 
-/// The most pairs of a match and a fact that are looked at for the nearest one.
+/// The maximum number of (match, fact) pairs examined when searching for the fact that fails the fewest tests.
 const PAIRS_MAX: usize = 100_000;
 
-/// The most matches that facts are tried with.
+/// The maximum number of partial matches against which candidate facts are tested.
 const MATCHES_MAX: usize = 100;
 
-// A field that must have a value: its place in the match, and in the fact.
+// A required field value: the fact's position in the match, the field's index in the fact, and the value.
 type Wanted = (usize, u32, Value);
 
 impl Reasoner {
-    /// How far the facts meet the conditions of a rule, and the obstacle at the first condition that nothing passes.
-    /// `wanted` narrows the question: `("w.well", "w7")`. `None` if there is no such rule, variable or field, or the rule
-    /// was stopped.
+    /// Explains why a rule does not match: reports the matches left after each condition, and why the first unsatisfied
+    /// condition fails. `wanted` restricts the search to given field values, such as `("w.well", "w7")`. Returns `None`
+    /// if a resource limit has stopped the rule, or if the rule, a variable or a field does not exist.
     pub fn why_not(&self, rule: &str, wanted: &[(&str, Value)]) -> Option<WhyNot> {
         let index = self
             .rules
@@ -80,8 +80,8 @@ impl Reasoner {
         })
     }
 
-    /// The number of a rule's present matches that this reasoner has cut as loops. The arguments, and `None`, are those of
-    /// [`why_not`](Self::why_not).
+    /// Returns how many of a rule's current matches this reasoner suppressed to break a loop. The arguments and a
+    /// `None` result mean the same as in [`why_not`](Self::why_not).
     pub fn cut_matches(&self, rule: &str, wanted: &[(&str, Value)]) -> Option<u64> {
         let mut rules = self.rules.rules.iter().zip(&self.planned.rules);
         let (checked, planned) = rules.find(|(checked, _)| checked.name == *rule)?;
@@ -122,7 +122,7 @@ impl Reasoner {
         Some((place, field as u32, value.clone()))
     }
 
-    // The wanted matches of a node, in an order that does not depend on the past.
+    // Returns the matches of a node that satisfy `wanted`, in an order that does not depend on when they were added.
     fn matching(&self, node: NodeId, tables: &[u32], wanted: &[Wanted]) -> Vec<Vec<Slot>> {
         let tuples = self.network.tuples(node);
         let table = |place: usize| &self.network.tables[tables[place] as usize];
@@ -148,7 +148,7 @@ impl Reasoner {
         condition: &Condition,
         before: &[Vec<Slot>],
     ) -> Obstacle {
-        // The tests that were joined with the pattern.
+        // The tests that directly follow the pattern. They are evaluated as part of the pattern's join.
         let following =
             question.rule.conditions[at + 1..]
                 .iter()
@@ -267,7 +267,7 @@ impl Reasoner {
 struct Question<'a> {
     rule: &'a Rule,
     rule_index: usize,
-    /// The place that the condition fills, or would fill.
+    /// The position that the condition fills, or would fill.
     own: usize,
     wanted: &'a [Wanted],
 }

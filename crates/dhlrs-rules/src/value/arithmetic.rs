@@ -1,4 +1,4 @@
-//! `+ - * / %` and the sign.
+//! The arithmetic operators `+ - * / %`, and negation.
 
 use dhlrs_bag::{Decimal, Timestamp, Value};
 use rust_decimal::Decimal as Wide;
@@ -8,11 +8,12 @@ use crate::syntax::Operator;
 
 const NS_PER_S: i128 = 1_000_000_000;
 
-/// A result that no value can hold, or a division by zero. It counts as Null, and is counted.
+/// An unrepresentable result, or a division by zero. It evaluates to Null and increments the fault
+/// count.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Fault;
 
-/// What an operator makes of two values; Null where it is not defined for their types.
+/// Applies an operator to two values. Returns Null if the operator is not defined for their types.
 pub(crate) fn calculate(operator: Operator, a: &Value, b: &Value) -> Result<Value, Fault> {
     let is_sum = operator == Operator::Add;
     match (a, b) {
@@ -38,7 +39,7 @@ pub(crate) fn calculate(operator: Operator, a: &Value, b: &Value) -> Result<Valu
     }
 }
 
-/// The value with the other sign; Null if it is no number.
+/// Negates a value. Returns Null if it is not a number.
 pub(crate) fn negative(value: &Value) -> Result<Value, Fault> {
     match value {
         Value::Int(number) => number.checked_neg().map(Value::Int).ok_or(Fault),
@@ -63,7 +64,7 @@ fn of_ints(operator: Operator, a: i64, b: i64) -> Result<Value, Fault> {
         Operator::Add => a.checked_add(b),
         Operator::Subtract => a.checked_sub(b),
         Operator::Multiply => a.checked_mul(b),
-        // Only the quotient of the least Int and -1 overflows; the remainder is 0.
+        // For `i64::MIN` and -1, only the quotient overflows. The remainder is 0.
         Operator::Remainder => (b != 0).then(|| a.wrapping_rem(b)),
         Operator::Divide => return of_floats(operator, a as f64, b as f64),
     };
@@ -101,7 +102,7 @@ fn of_decimals(operator: Operator, a: Wide, b: Wide) -> Result<Value, Fault> {
     .map_err(|_| Fault)
 }
 
-// `rust_decimal` miscalculates some remainders of long operands. Where it is right, its scale is
+// `rust_decimal` miscalculates some remainders of long operands. When its result is correct, that result's scale is
 // kept, because keys of stored reactions depend on the scale.
 fn remainder(a: Wide, b: Wide) -> Option<Wide> {
     let quick = a.checked_rem(b)?;
@@ -123,11 +124,11 @@ fn shifted(at: Timestamp, seconds: &Value, sign: i128) -> Result<Value, Fault> {
     Ok(Value::Timestamp(Timestamp::from_ns(ns)))
 }
 
-/// A number of seconds as the nearest number of nanoseconds; `None` for NaN and for other values.
+/// Converts seconds to the nearest number of nanoseconds. Returns `None` for NaN and for non-numeric values.
 ///
-/// A float counts as it is printed, so that 1.001 is 1,001 ms. A tie goes away from zero.
+/// A float is interpreted by its printed digits, so that 1.001 is exactly 1,001 ms. Ties round away from zero.
 pub(crate) fn ns_of_seconds(seconds: &Value) -> Option<i128> {
-    // Beyond every timestamp, and small enough that all terms of a text can be added.
+    // A cap that exceeds every timestamp, but is small enough that summing all terms of a rule set cannot overflow.
     const NS_MAX: i128 = 1 << 100;
     let of_decimal = |seconds: Decimal| {
         let one = 10_i128.pow(u32::from(seconds.scale()));
@@ -138,7 +139,7 @@ pub(crate) fn ns_of_seconds(seconds: &Value) -> Option<i128> {
         (Some(seconds), _) => i128::from(seconds) * NS_PER_S,
         (_, Value::Decimal(seconds)) => of_decimal(*seconds),
         (_, Value::Float(seconds)) if !seconds.is_nan() => {
-            // A float that no Decimal holds is far below 1 ns, or beyond every timestamp.
+            // A float that does not fit in a Decimal is far below 1 ns, or beyond every timestamp.
             let printed = Decimal::from_scientific(&format!("{seconds:e}"));
             printed.map_or(*seconds as i128, of_decimal)
         }
@@ -147,7 +148,7 @@ pub(crate) fn ns_of_seconds(seconds: &Value) -> Option<i128> {
     Some(ns.clamp(-NS_MAX, NS_MAX))
 }
 
-/// The number without zeros at its end.
+/// Removes trailing fractional zeros.
 pub(crate) fn trimmed(number: Decimal) -> Decimal {
     let (mut mantissa, mut scale) = (number.mantissa(), number.scale());
     while scale > 0 && mantissa % 10 == 0 {
@@ -166,8 +167,8 @@ fn to_f64(value: &Value) -> Option<f64> {
     }
 }
 
-/// The nearest float.
+/// Converts a decimal to the nearest float.
 pub(crate) fn decimal_to_f64(number: Decimal) -> f64 {
-    // Parsing rounds once; a division of two rounded numbers would do so three times.
+    // Parsing rounds once; a division of two rounded numbers would round three times.
     number.to_string().parse().unwrap_or(f64::NAN)
 }

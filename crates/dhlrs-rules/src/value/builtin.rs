@@ -5,7 +5,7 @@ use dhlrs_bag::Value;
 use super::{arithmetic::decimal_to_f64, calendar::Part, convert};
 use crate::FieldKind;
 
-/// A function that every text can call. All are pure.
+/// A built-in function, available to every rule set. All built-in functions are pure.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Builtin {
     Len,
@@ -27,11 +27,11 @@ pub(crate) enum Builtin {
     Choose,
 }
 
-/// How a function is called, and what it gives.
+/// The parameters and the result type of a function.
 pub(crate) struct Signature {
     pub(crate) name: &'static str,
     pub(crate) function: Builtin,
-    /// The last `optional` of them may be left out.
+    /// The argument types. The last `optional` arguments may be omitted.
     pub(crate) arguments: &'static [FieldKind],
     pub(crate) optional: usize,
     pub(crate) result: FieldKind,
@@ -115,7 +115,7 @@ impl Builtin {
         ALL.iter().map(|signature| signature.name)
     }
 
-    /// What the function makes of its arguments; Null if one of them is of another type.
+    /// Calls the function. Returns Null if an argument has the wrong type.
     pub(crate) fn call(self, arguments: &[Value]) -> Value {
         self.result(arguments).unwrap_or_default()
     }
@@ -185,7 +185,8 @@ fn float(value: &Value) -> Option<f64> {
     }
 }
 
-// The Int near a number. `step` says what is added to the whole part of a Decimal, from `part` of `one`.
+// Rounds a number to an Int. For a Decimal, `step(part, one)` returns the amount to add to the integer part, where
+// `part / one` is the fractional part.
 fn whole(value: &Value, of_float: fn(f64) -> f64, step: fn(i128, i128) -> i128) -> Option<Value> {
     let number = match value {
         Value::Int(number) => return Some(Value::Int(*number)),
@@ -200,7 +201,7 @@ fn whole(value: &Value, of_float: fn(f64) -> f64, step: fn(i128, i128) -> i128) 
     i64::try_from(number).ok().map(Value::Int)
 }
 
-// Along a great circle of the mean radius of the Earth (haversine formula).
+// Returns the great-circle distance in metres, using the haversine formula and the mean radius of the Earth.
 fn distance_m([lat_a, lon_a]: [f64; 2], [lat_b, lon_b]: [f64; 2]) -> f64 {
     const RADIUS_M: f64 = 6_371_008.8;
     let half_sine = |degrees: f64| libm::sin(degrees.to_radians() / 2.0);
@@ -246,7 +247,7 @@ mod tests {
 
     #[test]
     fn distances_follow_the_globe() {
-        // A quarter of the way around.
+        // A quarter of the equator.
         let quarter = distance_m([0.0, 0.0], [0.0, 90.0]);
         assert!((quarter - 10_007_557.0).abs() < 1.0, "{quarter}");
         assert_eq!(distance_m([48.2, 16.4], [48.2, 16.4]), 0.0);

@@ -1,4 +1,4 @@
-//! Parts of an instant, in UTC or in a time zone.
+//! Calendar components of a timestamp, in UTC or in a time zone.
 
 use dhlrs_bag::{Timestamp, Value};
 
@@ -18,7 +18,7 @@ pub(crate) enum Part {
 }
 
 impl Part {
-    /// The part of the instant; Null if the zone is unknown, or leads out of the calendar.
+    /// Extracts this component from a timestamp. Returns Null if the zone is unknown or the local time is out of range.
     pub(crate) fn of(self, at: Timestamp, zone: Option<&str>) -> Value {
         let local = zone
             .map_or(Some(0), |zone| offset_seconds(zone, at))
@@ -48,7 +48,7 @@ pub(crate) fn is_zone(zone: &str) -> bool {
     offset_seconds(zone, Timestamp::from_ns(0)).is_some()
 }
 
-// How far the clocks of a zone are ahead of UTC at an instant.
+// Returns a time zone's offset from UTC at a given instant, in seconds.
 fn offset_seconds(zone: &str, at: Timestamp) -> Option<i64> {
     let fixed = offset_minutes(zone).map(|minutes| minutes * 60);
     fixed.or_else(|| named_offset_seconds(zone, at))
@@ -67,7 +67,7 @@ const fn named_offset_seconds(_name: &str, _at: Timestamp) -> Option<i64> {
     None
 }
 
-// The minutes of an offset like `+02:00`.
+// Parses an offset such as `+02:00` into minutes.
 fn offset_minutes(offset: &str) -> Option<i64> {
     let (sign, time) = match offset.split_at_checked(1)? {
         ("+", time) => (1, time),

@@ -1,4 +1,5 @@
-//! Values of one type as another: through their text, in the spellings that devices and forms use.
+//! Conversions between value types. They go through strings, and accept the formats that devices and forms commonly
+//! use.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use dhlrs_bag::{
 use super::exact::equal_int;
 use crate::FieldKind;
 
-/// The value as the kind wants it; `None` if it cannot be converted. Null stays Null.
+/// Converts a value to `kind`; `None` if that is impossible. Null stays Null.
 pub(crate) fn convert(value: Value, kind: FieldKind) -> Option<Value> {
     if value.is_null() || kind.has(&value) {
         return Some(value);
@@ -49,7 +50,7 @@ fn int(text: &str) -> Option<i64> {
     text.parse().ok().or_else(with_point)
 }
 
-// Digits alone are an Int, or a Decimal beyond 64 bits. Every other number is a Float.
+// Parses a number. An integer becomes an Int, or a Decimal if it exceeds 64 bits. Any other number becomes a Float.
 fn number(text: &str) -> Option<Value> {
     if let Ok(number) = text.parse() {
         return Some(Value::Int(number));
@@ -66,7 +67,7 @@ fn finite(text: &str) -> Option<Value> {
     number.map(Value::Float)
 }
 
-// RFC 3339, also with the short offsets of ISO 8601: `+07` and `+0300`.
+// Parses an RFC 3339 timestamp. Also accepts the short offsets of ISO 8601, such as `+07` and `+0300`.
 fn timestamp(text: &str) -> Option<Timestamp> {
     text.parse().ok().or_else(|| {
         let sign = text.rfind(['+', '-'])?;
@@ -76,7 +77,7 @@ fn timestamp(text: &str) -> Option<Timestamp> {
     })
 }
 
-/// The scalar or flat list that a JSON text holds.
+/// Parses JSON that contains a scalar or a flat list.
 pub(crate) fn json_value(text: &str) -> Option<Value> {
     let mut reader = JsonTokens::new(text.as_bytes());
     let first = reader.next_token().ok()??;
@@ -106,7 +107,7 @@ pub(super) fn scalar(token: JsonToken) -> Option<Value> {
     }
 }
 
-/// The scalars of a JSON object by name. Any other text is one value, `value`.
+/// Returns the scalar members of a JSON object, keyed by name. Any other input becomes a single field named `value`.
 pub(crate) fn json_fields(text: &str) -> BTreeMap<Text, Value> {
     json_object(text).unwrap_or_else(|| {
         let value = json_value(text).unwrap_or_else(|| Value::from(text));
@@ -121,7 +122,7 @@ fn json_object(text: &str) -> Option<BTreeMap<Text, Value>> {
     }
     let mut fields = BTreeMap::new();
     let mut name = None;
-    // Objects and lists in fields are Null, as fields of nodes that have children are.
+    // Nested objects and lists become Null, just like a field whose bag node has children.
     let mut depth = 1;
     while depth > 0 {
         match reader.next_token().ok()?? {

@@ -1,4 +1,4 @@
-//! Numbers as exact fractions, for cases that no machine type can decide.
+//! Numbers as exact fractions, for calculations for which no built-in numeric type is precise enough.
 
 use dhlrs_bag::{Decimal, Value};
 use num_bigint::BigInt;
@@ -16,18 +16,18 @@ pub(super) fn fraction(value: &Value) -> Option<BigRational> {
     }
 }
 
-/// `mantissa` with its last `scale` digits behind the point.
+/// `mantissa` with its last `scale` digits after the decimal point.
 pub(super) fn scaled(mantissa: i128, scale: u8) -> BigRational {
     BigRational::new_raw(mantissa.into(), power_of_ten(scale))
 }
 
-/// The nearest Decimal with as many places as fit, `scale` at most. A tie goes to the even digit.
-/// `None` if the whole part does not fit.
+/// Rounds to the nearest Decimal, keeping as many fractional digits as fit, up to `scale`. Ties round to even. Returns
+/// `None` if the integer part does not fit.
 pub(super) fn nearest_decimal(number: &BigRational, scale: u8) -> Option<Decimal> {
     (0..=scale).rev().find_map(|scale| {
         let digits = number * power_of_ten(scale);
         let mut mantissa = digits.round().to_integer().to_i128()?;
-        // `round` takes a tie away from zero.
+        // `round` rounds ties away from zero.
         if *digits.denom() == BigInt::from(2) {
             mantissa -= mantissa % 2;
         }
@@ -35,7 +35,7 @@ pub(super) fn nearest_decimal(number: &BigRational, scale: u8) -> Option<Decimal
     })
 }
 
-/// An Int or a Decimal as the type that calculates with them; `None` for anything else.
+/// Converts an Int or a Decimal to the type used for decimal arithmetic. Returns `None` for any other value.
 pub(super) fn wide(value: &Value) -> Option<Wide> {
     match value {
         Value::Int(number) => Some(Wide::from(*number)),

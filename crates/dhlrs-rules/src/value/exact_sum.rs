@@ -1,4 +1,4 @@
-//! Sums from which a number can be taken away again, and that no order of additions changes.
+//! Exact sums that support removing a term, and do not depend on the order of additions.
 
 use dhlrs_bag::{Decimal, Value};
 use num_rational::BigRational;
@@ -6,11 +6,11 @@ use num_traits::ToPrimitive;
 
 use super::exact::{nearest_decimal, scaled};
 
-/// Adds Ints and Decimals exactly, and Floats in a fixed-point number that has room for all.
+/// Adds Ints and Decimals exactly, and Floats in a fixed-point number wide enough for any float.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ExactSum {
     ints: i128,
-    // Sorted by scale, without empty ones.
+    // One partial sum of Decimals per scale, sorted by scale. Scales without terms are omitted.
     decimals: Vec<Scale>,
     floats: Option<Box<Floats>>,
 }
@@ -19,12 +19,12 @@ pub(crate) struct ExactSum {
 struct Scale {
     scale: u8,
     count: u64,
-    // 2^31 numbers of 96 bits fit.
+    // The sum of the mantissas. It has room for 2^31 terms of 96 bits.
     sum: i128,
 }
 
 impl ExactSum {
-    /// Adds a number, or takes one away that was added. Other values are left out.
+    /// Adds a number, or removes a number that was added. Other values are ignored.
     pub(crate) fn add(&mut self, value: &Value, is_added: bool) {
         match value {
             Value::Int(number) if is_added => self.ints += i128::from(*number),
@@ -62,8 +62,8 @@ impl ExactSum {
         }
     }
 
-    /// The sum: a Float if one was added, else a Decimal if one was, else an Int. `None` if it does
-    /// not fit.
+    /// Returns the sum, or `None` on overflow. The result is a Float if any term is a Float, otherwise a Decimal if any
+    /// term is a Decimal, otherwise an Int.
     pub(crate) fn value(&self) -> Option<Value> {
         if let Some(floats) = &self.floats {
             let mut all = floats.clone();
@@ -93,7 +93,7 @@ impl ExactSum {
         super::calculate(crate::syntax::Operator::Divide, &sum, &count).ok()
     }
 
-    // At the greatest scale that was added; rounded once, as by `+`, if so many places do not fit.
+    // Returns the sum at the greatest scale of any term. If that many digits do not fit, rounds once, as `+` does.
     fn decimal(&self) -> Option<Decimal> {
         let scale = self.decimals.last()?.scale;
         let mantissa = self.parts(self.ints).try_fold(0_i128, |sum, (part, of)| {
@@ -116,10 +116,10 @@ impl ExactSum {
 }
 
 const LIMBS: usize = 36;
-// The lowest bit of the lowest limb is worth 2^-1074, the least float.
+// The lowest bit of the lowest limb is worth 2^-1074, the smallest positive float.
 const LOWEST: i32 = -1074;
 
-/// A two's complement number of 2,304 bits, and what is no finite number.
+/// A two's complement number of 2,304 bits, and the non-finite values.
 #[derive(Clone, Debug)]
 struct Floats {
     count: u64,
@@ -163,7 +163,7 @@ impl Floats {
     }
 
     fn add_int(&mut self, number: i128) {
-        // Bits 0 to 63 and the others, because a shift within a limb takes up to 63 more.
+        // Handle bits 0 to 63 separately from the higher bits, because a shift within a limb needs up to 63 extra bits.
         let size = number.unsigned_abs();
         let shift = usize::try_from(-LOWEST).unwrap_or_default();
         for (part, shift) in [(size as u64, shift), ((size >> 64) as u64, shift + 64)] {
@@ -192,7 +192,7 @@ impl Floats {
         }
     }
 
-    // To the nearest float; of two, to the one whose last bit is 0.
+    // Rounds to the nearest float, with ties to even.
     fn rounded(&self) -> f64 {
         match (self.nans, self.infinities) {
             (0, [0, 0]) => {}
@@ -213,14 +213,14 @@ impl Floats {
         };
         let bits = top * 64 + 64 - limbs[top].leading_zeros() as usize;
         let bit = |at: usize| limbs[at / 64] >> (at % 64) & 1;
-        // Up to 53 bits are the mantissa; the least floats have fewer.
+        // Up to 53 bits are the mantissa; subnormal floats have fewer.
         let low = bits.saturating_sub(53);
         let mut mantissa = (low..bits).rev().fold(0, |all, at| all << 1 | bit(at));
         if low > 0 && bit(low - 1) == 1 {
             let rest = (0..low - 1).any(|at| bit(at) == 1);
             mantissa += u64::from(rest || mantissa & 1 == 1);
         }
-        // Two factors, because the first alone may be below the least float. Both products are exact.
+        // Scale in two steps, because a single factor could underflow. Both products are exact.
         let power = i32::try_from(low).unwrap_or(i32::MAX) + LOWEST;
         let half = power / 2;
         let size = mantissa as f64 * 2_f64.powi(half) * 2_f64.powi(power - half);

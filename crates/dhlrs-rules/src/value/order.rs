@@ -13,7 +13,7 @@ use super::{
 };
 use crate::FieldKind;
 
-/// Each Int up to this size is also a float.
+/// Every Int up to this magnitude is exactly representable as a float.
 const EXACT_INT_MAX: u64 = 1 << f64::MANTISSA_DIGITS;
 
 /// Whether two values are equal. Null and NaN equal nothing, not even themselves.
@@ -29,7 +29,7 @@ pub(crate) fn equal(a: &Value, b: &Value) -> bool {
     }
 }
 
-/// The order of two values of one kind; `None` for Null, NaN, lists, and values of two kinds.
+/// Compares two values of the same kind. Returns `None` for Null, NaN, lists, and values of different kinds.
 pub(crate) fn order(a: &Value, b: &Value) -> Option<Ordering> {
     let is_small = |number: &i64| number.unsigned_abs() <= EXACT_INT_MAX;
     match (a, b) {
@@ -57,9 +57,9 @@ fn float_order(float: f64, other: &Value) -> Option<Ordering> {
     }
 }
 
-/// A total order of rows that agrees with [`order`]. Equal rows are identical.
+/// A total order of rows that agrees with [`order`]. Only identical rows compare equal.
 ///
-/// Types and scales of numbers count only if all fields have equal values.
+/// The types and scales of numbers only break ties between rows whose values are all equal.
 pub(crate) fn row_order(a: &[Value], b: &[Value]) -> Ordering {
     ranks_order(a, b).then_with(|| pairwise(a, b, spelling_order))
 }
@@ -69,7 +69,7 @@ pub(crate) fn total_order(a: &Value, b: &Value) -> Ordering {
     rank_order(a, b).then_with(|| spelling_order(a, b))
 }
 
-/// Whether two rows belong to one group: as [`equal`], but Null joins Null, and NaN joins NaN.
+/// Whether two rows belong to the same group. Like [`equal`], except that Null equals Null and NaN equals NaN.
 pub(crate) fn alike(a: &[Value], b: &[Value]) -> bool {
     a == b || ranks_order(a, b).is_eq()
 }
@@ -78,7 +78,7 @@ pub(crate) const fn is_nan(value: &Value) -> bool {
     matches!(value, Value::Float(number) if number.is_nan())
 }
 
-/// The order of rows in which 1 equals 1.0.
+/// Compares rows by value only, so that 1 equals 1.0.
 pub(crate) fn ranks_order(a: &[Value], b: &[Value]) -> Ordering {
     pairwise(a, b, rank_order)
 }
@@ -89,7 +89,7 @@ fn pairwise(a: &[Value], b: &[Value], order: impl Fn(&Value, &Value) -> Ordering
     first.unwrap_or_else(|| a.len().cmp(&b.len()))
 }
 
-// NaN comes before all numbers, so that it never is the greatest. Lists hold no lists.
+// Compares by value only. NaN sorts before all numbers, so that it is never the maximum. Lists cannot be nested.
 fn rank_order(a: &Value, b: &Value) -> Ordering {
     order(a, b).unwrap_or_else(|| match (a, b) {
         (Value::List(a), Value::List(b)) => pairwise(a.items(), b.items(), rank_order),
@@ -98,7 +98,7 @@ fn rank_order(a: &Value, b: &Value) -> Ordering {
     })
 }
 
-// The order of equal numbers: -0.0, the Int, Decimals by scale, the Float.
+// Breaks ties between numerically equal values, in this order: -0.0, Int, Decimals by scale, Float.
 fn spelling_order(a: &Value, b: &Value) -> Ordering {
     let place = |value: &Value| match value {
         Value::Float(number) if *number == 0.0 && number.is_sign_negative() => 0,
@@ -125,7 +125,7 @@ pub(crate) fn hash_value(value: &Value, state: &mut impl Hasher) {
     }
 }
 
-/// The one value that stands for all that are [`alike`]: an Int if possible, else a Float.
+/// Returns the canonical representative of all values that are [`alike`]: an Int if possible, else a Float.
 pub(crate) fn canonical(value: &Value) -> Value {
     if let Some(number) = equal_int(value) {
         return Value::Int(number);

@@ -18,7 +18,7 @@ fn seat_guests(count: i64) -> (u64, Vec<String>) {
     };
     for guest in 0..count {
         let sex = if guest % 2 == 0 { "f" } else { "m" };
-        // Everybody likes the first hobby, so each seating can go on.
+        // Every guest has the first hobby, so every seating can be extended.
         for hobby in [0, 1 + guest * guest % 3] {
             let name = Value::from(format!("guest {guest}"));
             insert(
@@ -109,6 +109,6 @@ fn says_what_cannot_be_inserted() {
     assert_eq!(refuse("A", "y"), "A has no field \"y\"");
     assert_eq!(
         refuse("B", "x"),
-        "rules conclude B; insert what it follows from"
+        "rules conclude B, so it cannot be inserted; insert the facts that it follows from"
     );
 }

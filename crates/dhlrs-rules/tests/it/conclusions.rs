@@ -66,7 +66,7 @@ fn conclusion_lasts_as_long_as_its_match() {
         Changes::new().put("Visit", "wells.w7.visits.1", visit),
     );
     follows(&step, &["Dry.w7: w7 valley -> nothing"]);
-    // Three days after the visit nobody has been there again.
+    // Three days pass without another visit.
     let later = at("2026-11-23T10:00:00Z");
     assert_eq!(reasoner.next_wake(), Some(later));
     follows(
@@ -255,7 +255,7 @@ fn rule_that_matches_too_much_stops_alone() {
         .collect();
     assert_eq!(halted, ["pairs", "seen"]);
     assert_eq!(step.conclusions.len(), 1);
-    // What the stopped rules had concluded stays, and the others go on.
+    // The conclusions of the stopped rules remain, and the other rules continue.
     let step = reasoner.step(now, Changes::new().remove("A", "1").remove("A", "1001"));
     assert_eq!(step.conclusions.len(), 1);
     assert_eq!(step.halted, []);

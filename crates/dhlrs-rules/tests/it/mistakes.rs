@@ -33,8 +33,8 @@ fn says_where_syntax_is_wrong_and_what_helps() {
     use MistakeKind::Syntax;
     for (text, column, message) in [
         ("fact X(a b)", 10, "expected `,` or `)`"),
-        ("fact x(a)", 6, "a type, which begins with a capital"),
-        ("fact X(A)", 8, "does not begin with a capital"),
+        ("fact x(a)", 6, "a type, which must begin with a capital"),
+        ("fact X(A)", 8, "must not begin with a capital"),
         ("fact X(null)", 8, "`null` is reserved"),
         ("fact X(a) at field", 14, "STORE/PATTERN in double quotes"),
         ("fact X(a) at \"field\"", 14, "the store's name is missing"),
@@ -72,7 +72,7 @@ fn says_where_syntax_is_wrong_and_what_helps() {
         (
             "rule \"r\" when Well(level < 2w) then log 1",
             28,
-            "durations end in ms, s, m, h or d",
+            "durations must end in ms, s, m, h or d",
         ),
         (
             "rule \"r\" when Well(place == 'x') then log 1",
@@ -82,7 +82,7 @@ fn says_where_syntax_is_wrong_and_what_helps() {
         (
             "rule \"r\" when Well(place == \"x) then log 1",
             29,
-            "has no end",
+            "is not closed",
         ),
         (
             "rule \"r\" when Well(place == \"\\x\") then log 1",
@@ -97,12 +97,12 @@ fn says_where_syntax_is_wrong_and_what_helps() {
         (
             "rule \"r\" when Visit(at > @2026-13-01T10:00Z) then log 1",
             26,
-            "is no time",
+            "is not a time",
         ),
         (
             "rule \"r\" when Well(level > 99999999999999999999) then log 1",
             28,
-            "beyond 64 bits",
+            "does not fit in 64 bits",
         ),
         (
             "rule \"r\" when from Well() take n = count() then log 1",
@@ -117,7 +117,7 @@ fn says_where_syntax_is_wrong_and_what_helps() {
         (
             "rule \"r\" when Well(matches(place, \"(\")) then log 1",
             35,
-            "no regular expression",
+            "invalid regular expression",
         ),
     ] {
         refuses(text, column, Syntax, message);
@@ -129,8 +129,8 @@ fn says_which_names_there_are() {
     use MistakeKind::Name;
     for (text, column, message) in [
         ("fact Well()", 6, "Well has two `fact` lines"),
-        ("fact X(a, a)", 11, "\"a\" stands twice"),
-        ("fact X(a: string)", 11, "there are bool, int, float"),
+        ("fact X(a, a)", 11, "\"a\" appears twice"),
+        ("fact X(a: string)", 11, "expected one of bool, int, float"),
         (
             "fact X(a) key b",
             15,
@@ -139,7 +139,7 @@ fn says_which_names_there_are() {
         (
             "rule \"r\" when Wel() then log 1",
             15,
-            "there are Well, Visit, Stock",
+            "use one of Well, Visit, Stock",
         ),
         (
             "rule \"r\" when Well(levle < 2) then log 1",
@@ -149,7 +149,7 @@ fn says_which_names_there_are() {
         (
             "rule \"r\" when Well(v.x == 1) then log 1",
             20,
-            "no condition before this names `v`",
+            "no earlier condition binds `v`",
         ),
         (
             "rule \"r\" when w: Well() if level < 2 then log 1",
@@ -164,7 +164,7 @@ fn says_which_names_there_are() {
         (
             "rule \"r\" when w: Well() w: Visit() then log 1",
             25,
-            "`w` names a fact already",
+            "`w` is already bound to a fact",
         ),
         (
             "rule \"r\" per v when w: Well() then log 1",
@@ -222,7 +222,7 @@ fn refuses_values_that_never_fit() {
         (
             "rule \"r\" when Well(level) then log 1",
             20,
-            "a test is true or false",
+            "a test must be true or false",
         ),
         (
             "rule \"r\" when Well(level < null) then log 1",
@@ -268,33 +268,33 @@ fn refuses_values_that_never_fit() {
 fn refuses_what_stands_in_a_wrong_place() {
     use MistakeKind::Place;
     for (text, column, message) in [
-        ("fact X(a = \"b\")", 12, "only a type with `at` reads"),
+        ("fact X(a = \"b\")", 12, "only a type with `at` can read"),
         ("fact X(a) at \"s/a.*\" key a", 26, "leave out `key`"),
-        ("fact X(a) fresh 5m", 17, "add `at`, or leave it out"),
+        ("fact X(a) fresh 5m", 17, "add `at`, or remove `fresh`"),
         (
             "rule \"r\" when v: Visit(at == now) then log 1",
             24,
-            "`now` stands alone on one side",
+            "`now` must be alone on one side",
         ),
         (
             "rule \"r\" when Visit(at > now or at == null) then log 1",
             21,
-            "`now` stands alone",
+            "`now` must be alone",
         ),
         (
             "rule \"r\" when Visit(at > now + (now - now)) then log 1",
             21,
-            "`now` stands alone",
+            "`now` must be alone",
         ),
         (
             "rule \"r\" when w: Well() not Visit(at > now - w.level) then log 1",
             35,
-            "uses fields of its own fact alone",
+            "can use only the fields of its own fact",
         ),
         (
             "rule \"r\" when w: Well() then emit Dry(well: now)",
             35,
-            "has no `now`",
+            "cannot use `now`",
         ),
         (
             "rule \"r\" when w: Well() then emit Well(well: \"a\")",
@@ -319,22 +319,22 @@ fn refuses_what_stands_in_a_wrong_place() {
         (
             "rule \"r\" after 5s when w: Well() then emit Dry(well: 1, place: 2)",
             16,
-            "for reactions",
+            "only to reactions",
         ),
         (
             "rule \"r\" when w: Well() then emit Dry(well: 1, place: 2) log 1",
             58,
-            "does not react",
+            "cannot also react",
         ),
         (
             "rule \"r\" when w: Well() then remove w call f()",
             39,
-            "writes or makes one call",
+            "write or make one call",
         ),
         (
             "rule \"r\" when w: Well() s: Stock(id == w.well) then remove w remove s",
             62,
-            "this rule writes to `field`",
+            "this rule already writes to `field`",
         ),
         (
             "rule \"r\" when t: from Well() take n = count() then remove t",
@@ -365,7 +365,7 @@ fn names_the_types_of_a_circle() {
         not,
         25,
         Circle,
-        "Far → Far depend on each other in a circle, which must not pass through `not`",
+        "Far → Far depend on each other in a cycle, which must not pass through `not`",
     );
     let key = "rule \"r\" when n: Near() then emit Dry(well: n.a, place: n.b) \
                rule \"s\" when d: Dry() then emit Near(a: d.well, b: 1)";
@@ -387,7 +387,7 @@ fn reports_every_statement_that_is_wrong() {
     assert!(
         error
             .to_string()
-            .starts_with("a.rules:1:10: `)` stands here; expected a field")
+            .starts_with("a.rules:1:10: found `)`; expected a field")
     );
 }
 

@@ -233,7 +233,7 @@ fn brake_halts_a_flood_and_others_go_on() {
     let reaction = reasoner.next(at(0)).unwrap();
     assert_eq!(reaction.rule, "big one");
     assert_eq!(reasoner.next(at(0)), None);
-    // Whoever removes the record lets the rule go on, with what was due.
+    // Removing the record resumes the rule, including the matches that were due.
     reasoner.resume(at(0), "flood").unwrap();
     assert_eq!(reasoner.next(at(0)).unwrap().rule, "flood");
 }

@@ -1,14 +1,15 @@
-//! Adds whose sum shows how often each of them has counted: every add has a digit of its own in a counter.
+//! Traceable counter increments. Each increment uses its own digit of a counter, so the sum reveals how often each was
+//! applied.
 
 use dhlrs_bag::{Snapshot, Value};
 use dhlrs_wire::Extra;
 
-/// Bits of a digit. An add may count three times before it disturbs the next one.
+/// The number of bits per digit. An add can be applied three times before it overflows into the next digit.
 const DIGIT_BITS: usize = 2;
-/// Digits of a counter. They fit an `i64`.
+/// The number of digits per counter. All digits together fit in an `i64`.
 const DIGITS: usize = 30;
 
-/// The writes that add, in the order of their digits.
+/// The writes that contain an add, in the order of their digits.
 #[derive(Debug)]
 pub(crate) struct Adds<W>(Vec<W>);
 
@@ -19,7 +20,7 @@ impl<W> Default for Adds<W> {
 }
 
 impl<W> Adds<W> {
-    /// The add of a write.
+    /// Creates the add for a write.
     pub(crate) fn issue(&mut self, write: W) -> Option<Extra> {
         let (path, shift) = digit(self.0.len());
         let (path, amount) = (path.parse().ok()?, Value::Int(1 << shift));
@@ -27,7 +28,7 @@ impl<W> Adds<W> {
         Some(Extra::Add { path, amount })
     }
 
-    /// Each write, and how often its add counts in a tree.
+    /// Returns each write, with the number of times that its counter increment was applied in a tree.
     pub(crate) fn counted(&self, tree: &Snapshot) -> impl Iterator<Item = (&W, i64)> {
         self.0.iter().enumerate().map(|(index, write)| {
             let (path, shift) = digit(index);
@@ -39,7 +40,7 @@ impl<W> Adds<W> {
     }
 }
 
-/// The counter of an add, and the lowest bit of its digit. Every grant of a storm covers `m`.
+/// Returns the counter of an add, and the lowest bit of its digit. Every grant of a simulation covers `m`.
 fn digit(index: usize) -> (String, usize) {
     (
         format!("m.sum{}", index / DIGITS),

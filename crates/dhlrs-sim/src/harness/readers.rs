@@ -1,4 +1,4 @@
-//! The rules for readers: revisions only go forward, and a watch misses nothing.
+//! The invariants for readers: revisions only increase, and a watch misses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,19 +10,19 @@ use crate::node::NodeIndex;
 
 #[derive(Debug, Default)]
 pub(crate) struct Readers {
-    /// Windows are so small that watches may lag.
+    /// Whether replay windows are so small that watches may lag.
     pub(crate) tiny_window: bool,
-    /// The revisions that a watch still needs may be gone, whatever the window.
+    /// Whether revisions that a watch still needs may be gone, regardless of the replay window.
     pub(crate) may_forget: bool,
     newest: BTreeMap<NodeIndex, Revision>,
     /// A digest of each published revision.
     shown: BTreeMap<(NodeIndex, u64), [u8; 32]>,
-    /// The text of what watches told of each revision.
+    /// The changes that watches delivered for each revision, as text.
     told: BTreeMap<(NodeIndex, u64), String>,
-    /// Processes whose store has to show a new incarnation.
+    /// Processes whose store must report a new incarnation.
     anew: BTreeSet<NodeIndex>,
     watches: BTreeMap<CallId, Watching>,
-    /// Changes that watches delivered.
+    /// The number of changes that watches delivered.
     pub(crate) delivered: u64,
 }
 
@@ -30,11 +30,11 @@ pub(crate) struct Readers {
 struct Watching {
     /// The process that watches.
     node: NodeIndex,
-    /// The process that has the store.
+    /// The process that hosts the store.
     host: NodeIndex,
-    /// The revision that is due. `None`: the watch has no answer yet.
+    /// The next expected revision. `None`: the watch has no answer yet.
     next: Option<u64>,
-    /// The pieces of that revision so far.
+    /// The pieces of the expected revision that have arrived so far.
     begun: String,
 }
 
@@ -45,13 +45,13 @@ pub(super) enum Told {
 }
 
 impl Readers {
-    /// The store of a process starts as a backup that was put back, and has to say so.
+    /// Records that a process's store starts from a restored backup, and so must report a new incarnation.
     pub(crate) fn begins_anew(&mut self, node: NodeIndex) {
         self.anew.insert(node);
     }
 
-    /// A store got an older disk, so it counts on from an earlier revision. Unless it is told, it does so in
-    /// the incarnation of that disk.
+    /// Records that a store's disk was replaced by an older copy, so the store continues from an earlier revision.
+    /// Unless the store is notified, it keeps the incarnation (history id) recorded on the older copy.
     pub(crate) fn goes_back(&mut self, node: NodeIndex, is_told: bool) {
         match self.newest.get_mut(&node) {
             Some(newest) if is_told => newest.number = 0,
@@ -64,7 +64,7 @@ impl Readers {
         self.told.retain(|(own, _), _| *own != node);
     }
 
-    /// Readers never go back, and no revision ever looks different.
+    /// Checks that revisions never go backwards, and that the content of a revision never changes.
     pub(super) fn published(
         &mut self,
         node: NodeIndex,
@@ -105,7 +105,7 @@ impl Readers {
         self.watches.insert(call, watching);
     }
 
-    /// Gives back the process whose watch did not begin.
+    /// Returns the process if its watch failed to start.
     pub(super) fn watch_answered(
         &mut self,
         call: CallId,
@@ -191,7 +191,7 @@ impl Readers {
         self.watches.retain(|_, own| own.node != node);
     }
 
-    /// Says which watches were not told of everything yet.
+    /// Describes the watches that have not caught up.
     pub(crate) fn why_behind(&self) -> Option<String> {
         let is_behind = |watch: &&Watching| {
             let newest = self.newest.get(&watch.host);
@@ -204,7 +204,7 @@ impl Readers {
     }
 }
 
-/// Labels, values, attributes and order, with the revision of each as it is here.
+/// Hashes a tree's labels, values, attributes and order, including the local revision of each bag node.
 fn digest(tree: &Snapshot) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new();
     for row in tree.image() {

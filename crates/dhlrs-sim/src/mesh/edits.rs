@@ -1,4 +1,4 @@
-//! What a write of a mesh storm does.
+//! The edits that a mesh simulation writes.
 
 use dhlrs_bag::{
     Attributes, Branch, BranchBuilder, Content, Edit, GuardedEdit, Label, Name, Position, Row,
@@ -8,15 +8,15 @@ use dhlrs_path::Path;
 
 use crate::Dice;
 
-/// Labels of the paths that all share. `m` is kept for marks.
+/// Labels of the paths that all processes write. `m` is reserved for marker nodes (marks).
 const LABELS: [&str; 4] = ["a", "b", "c", "d"];
 
-/// The value of a write's mark, which no other write has.
+/// Returns the unique value of a write's marker node.
 pub(crate) fn mark(source: usize, number: u64) -> String {
     format!("s{source}e{number}")
 }
 
-/// The bag with the marks of a process.
+/// Returns the path of the bag that contains a process's marker nodes.
 pub(crate) fn marks_path(source: usize) -> String {
     format!("m.s{source}")
 }
@@ -35,7 +35,7 @@ pub(crate) fn remove_mark(source: usize, number: u64) -> Option<GuardedEdit> {
     Some(Edit::Remove { path }.into())
 }
 
-/// Any edit, in paths so few that others are there at the same time.
+/// Returns a random edit on a small set of paths, so that concurrent edits collide.
 pub(crate) fn shared(dice: &mut Dice, mark: &str) -> Option<GuardedEdit> {
     let path = place(dice)?;
     let edit = match dice.roll(20) {
@@ -154,7 +154,7 @@ fn branch(dice: &mut Dice, mark: &str) -> Branch {
             _ => continue,
         };
         let is_bag = row.value.is_none();
-        // A label comes once, and no deeper than it may.
+        // Rows with a duplicate label or an invalid depth are skipped.
         let _ = builder.push(row);
         if is_bag && let Some(label) = self::label(dice) {
             let _ = builder.push(Row::value(1, label, value(dice, mark)));

@@ -1,4 +1,4 @@
-//! What the feeds of a replica take at least on a wire.
+//! The minimum size of a replica's feeds on the wire.
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{EventId, NewEvent, RunError, RunLimits, RunWriter};
@@ -7,11 +7,11 @@ use dhlrs_store::Store;
 
 use crate::node::REALM;
 
-/// The bytes of all events that a replica holds, as if their authors had signed them in runs of 64.
+/// Returns the size in bytes of all events that a replica holds, as if their authors had signed them in batches of 64.
 ///
 /// # Errors
 ///
-/// None for events that a replica holds.
+/// Never fails for events that a replica holds.
 pub fn full_run_bytes(store: &Store) -> Result<u64, RunError> {
     let mut bytes = 0;
     for (feed, _) in store.feeds_held() {

@@ -1,4 +1,4 @@
-//! What must hold while a mesh storm blows, each rule a way to say no.
+//! The invariants that are checked during a mesh simulation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,32 +10,34 @@ use super::edits::{mark, mark_path};
 use crate::harness::adds::Adds;
 use crate::node::NodeIndex;
 
-/// One write: who made it, and its number there.
+/// Identifies a write by its node and its number at that node.
 pub(crate) type WriteId = (NodeIndex, u64);
 
 #[derive(Debug, Default)]
 pub(crate) struct Judge {
-    /// Whether feeds may be closed, so that what was removed may come back with the Remove void.
+    /// Whether feeds may be closed, which can invalidate a Remove and bring the removed data back.
     pub(crate) voids: bool,
     acknowledged: BTreeMap<WriteId, Fate>,
-    /// Refused for certain, so never to be seen.
+    /// Writes that were definitely rejected, and must never become visible.
     refused: BTreeSet<WriteId>,
     pub(crate) adds: Adds<WriteId>,
-    /// For each guarded write, the revision since which the marks of its process must not have changed.
+    /// The revision in each conditional write's precondition. The writer's marker nodes must not have changed since
+    /// that revision.
     pub(crate) guards: BTreeMap<WriteId, u64>,
-    /// The revision of the last acknowledged write of each process, on its present disk.
+    /// The revision of the last acknowledged write of each process, on its current disk.
     last_written: BTreeMap<NodeIndex, u64>,
-    /// Which write removed which mark, whatever became of it, and whether the mark showed there.
+    /// The writes that try to remove a marker node, whether or not they succeed. Each value identifies the marker node,
+    /// and says whether the writer could see that node.
     removals: BTreeMap<WriteId, (u64, bool)>,
-    /// Marks that each process has shown, and those that it has ceased to show.
+    /// The marker nodes that have been visible in each process, and whether they have disappeared again.
     marks: BTreeMap<NodeIndex, BTreeMap<String, bool>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
-    /// It is on the disk of its process.
+    /// The write is on the disk of its process.
     Kept,
-    /// It was on a disk that was replaced by an older one.
+    /// The write was on a disk that was replaced by an older copy.
     Replaced,
 }
 
@@ -71,13 +73,13 @@ impl Judge {
         self.acknowledged.len() as u64
     }
 
-    /// What a process has acknowledged so far.
+    /// The writes that a process has acknowledged so far.
     pub(crate) fn acknowledged_by(&self, node: NodeIndex) -> BTreeSet<u64> {
         let own = self.acknowledged.keys().filter(|(own, _)| *own == node);
         own.map(|(_, number)| *number).collect()
     }
 
-    /// A disk was replaced by one on which there are these writes of its process and no others.
+    /// Records that a node's disk was replaced by a backup. Of that node's writes, the backup contains exactly `kept`.
     pub(crate) fn put_back(&mut self, node: NodeIndex, kept: &BTreeSet<u64>) {
         for ((own, number), fate) in &mut self.acknowledged {
             if *own == node && !kept.contains(number) {
@@ -88,7 +90,7 @@ impl Judge {
         self.last_written.remove(&node);
     }
 
-    /// A process is gone for good, with its disk: others may have what it wrote.
+    /// Forgets a process that is lost with its disk. Other replicas may still have its writes.
     pub(crate) fn forget(&mut self, node: NodeIndex) {
         for ((own, _), fate) in &mut self.acknowledged {
             if *own == node {
@@ -97,7 +99,7 @@ impl Judge {
         }
     }
 
-    /// A mark that was removed does not come back.
+    /// Checks that a removed marker node does not reappear.
     pub(crate) fn published(&mut self, node: NodeIndex, tree: &Snapshot) -> Result<(), String> {
         if self.voids {
             return Ok(());
@@ -117,8 +119,8 @@ impl Judge {
         Ok(())
     }
 
-    /// All is whole again: what was acknowledged shows everywhere or is a draft of its author, and
-    /// what was refused or removed shows nowhere.
+    /// The final check. Each acknowledged write must be visible on all replicas, or be kept as a draft by its author.
+    /// Refused or removed writes must not be visible anywhere.
     pub(crate) fn conclude(
         &self,
         tree: &Snapshot,
@@ -158,7 +160,8 @@ impl Judge {
         self.adds_count_once(tree, drafts)
     }
 
-    /// An acknowledged add counts or is a draft, a refused one does not count, and none counts twice.
+    /// Checks the counter increments. An acknowledged increment must be applied or kept as a draft. A refused increment
+    /// must not be applied. No increment may be applied twice.
     fn adds_count_once(
         &self,
         tree: &Snapshot,
@@ -176,7 +179,7 @@ impl Judge {
     }
 }
 
-/// What the drafts of a process would set and remove.
+/// The sets and removals in the drafts of a process.
 #[derive(Debug, Default)]
 pub(crate) struct Drafts {
     set: BTreeSet<String>,

@@ -1,44 +1,44 @@
-//! What a seed switches on.
+//! Simulation options, derived from a seed.
 
 use crate::dice::Dice;
 
-/// How far wall clocks are off.
+/// The amount of skew of the wall clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Clocks {
-    /// Not at all.
+    /// No skew.
     Right,
-    /// Some seconds either way.
+    /// A skew of some seconds in either direction.
     Near,
-    /// An hour either way.
+    /// A skew of up to an hour in either direction.
     Far,
 }
 
-/// What a mesh storm is made of. All of it follows from the seed.
+/// The workload and faults of a mesh simulation, all derived from the seed.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Processes with a replica each, connected as a tree.
+    /// The number of processes. Each has a replica, and they are connected as a tree.
     pub nodes: u64,
-    /// Wires beyond those of the tree.
+    /// The number of wires in addition to the wires of the tree.
     pub more_wires: u64,
-    /// Writes and faults.
+    /// The number of steps, each of which makes writes or injects a fault.
     pub steps: u64,
-    /// How many of 100 steps are faults.
+    /// The percentage of steps that are faults.
     pub fault_percent: u64,
-    /// How many of 100 writes do something in the paths that all share.
+    /// The percentage of writes that edit the paths that all processes share.
     pub shared_percent: u64,
-    /// How many of 100 writes are transactions; the others leave out what is refused.
+    /// The percentage of writes that are transactions. The other writes skip refused edits.
     pub transaction_percent: u64,
-    /// Changes that a store keeps for its watches, and takes checkpoints after.
+    /// The number of changes that a store retains for watches, which is also its checkpoint interval.
     pub window_changes: usize,
-    /// How often a replica says how far it is, in milliseconds.
+    /// The interval at which a replica announces its progress, in milliseconds.
     pub gossip_interval_ms: u64,
-    /// Whether frames are lost, doubled and reordered.
+    /// Whether frames are lost, duplicated and reordered.
     pub rough_weather: bool,
     /// Wires are cut and healed.
     pub cuts: bool,
-    /// Connections break and come back at once.
+    /// Connections drop and reconnect immediately.
     pub flaps: bool,
-    /// Wires go dead one way, unnoticed.
+    /// Wires silently drop all frames in one direction.
     pub dead_wires: bool,
     /// Processes die, with and without power loss.
     pub crashes: bool,
@@ -48,40 +48,40 @@ pub struct Options {
     pub clocks: Clocks,
     /// Disks fail.
     pub disk_faults: bool,
-    /// Backups are put back, and the process is told so.
+    /// Backups are restored, and the process is notified.
     pub restores: bool,
-    /// Backups are put back, and nobody tells the process.
+    /// Backups are restored without notifying the process.
     pub silent_restores: bool,
-    /// Machines are cloned, their keys with them.
+    /// Machines are cloned, including their keys.
     pub clones: bool,
-    /// All meet in the topic of a broker, too, which sometimes forgets.
+    /// Replicas also sync through a broker topic, which sometimes loses records.
     pub topic: bool,
-    /// The first process has the key of the store's root, and this happens there.
+    /// If set, the first process holds the store's root key and uses these settings.
     pub root: Option<Governing>,
-    /// The storm begins with an ordinary day: one process writes this often while it is alone, stops and starts, and then meets
-    /// the others.
+    /// The simulation begins without faults: one process writes this many times while it is offline, restarts, and then
+    /// connects to the other processes.
     pub writes_alone: u64,
 }
 
-/// What the root of a store decides in a storm.
+/// The actions of the root-key node during a simulation.
 #[derive(Clone, Debug)]
 pub struct Governing {
-    /// Events after which it compacts history.
+    /// The number of events after which the root-key node compacts history.
     pub mark_events: u64,
-    /// How long a lesser number waits for that, in milliseconds.
+    /// The interval after which history is compacted even with fewer events, in milliseconds.
     pub mark_interval_ms: u64,
-    /// How long it waits for those who are away, in milliseconds.
+    /// How long the root-key node waits for unreachable members, in milliseconds.
     pub evict_after_ms: Option<u64>,
-    /// It ends feeds whose authors may go on.
+    /// The root-key node closes feeds, but lets their authors continue.
     pub evictions: bool,
-    /// It grants something else than before.
+    /// The root-key node changes grants.
     pub grants: bool,
-    /// It shuts authors out for good.
+    /// The root-key node revokes authors permanently.
     pub revocations: bool,
 }
 
 impl Options {
-    /// What this seed switches on.
+    /// Derives the options from a seed.
     #[must_use]
     pub fn from_seed(seed: u64) -> Self {
         let mut dice = Dice::new(seed ^ 0x6d65_7368);
@@ -121,7 +121,7 @@ impl Options {
         }
     }
 
-    /// What this seed switches on in a store of ten processes that has a root.
+    /// Derives the options for ten processes that share a store with a root key.
     #[must_use]
     pub fn rooted(seed: u64) -> Self {
         let mut dice = Dice::new(seed ^ 0x726f_6f74);
@@ -140,7 +140,7 @@ impl Options {
         options
     }
 
-    /// What this seed switches on where all meet in a topic, too. Every third store has a root.
+    /// Derives the options for replicas that also share a broker topic. Every third store has a root key.
     #[must_use]
     pub fn in_topic(seed: u64) -> Self {
         let mut options = match seed % 3 {
@@ -179,7 +179,7 @@ impl Options {
         self.root.as_ref().is_some_and(what)
     }
 
-    /// Whether what was acknowledged may be void in the end, and then a draft.
+    /// Whether acknowledged writes may end up invalid, and so become drafts.
     pub(crate) fn voids(&self) -> bool {
         let by_root = |root: &Governing| {
             root.evictions || root.grants || root.revocations || root.evict_after_ms.is_some()
@@ -187,7 +187,7 @@ impl Options {
         self.root.is_some() && self.loses_disks() || self.governs(by_root)
     }
 
-    /// Whether a disk may be replaced by an older one, or go for good with its clone.
+    /// Whether a disk may be replaced by an older copy, or be lost permanently when a cloned machine is stopped.
     pub(crate) fn loses_disks(&self) -> bool {
         self.restores || self.silent_restores || self.clones
     }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_feed::{Dep, FeedId};
 use dhlrs_store::Store;
 
-/// The feeds whose next transaction depends on an event that this replica does not hold, or on one that waits in such a
-/// feed. If all replicas hold the same, no replica can ever reduce these transactions.
+/// Returns the feeds that are blocked, directly or through other feeds, by an event that this replica lacks. If all
+/// replicas have the same events, these feeds are blocked for ever.
 #[must_use]
 pub fn orphans(store: &Store) -> BTreeSet<FeedId> {
     let held: BTreeMap<FeedId, u64> = (store.feeds_held())
@@ -23,7 +23,7 @@ pub fn orphans(store: &Store) -> BTreeSet<FeedId> {
             is_lost || orphans.contains(feed) && seq > done(feed)
         };
         let is_orphan = |feed: &&FeedId| {
-            // Only the first event of a transaction names dependencies.
+            // Only the first event of a transaction lists dependencies.
             let mut events = store.events_of(feed);
             let next = events.find(|stored| stored.event.dot.seq > done(feed));
             next.is_some_and(|next| next.event.deps.iter().any(is_out_of_reach))

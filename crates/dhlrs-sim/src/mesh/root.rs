@@ -1,4 +1,4 @@
-//! Mesh storms over a store with a root: the first process decides who writes, and compacts history.
+//! Mesh simulations over a store with a root key: the first process decides who writes, and compacts history.
 
 use std::sync::Arc;
 
@@ -12,10 +12,11 @@ use super::{Governing, HEAL_MS_MAX, STORE, Storm, WRITE_TIMEOUT_MS};
 use crate::node::{Loss, NodeIndex, REALM};
 
 const ROOT: PublicKey = PublicKey::from_bytes([0x7f; 32]);
-/// The process that has its key, and one that keeps history whole.
+/// `KEEPER` is the process that holds the root key. `ARCHIVE` keeps the full history.
 const KEEPER: NodeIndex = NodeIndex(0);
 pub(super) const ARCHIVE: NodeIndex = NodeIndex(1);
-/// Marks that may come after the last write: one that lists it, and one that settles that.
+/// The maximum number of compaction points after the last write: one point covers the write, and a later point makes
+/// that compaction final.
 pub(super) const LAST_MARKS_MAX: u64 = 4;
 
 pub(super) fn set_up(node: NodeIndex, replication: &mut Replication, governing: &Governing) {
@@ -52,7 +53,7 @@ impl Storm {
         }
     }
 
-    /// Before the storm everybody may write.
+    /// Grants write access to every node before the faults begin.
     pub(super) fn grant_all(&mut self) -> Result<(), String> {
         if self.options.root.is_none() {
             return Ok(());
@@ -66,8 +67,8 @@ impl Storm {
         self.go(500)
     }
 
-    /// Two neighbours are restored from backups that are older than the last Marks. They write, and hear only each other
-    /// before they meet the others.
+    /// Two neighbours are restored from backups that are older than the last compaction points. They write, and
+    /// synchronise only with each other before they connect to the other processes.
     pub(super) fn restore_old_backups(&mut self) -> Result<(), String> {
         let wires = self.wires.clone();
         let ends = self.cluster.wires.iter().map(|wire| wire.ends);
@@ -115,7 +116,7 @@ impl Storm {
         self.decide(request);
     }
 
-    /// One with which a process can still write its marks.
+    /// Returns a random capability that still lets a process write its marker nodes.
     fn some_capability(&mut self) -> Capability {
         let prefix = self.dice.chance(50).then(|| Label::new("m").ok());
         Capability {
@@ -136,7 +137,7 @@ impl Storm {
         close.is_some_and(|close| close.why.is_final())
     }
 
-    /// With a root an author has one feed, so of two machines with one key somebody has to switch one off.
+    /// With a root key, each author has one feed, so one of two machines that share a key must be stopped.
     pub(super) fn end_clones(&mut self) {
         if self.options.root.is_none() {
             return;
@@ -151,7 +152,8 @@ impl Storm {
         }
     }
 
-    /// Says which record was the last, once all have told what they have. Whether the root may write.
+    /// Adopts the last control record once all replicas have reported their state. Returns whether the root-key node
+    /// may write.
     pub(super) fn adopt(&mut self) -> bool {
         let logs = self.nodes.iter().filter_map(|node| self.control_log(*node));
         let newest = logs.map(ControlLog::number).max();
@@ -170,7 +172,7 @@ impl Storm {
         }
     }
 
-    /// Compaction comes to an end soon after nobody writes any more.
+    /// Waits for compaction, which must finish soon after the last write.
     pub(super) fn wait_for_last_mark(&mut self) -> Result<(), String> {
         let Some(governing) = self.options.root.clone() else {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The end of a mesh storm: all are equal, nothing is missing, and nobody says anything any more.
+//! Final checks of a mesh simulation: the replicas have converged, no write is missing, and gossip has stopped.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,12 @@ use super::orphans::orphans;
 use super::{HEAL_MS_MAX, History, STORE, Storm, edits};
 use crate::node::NodeIndex;
 
-/// How long nobody writes while it is counted what is said all the same, in milliseconds.
+/// The period without writes during which idle traffic is counted, in milliseconds.
 const SILENCE_MS: u64 = 60_000;
-/// Frames over one wire in that time beside the beacons that are due, both ways: signs of life and
-/// acknowledgements.
+/// The maximum number of keep-alive and acknowledgement frames on one wire during the quiet period, in both directions.
+/// Scheduled beacons are not counted.
 const SILENT_FRAMES_MAX: u64 = 40;
-/// Times that the history is reduced again in an order of its own.
+/// How many times the history is applied again in a different order.
 const ORDERS: u64 = 2;
 
 impl Storm {
@@ -27,7 +27,7 @@ impl Storm {
         self.cluster.engine_mut(node)?.store_mut(&name)
     }
 
-    /// At any time: replicas that have reduced the same events show the same.
+    /// Checks that replicas that have applied the same events have the same state. This holds at all times.
     pub(super) fn equal_frontiers_are_equal_states(&mut self) -> Result<(), String> {
         let mut states = BTreeMap::new();
         for node in self.nodes.clone() {
@@ -77,9 +77,9 @@ impl Storm {
         why.or_else(|| self.readers.why_behind())
     }
 
-    /// The difference between stores without a root: all hold and have reduced the same feeds. Where disks were lost,
-    /// events may wait for others that no replica has. [`Judge::conclude`](super::Judge::conclude) checks that only writes of
-    /// lost disks are missing then.
+    /// Describes any difference between the replicas of a store without a root key. All replicas must have stored and
+    /// applied the same events. Where disks were lost, events may wait for dependencies that no replica has.
+    /// [`Judge::conclude`](super::Judge::conclude) then checks that the only missing writes are from the lost disks.
     fn why_not_equal(&mut self) -> Option<String> {
         let loses_disks = self.options.loses_disks();
         let mut first = None;
@@ -120,7 +120,8 @@ impl Storm {
         None
     }
 
-    /// The difference between stores with a root, of which some have dropped events that others keep.
+    /// Describes any difference between replicas with a root key, allowing for events that only some replicas have
+    /// compacted.
     fn why_not_governed(&mut self) -> Option<String> {
         let mut first = None;
         for node in self.nodes.clone() {
@@ -172,7 +173,7 @@ impl Storm {
             };
             match refusal.kind() {
                 RefusalKind::NotGranted if self.is_revoked(node) => return Ok(()),
-                // The root has not opened its next feed yet.
+                // The root-key node has not opened its next feed yet.
                 RefusalKind::Unavailable
                     if self.options.root.is_some() && self.cluster.now_ms() < deadline_ms => {}
                 _ => return Err(format!("n{} cannot write in the end: {refusal}", node.0)),
@@ -180,7 +181,7 @@ impl Storm {
         }
     }
 
-    /// Lets a minute pass in which nobody writes; the most frames over one wire.
+    /// Simulates a minute without writes. Returns the highest number of frames on one wire.
     pub(super) fn listen_to_silence(&mut self) -> Result<u64, String> {
         let frames = |storm: &Self| -> Vec<u64> {
             let both = |wire| storm.cluster.traffic(wire).map(|way| way.frames);
@@ -251,7 +252,7 @@ impl Storm {
         Ok(history)
     }
 
-    /// The whole history of a store with a root, from who keeps it.
+    /// Copies the whole history of a store with a root key, from the replica that retains all events.
     fn take_archive(&mut self, history: &mut History) {
         if self.options.root.is_none() {
             return;
@@ -274,7 +275,7 @@ impl Storm {
         }
     }
 
-    /// The same events in another order and other batches, some of them twice, come to the same.
+    /// Checks that reordering, rebatching and duplicating the events yields the same result.
     fn another_order(&mut self, history: &History) -> Result<(), String> {
         let records = history.records.iter().cloned();
         let mut records: Vec<_> = (1..).zip(records).collect();
@@ -302,7 +303,7 @@ impl Storm {
             reducer.reduce(events.to_vec(), records, history.now_ms);
             reducer.reduce(again.into_iter().flatten(), [], history.now_ms);
         }
-        // What came in while it lay in the future was released then.
+        // Events that arrived with future timestamps have been released.
         reducer.reduce([], records, u64::MAX >> 17);
         match *reducer.state_hash().as_bytes() == history.hash {
             true => Ok(()),
@@ -311,7 +312,7 @@ impl Storm {
     }
 }
 
-/// Without what is each replica's own affair: when it learnt of what.
+/// Strips the replica-specific data, which depends on when events arrived.
 fn comparable(rows: impl Iterator<Item = ImageRow>) -> Vec<ImageRow> {
     let rows = rows.map(|mut row| {
         row.revision = 0;
@@ -320,7 +321,7 @@ fn comparable(rows: impl Iterator<Item = ImageRow>) -> Vec<ImageRow> {
     rows.collect()
 }
 
-/// Each bag node is there once, one deeper than its bag at most.
+/// Checks that each bag node appears once, at most one level below its bag.
 fn is_a_tree(rows: &[ImageRow]) -> Result<(), String> {
     let mut ids: Vec<NodeId> = rows.iter().map(|row| row.id).collect();
     ids.sort_unstable();

@@ -1,11 +1,11 @@
-//! What a write of a storm does.
+//! The edits that a simulation writes.
 
 use dhlrs_bag::{Edit, GuardedEdit, Value};
 use dhlrs_path::Path;
 
 use crate::Dice;
 
-/// A write whose being there, being there twice and being out of order can all be seen.
+/// Builds a write whose loss, duplication or reordering can be detected.
 pub(crate) fn numbered(source: &str, number: u64) -> Vec<GuardedEdit> {
     set(
         &[format!("{source}.e{number}"), format!("{source}.count")],
@@ -13,18 +13,18 @@ pub(crate) fn numbered(source: &str, number: u64) -> Vec<GuardedEdit> {
     )
 }
 
-/// What a write does beside that, below `hot`. All of it can be done whatever came before.
+/// The additional edits of a write, below `hot`. They are valid in every state.
 pub(crate) fn hot(dice: &mut Dice, source: &str, number: u64) -> Vec<GuardedEdit> {
     let count = format!("hot.{source}.count");
     let guest = format!("{source}x{number}");
     let mut edits = match dice.roll(10) {
-        // It comes and goes at once.
+        // Create the node and remove it immediately.
         0 | 1 => {
             let mut edits = set(&[format!("hot.{guest}.count")], number);
             edits.extend(remove(&format!("hot.{guest}")));
             edits
         }
-        // It is made elsewhere and moved there.
+        // Create the node elsewhere and move it here.
         2 => {
             let mut edits = set(
                 &[format!("pool.{guest}.count"), "hot.some".to_owned()],
@@ -33,14 +33,14 @@ pub(crate) fn hot(dice: &mut Dice, source: &str, number: u64) -> Vec<GuardedEdit
             edits.extend(shift(&format!("pool.{guest}"), &format!("hot.{guest}")));
             edits
         }
-        // It is moved away.
+        // Move the node away.
         3 => {
             let mut edits = set(&[count.clone(), "pool.some".to_owned()], number);
             edits.extend(shift(&format!("hot.{source}"), &format!("pool.{guest}")));
             edits
         }
         4 => remove(&format!("hot.{source}")),
-        // A value, and at once a bag.
+        // Set a value, then immediately replace it with a bag.
         5 => {
             let mut edits = set(&[format!("hot.v{source}")], number);
             edits.extend(path(&format!("hot.v{source}.count")).map(|path| {

@@ -1,4 +1,4 @@
-//! What must hold: the rules of a storm, each a way to say no.
+//! The invariants that a simulation checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,26 +14,26 @@ use crate::node::NodeIndex;
 pub(crate) struct Judge {
     issued: BTreeMap<String, u64>,
     acknowledged: BTreeMap<String, BTreeSet<u64>>,
-    /// Refused for certain, so never to be seen.
+    /// Writes that were definitely rejected, and must never become visible.
     undone: BTreeSet<(String, u64)>,
     pub(crate) adds: Adds<(String, u64)>,
     /// The number and the revision of the last acknowledged write of each source.
     last_written: BTreeMap<String, (u64, u64)>,
-    /// For each guarded write, the number of the write since which its source must have changed nothing.
+    /// Maps each conditional write to the sequence number of an earlier write by the same source. The precondition is
+    /// that the source has changed nothing since the earlier write.
     guards: BTreeMap<(String, u64), u64>,
-    /// The writes that their guard has refused.
+    /// The writes whose precondition failed.
     outdated: BTreeSet<(String, u64)>,
     failures: Vec<String>,
     /// The newest count of each source, in the store and in its copy.
     counts: BTreeMap<(bool, String), i64>,
-    /// How often a session was lost, and how often a source's writes came again at the copy.
+    /// How often a session was lost, and how often a source's writes were applied again at the forward's target.
     session_losses: u64,
     repeats: BTreeMap<String, u64>,
 }
 
 impl Judge {
-    /// A store starts as a backup that was put back: its sessions are forgotten, and so are those
-    /// of its forwards.
+    /// A store starts from a restored backup, so its sessions and the sessions of its forwards are lost.
     pub(crate) fn begins_anew(&mut self) {
         self.session_losses += 1;
     }
@@ -43,7 +43,8 @@ impl Judge {
         self.issued.insert(source.to_owned(), number);
     }
 
-    /// A guard for a write: no write of its source was applied after the last acknowledged one. `None`: there is no such write.
+    /// Returns a precondition for a write: no write of its source was applied after the last acknowledged write.
+    /// `None`: there is no such write.
     pub(crate) fn guard(&mut self, source: &str, number: u64) -> Option<Extra> {
         let (since, revision) = *self.last_written.get(source)?;
         let (path, revision) = (source.parse().ok()?, revision.into());
@@ -79,13 +80,13 @@ impl Judge {
         }
     }
 
-    /// Writes died with their process: nothing is known of them.
+    /// Records writes whose outcome is unknown because their process died.
     pub(crate) fn lost(&mut self, writes: &[(String, u64)]) {
         let died = |(source, number): &_| format!("{source} {number}: its process died");
         self.failures.extend(writes.iter().map(died));
     }
 
-    /// Writes since the last one that was begun which did not come true.
+    /// Returns descriptions of the write failures recorded since the most recent write began.
     pub(crate) fn fresh_writes_failed(&self) -> &[String] {
         &self.failures
     }
@@ -94,7 +95,7 @@ impl Judge {
         self.acknowledged.values().map(|own| own.len() as u64).sum()
     }
 
-    /// Each source's writes come in order, and those that were acknowledged stay.
+    /// Checks that each source's writes appear in order, and that acknowledged writes are never lost.
     pub(crate) fn published(
         &mut self,
         store: &StoreName,
@@ -118,7 +119,7 @@ impl Judge {
             if before.is_some_and(|before| before > count) {
                 let repeats = self.repeats.entry(name.clone()).or_default();
                 *repeats += 1;
-                // What was not answered in a lost session may come once more.
+                // A request that was unanswered when its session was lost may be applied again.
                 if is_copy && *repeats <= self.session_losses {
                     continue;
                 }
@@ -136,7 +137,7 @@ impl Judge {
     fn acknowledged_are_there(&self, tree: &Snapshot) -> Result<(), String> {
         for (source, numbers) in &self.acknowledged {
             let own = tree.root().child(source);
-            // Acknowledgements come in order, so the last one is enough most of the time.
+            // Acknowledgements come in order, so checking the last acknowledged write is usually enough.
             let Some(last) = numbers.last() else { continue };
             if own.and_then(|own| own.child(&format!("e{last}"))).is_none() {
                 return Err(format!(
@@ -147,7 +148,8 @@ impl Judge {
         Ok(())
     }
 
-    /// All is quiet: everything acknowledged is there, nothing refused is, nothing is left out.
+    /// The final check at quiescence: all acknowledged writes are present, no rejected write is present, and there are
+    /// no gaps.
     pub(crate) fn conclude(&self, tree: &Snapshot) -> Result<(), String> {
         for (source, last) in &self.issued {
             let own = tree.root().child(source);
@@ -181,7 +183,8 @@ impl Judge {
         self.extras_hold(tree)
     }
 
-    /// An add counts once if its write was applied. A guard refuses exactly the writes that another one came before.
+    /// Checks that each applied write increments its counter exactly once. Also checks that a precondition fails if and
+    /// only if another write came first.
     fn extras_hold(&self, tree: &Snapshot) -> Result<(), String> {
         let is_there =
             |source: &str, number: u64| tree.get(&format!("{source}.e{number}")).is_some();
@@ -205,7 +208,8 @@ impl Judge {
     }
 }
 
-/// What the copy does not show as the original does, as far as the pattern goes, or shows beside it.
+/// Returns the first difference between the copy and its source within the pattern, or the first extra node in the
+/// copy.
 pub(crate) fn first_difference(
     cluster: &Cluster,
     pattern: &Pattern,

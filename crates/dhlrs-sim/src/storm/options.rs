@@ -1,39 +1,40 @@
-//! What a seed switches on.
+//! Simulation options, derived from a seed.
 
 use dhlrs_path::Pattern;
 
 use crate::dice::Dice;
 
-/// What a storm is made of. All of it follows from the seed.
+/// The workload and faults of a simulation, all derived from the seed.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Processes in a line; the last one has the store.
+    /// The number of processes in the chain. The last process hosts the store.
     pub nodes: u64,
-    /// Whether the last one is connected with the first one too.
+    /// Whether the last process is also connected to the first process.
     pub is_ring: bool,
-    /// Whether the store is forwarded to one more process, and what of it.
+    /// The pattern that is forwarded to one more process. `None`: there is no forward.
     pub forward: Option<Pattern>,
-    /// How many of 100 writes do something below `hot` too, which narrow forwards are about.
+    /// The percentage of writes that also edit below `hot`, the branch that narrow forwards cover.
     pub hot_percent: u64,
     /// Whether some writes are imports, not transactions.
     pub imports: bool,
-    /// Watches.
+    /// The number of watches.
     pub watches: u64,
-    /// Writes and faults.
+    /// The number of steps, each of which makes writes or injects a fault.
     pub steps: u64,
-    /// How many of 100 steps are faults.
+    /// The percentage of steps that are faults.
     pub fault_percent: u64,
-    /// Writes of one process that may be under way at once.
+    /// The maximum number of in-flight writes per process.
     pub open_writes: usize,
-    /// Changes that the store keeps for its watches, and takes checkpoints after.
+    /// The number of changes that the store retains for watches, which is also its checkpoint
+    /// interval.
     pub window_changes: usize,
-    /// Whether frames are lost, doubled and reordered.
+    /// Whether frames are lost, duplicated and reordered.
     pub rough_weather: bool,
     /// Wires are cut and healed.
     pub cuts: bool,
-    /// Connections break and come back at once.
+    /// Connections drop and reconnect immediately.
     pub flaps: bool,
-    /// Wires go dead one way, unnoticed.
+    /// Wires silently drop all frames in one direction.
     pub dead_wires: bool,
     /// Processes die, with and without power loss.
     pub crashes: bool,
@@ -43,12 +44,12 @@ pub struct Options {
     pub skews: bool,
     /// Disks fail.
     pub disk_faults: bool,
-    /// The store, or the one that it is forwarded to, is restarted as a backup that was put back.
+    /// The store, or the target of its forward, is restarted from a backup.
     pub restores: bool,
 }
 
 impl Options {
-    /// What this seed switches on.
+    /// Derives the options from a seed.
     #[must_use]
     pub fn from_seed(seed: u64) -> Self {
         let mut dice = Dice::new(seed ^ 0x0b71_0115);

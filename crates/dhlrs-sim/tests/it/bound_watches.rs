@@ -57,7 +57,7 @@ fn interrupt(world: &mut World, dice: &mut Dice) {
     }
 }
 
-/// What a watch of the node `a.b.n` is told, as `revision kind path` each.
+/// The changes that a watch on `a.b.n` receives, each as `revision kind path`.
 fn told(seed: u64, is_interrupted: bool) -> Vec<String> {
     let mut world = World::line(seed, 3);
     let (watcher, base) = (world.first(), world.last());

@@ -247,6 +247,12 @@ fn split_rules_make_the_calls_of_one_store() {
     laws_hold(0..8);
 }
 
+/// With this seed, a store reads two rule stores but not their source, and opens last after a crash.
+#[test]
+fn an_indirect_source_aligns_two_rule_stores_from_the_start() {
+    through_crashes(43);
+}
+
 #[test]
 #[ignore = "takes minutes"]
 fn split_rules_make_the_calls_of_one_store_for_500_seeds() {

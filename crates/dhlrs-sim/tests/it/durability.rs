@@ -188,7 +188,7 @@ fn small_windows_and_many_crashes_leave_the_same_state_and_a_refilled_window() {
     let watch = world.watch(base, Some(300 - 15), 1_000);
     world.cluster.run_for(10);
     assert_eq!(world.told(watch), crate::world::numbers(285..=300));
-    // What checkpoints cover is given up: the disk does not grow with history.
+    // Log files covered by checkpoints are deleted, so disk usage does not grow with history.
     let disk = world.cluster.disk(base).unwrap();
     let files = disk.list(std::path::Path::new(ORDERS)).unwrap();
     // Eight files, and the marker of the newest one.

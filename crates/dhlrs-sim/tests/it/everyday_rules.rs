@@ -250,7 +250,7 @@ fn two_engines_exchange_types_that_do_not_depend_on_themselves() {
         }
         site.0.run_for(1_000);
     }
-    assert_eq!(site.warnings("circle"), [""; 0]);
+    assert_eq!(site.warnings("cycle"), [""; 0]);
 }
 
 #[test]

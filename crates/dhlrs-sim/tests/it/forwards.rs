@@ -1,4 +1,4 @@
-//! Forwards: each change sent on once, whoever dies when.
+//! Forwards deliver each change once, whichever process crashes and when.
 
 use dhlrs_bag::Edit;
 use dhlrs_sim::{Cluster, Loss, NodeIndex};

@@ -185,7 +185,7 @@ fn asked_by_a_resolver(seed: u64) -> (World, Stranger, CallId) {
     (world, stranger, call)
 }
 
-/// Answers page after page, each of which says that there is another, until nobody asks for one.
+/// Answers with pages that each announce another page, until the requests stop.
 fn pages_without_end(world: &mut World, stranger: &mut Stranger, rows: &[ReadRow]) -> usize {
     let mut pages = 0;
     loop {

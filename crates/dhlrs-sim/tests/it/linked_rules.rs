@@ -26,7 +26,7 @@ struct Run {
     cluster: Cluster,
     nodes: Vec<NodeIndex>,
     wires: Vec<WireId>,
-    /// What the bag `Out` or `in` of each store stands for.
+    /// The source of the bag `Out` or `in` in each store.
     sources: BTreeMap<Place, Source>,
     /// The original and the path of each mirror.
     mirrors: BTreeMap<Place, (Place, &'static str)>,

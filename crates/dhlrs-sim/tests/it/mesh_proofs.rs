@@ -1,6 +1,6 @@
-//! What replicas promise, in numbers: bytes over a wire, crashes without loss, peers that mean harm.
+//! Measured guarantees of replicas: bytes on the wire, crashes without data loss, and malicious peers.
 //!
-//! `DHLRS_LINE_SETS` and `DHLRS_CRASHES` make the first two larger than they are among other tests.
+//! `DHLRS_LINE_SETS` and `DHLRS_CRASHES` scale up the first two tests.
 
 use std::sync::Arc;
 
@@ -196,7 +196,7 @@ impl Hostile {
         store(&self.field, at).feeds_held().count()
     }
 
-    /// What the honest write goes to both, and they agree.
+    /// Checks that both honest replicas still exchange their writes and converge.
     #[track_caller]
     fn the_honest_go_on(&mut self) {
         for at in 0..2 {
@@ -216,7 +216,7 @@ impl Hostile {
 fn a_strangers_event_under_any_name_is_refused_and_locks_nobody_out() {
     let mut hostile = Hostile::new(11);
     let run = author(1).write(scalar("forged", 1)).unwrap();
-    // Signed by one author, in the name of the process that listens and of one that nobody knows.
+    // Signed by one author, but attributed to the listening process and to an unknown process.
     let mut names = vec![*author(2).feed()];
     hostile.field.write(0, set("mine", 1));
     hostile.field.cluster.run_for(500);

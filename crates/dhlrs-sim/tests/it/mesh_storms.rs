@@ -25,7 +25,7 @@ fn seeds(default: std::ops::Range<u64>) -> std::ops::Range<u64> {
     range.unwrap_or(default)
 }
 
-/// What all replicas show is what comes of sorting all events and folding them.
+/// Checks that the state of all replicas equals the result of sorting and folding all events.
 fn agrees_with_the_fold(seed: u64, history: &History) {
     let mut reducer = Reducer::without_root();
     let mut records = Vec::new();

@@ -1,4 +1,4 @@
-//! What a mirror copies, what travels for it, and when it refuses.
+//! Mirrors: their content, their traffic, and their refusals.
 
 use dhlrs_bag::{Edit, GuardedEdit, Value};
 use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex, WireId};

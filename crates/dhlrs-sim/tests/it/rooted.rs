@@ -1,4 +1,4 @@
-//! What the root of a store decides holds on every process, whoever lies and whatever clocks show.
+//! Control records take effect on every process, despite dishonest peers and wrong clocks.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ const ROOT: PublicKey = PublicKey::from_bytes([0x7f; 32]);
 /// Of the neighbour that has a feed and does not keep to what it was granted.
 const LIAR: PublicKey = PublicKey::from_bytes([0x66; 32]);
 
-/// A line of processes whose first one has the root key. Nobody else may write yet.
+/// A chain of processes. The first has the root key, and is the only one that may write so far.
 fn line(seed: u64, count: usize) -> Field {
     Field::line_with(seed, count, |config| {
         let is_first = config.node.as_str() == "n0/p";
@@ -56,7 +56,7 @@ fn moved(from: &str, to: &str) -> GuardedEdit {
     Edit::Move { path, to, position }.into()
 }
 
-/// Two replicas of a store that somebody may write to below `teams.a`, and that somebody.
+/// Two replicas of a store, and an author that may write below `teams.a`.
 fn with_a_member(seed: u64, feed_bytes_max: Option<u64>) -> (Hostile, Author) {
     let mut field = line(seed, 2);
     for (path, value) in [

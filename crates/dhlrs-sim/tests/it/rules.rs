@@ -81,7 +81,7 @@ fn labels(tree: &Snapshot, path: &str) -> BTreeSet<String> {
     children.map(|child| child.label().to_string()).collect()
 }
 
-/// What the store must have once all is at rest, worked out without rules.
+/// Checks the settled store against the expected content, computed without the rule engine.
 #[track_caller]
 fn is_right(cluster: &Cluster, node: NodeIndex, seed: u64) {
     let shop = cluster.published(node, "shop").unwrap();

@@ -1,4 +1,4 @@
-//! What the tests here have in common: short names for the usual.
+//! Shared fixtures and shorthands for these tests.
 
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_engine::CallId;

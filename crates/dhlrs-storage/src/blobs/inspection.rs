@@ -9,21 +9,21 @@ use super::{len_bytes, open_file, read_outline};
 use crate::error::StorageError;
 use crate::vfs::Vfs;
 
-/// What the blobs of one store are, every byte of them read.
+/// The result of reading every byte of one store's blobs.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct BlobInspection {
-    /// Whole blobs.
+    /// The number of complete blobs.
     pub blobs: usize,
-    /// Blobs that have come in part.
+    /// The number of partially received blobs.
     pub partial: usize,
-    /// Bytes of both.
+    /// The total size of the complete and partial blobs.
     pub bytes: u64,
-    /// Blobs that are not what their names say.
+    /// Blobs whose content does not match their id.
     pub damaged: Vec<StorageError>,
 }
 
-/// Reads every blob in `dir`. `read` is told the bytes of each file once it is done.
+/// Reads every blob in `dir`. `read` is called with the size of each finished file.
 pub(crate) fn inspect_blobs<V: Vfs>(
     vfs: &V,
     dir: &Path,
@@ -45,7 +45,7 @@ pub(crate) fn inspect_blobs<V: Vfs>(
                     found.damaged.push(misnamed(&path));
                 }
             }
-            // Its pieces are checked when it goes on.
+            // The pieces of a partial blob are verified when the transfer resumes.
             Err(_) => found.partial += 1,
         }
         found.bytes += bytes;
@@ -54,12 +54,12 @@ pub(crate) fn inspect_blobs<V: Vfs>(
     Ok(found)
 }
 
-/// The bytes of all files in `dir`.
+/// Returns the total size of all files in `dir`.
 pub(crate) fn blob_bytes<V: Vfs>(vfs: &V, dir: &Path) -> Result<u64, StorageError> {
     all_bytes(vfs, files(vfs, dir)?)
 }
 
-/// The bytes of these files, as far as they are still there.
+/// Returns the total size of these files, ignoring files that no longer exist.
 pub(super) fn all_bytes<V: Vfs>(vfs: &V, paths: Vec<PathBuf>) -> Result<u64, StorageError> {
     let mut bytes = 0;
     for path in paths {
@@ -70,7 +70,7 @@ pub(super) fn all_bytes<V: Vfs>(vfs: &V, paths: Vec<PathBuf>) -> Result<u64, Sto
     Ok(bytes)
 }
 
-/// The files in `dir`; none if it is not there.
+/// Lists the files in `dir`. The list is empty if `dir` does not exist.
 pub(crate) fn files<V: Vfs>(vfs: &V, dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
     match vfs.list(dir) {
         Ok(entries) => {

@@ -1,4 +1,4 @@
-//! A blob that is coming in: its first pieces, in their order.
+//! A blob that is being received. Its file contains the pieces received so far, in order.
 
 use std::path::{Path, PathBuf};
 
@@ -14,12 +14,12 @@ pub(super) struct Partial<F> {
     path: PathBuf,
     outline: Outline,
     held: u32,
-    /// When it was begun or got its last piece.
+    /// Monotonic time in ms at which the transfer began or last received a piece.
     grown_ms: u64,
 }
 
 impl<F: VfsFile> Partial<F> {
-    /// Goes on with what a file holds, as far as its pieces fit. The rest is cut off.
+    /// Resumes from the valid pieces at the start of a file, and truncates the rest.
     pub(super) fn resume(
         now_ms: u64,
         mut file: F,
@@ -30,7 +30,7 @@ impl<F: VfsFile> Partial<F> {
         let len = len_bytes(&mut file, &path)?;
         while held < outline.piece_count() {
             let piece = read_piece(&mut file, &path, held)?;
-            // The one piece of an empty blob fits before anything has come.
+            // An empty blob's only piece is valid even before any data has arrived.
             if !outline.fits(held, &piece) {
                 break;
             }
@@ -71,17 +71,17 @@ impl<F: VfsFile> Partial<F> {
         synced.map_err(|error| StorageError::io("sync", &self.path, error))
     }
 
-    /// Whether nobody seems to bring it any more.
+    /// Returns whether the transfer appears to be abandoned.
     pub(super) const fn is_idle(&self, now_ms: u64) -> bool {
         now_ms.saturating_sub(self.grown_ms) >= PARTIAL_IDLE_MS
     }
 
-    /// Pieces that are here.
+    /// Returns the number of stored pieces.
     pub(super) const fn held(&self) -> u32 {
         self.held
     }
 
-    /// Their bytes.
+    /// Returns the size of the stored pieces.
     pub(super) fn len_bytes(&self) -> u64 {
         let bytes = u64::from(self.held) * PIECE_BYTES as u64;
         bytes.min(self.outline.size_bytes())

@@ -1,16 +1,18 @@
-//! Copies a data directory beside the process that writes it.
+//! Copies a data directory while another process writes to it.
 //!
-//! The files of a log only grow, and a deleted file stays readable while it is open. So the files that were open while their
-//! names stood still are a log that a crash could have left.
+//! Log files only grow, and a deleted file stays readable while it is open. So if the directory
+//! listing does not change while the files are opened, they form a crash-consistent log.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{DataDir, format_text, has_format, make_dirs, sync_names};
+use super::{DataDir, format_text, make_dirs, sync_names};
 use crate::blobs::files;
 use crate::error::{StorageError, StorageErrorKind};
-use crate::file_names::{ATTRIBUTIONS, BLOBS, FORMAT, SPOOL, STORES};
+use crate::file_names::{
+    ACCESS_BACKUP, ACCESS_COPY, ATTRIBUTIONS, BLOBS, FORMAT, SPOOL, STORES, UNCOMPARED,
+};
 use crate::inspection::inspect;
 use crate::newest::{self, Marker};
 use crate::segment::{
@@ -19,13 +21,13 @@ use crate::segment::{
 use crate::vfs::{Vfs, VfsFile};
 
 const COPY_BYTES: u64 = 1 << 20;
-/// How often the files of a log are opened, if their names change meanwhile.
+/// The maximum number of attempts to open a log's files while the directory listing keeps changing.
 const ATTEMPTS_MAX: u32 = 100;
 
 impl<V: Vfs> DataDir<V> {
-    /// Copies all stores into `target`, which has none, and those of the files and data directories in `names` that exist.
-    /// The file `FORMAT` comes last, and no node opens stores without it. A failure deletes the copied files.
-    /// `copied` gets the bytes of each piece.
+    /// Copies all stores, and the existing files among `names`, into `target`. The target must contain no store. The
+    /// file `FORMAT` is written last, and no node opens stores without it. A failure deletes the copied files. `copied`
+    /// is called with the size of each copied chunk.
     #[doc(hidden)]
     pub fn back_up(
         &self,
@@ -38,9 +40,10 @@ impl<V: Vfs> DataDir<V> {
             made: BTreeSet::new(),
             copied,
         };
-        let result = copying.directory(self, target, names);
+        let result = copying.all(self, target, names);
         if result.is_err() {
-            // On a full disk, the node may need the room. `FORMAT` sorts first.
+            // Delete the copied files, because the node may need the disk space. `FORMAT` sorts first, so it is deleted
+            // first.
             for path in &copying.made {
                 let _ = self.vfs.remove(path);
             }
@@ -55,7 +58,7 @@ struct Copying<'a, V> {
     copied: &'a mut dyn FnMut(u64),
 }
 
-/// An open file, and its length then.
+/// An open file, and its length when it was opened.
 struct Source<F> {
     path: PathBuf,
     file: F,
@@ -66,25 +69,46 @@ struct Source<F> {
 type OpenLog<F> = (Vec<Source<F>>, u64);
 
 impl<V: Vfs> Copying<'_, V> {
-    fn directory(
-        &mut self,
-        from: &DataDir<V>,
-        target: &Path,
-        names: &[&str],
-    ) -> Result<(), StorageError> {
+    fn all(&mut self, top: &DataDir<V>, target: &Path, names: &[&str]) -> Result<(), StorageError> {
         make_dirs(self.vfs, target)?;
-        // This fails if another backup has the target.
+        // This fails if another backup is using the target directory.
         self.vfs
             .create_dir(&target.join(STORES))
             .map_err(|error| StorageError::io("create", &target.join(STORES), error))?;
+        // The top directory is copied last. Its format file completes the backup, and its logs contain the writes of each old
+        // replica that was compared.
+        for (from, stores) in top.walk()?.into_iter().rev() {
+            let mut to = target.to_owned();
+            to.extend(from.dir.strip_prefix(&top.dir).into_iter().flatten());
+            self.directory(&from, &stores, &to, names)?;
+            self.made.insert(to.join(FORMAT));
+            publish(
+                self.vfs,
+                &to.join(FORMAT),
+                format_text(FORMAT_VERSION).as_bytes(),
+            )?;
+        }
+        Ok(())
+    }
+
+    fn directory(
+        &mut self,
+        from: &DataDir<V>,
+        store_names: &[String],
+        target: &Path,
+        names: &[&str],
+    ) -> Result<(), StorageError> {
+        make_dirs(self.vfs, &target.join(STORES))?;
         let mut stores = Vec::new();
-        for store in from.stores()?.into_iter().chain(from.stores_without_log()?) {
-            let dir = from.store_dir(&store)?;
+        for store in store_names {
+            let dir = from.store_dir(store)?;
             let to = target.join(dir.strip_prefix(&from.dir).unwrap_or(Path::new(STORES)));
             make_dirs(self.vfs, &to)?;
+            self.files(vec![dir.join(UNCOMPARED)], &to)?;
             stores.push((dir, to));
         }
-        // A blob or a spool file that a log needs can arrive just before that log is opened, or be pruned just after.
+        // Copy the directories both before and after the log. A blob or a spool file that a log needs can arrive just
+        // before that log is opened, or be pruned just after.
         for step in [Self::folders, Self::log, Self::folders, Self::attributions] {
             stores
                 .iter()
@@ -94,31 +118,16 @@ impl<V: Vfs> Copying<'_, V> {
             sync_dir(self.vfs, to)?;
             sync_names(self.vfs, to, target)?;
         }
-        for entry in from
-            .list(&from.dir)?
-            .iter()
-            .filter(|entry| names.contains(&entry.name.as_str()))
-        {
-            let path = from.dir.join(&entry.name);
-            if !entry.is_dir {
-                self.file(self.open(path)?, target)?;
-            } else if has_format(self.vfs, &path)? {
-                self.directory(
-                    &DataDir::beside(self.vfs.clone(), path)?,
-                    &target.join(&entry.name),
-                    names,
-                )?;
-            }
+        for entry in from.list(&from.dir)? {
+            let name = match entry.name.as_str() {
+                name if entry.is_dir || !names.contains(&name) => continue,
+                ACCESS_COPY => ACCESS_BACKUP,
+                name => name,
+            };
+            self.file_as(self.open(from.dir.join(&entry.name))?, target.join(name))?;
         }
         sync_dir(self.vfs, target)?;
-        sync_names(self.vfs, target, Path::new(""))?;
-        self.made.insert(target.join(FORMAT));
-        publish(
-            self.vfs,
-            &target.join(FORMAT),
-            format_text(FORMAT_VERSION).as_bytes(),
-        )
-        .map(drop)
+        sync_names(self.vfs, target, Path::new(""))
     }
 
     fn log(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
@@ -139,7 +148,7 @@ impl<V: Vfs> Copying<'_, V> {
     fn open_log(&self, dir: &Path) -> Result<OpenLog<V::File>, StorageError> {
         for _ in 0..ATTEMPTS_MAX {
             let listing = list(self.vfs, dir)?;
-            // The times come first, so that none names a batch that the copy lacks.
+            // The batch times are copied first, so that no entry refers to a batch that the backup lacks.
             let paths = listing
                 .times
                 .iter()
@@ -162,7 +171,7 @@ impl<V: Vfs> Copying<'_, V> {
                     StorageError::new(
                         StorageErrorKind::Missing,
                         dir,
-                        "this store has a directory and no log files",
+                        "this store has a directory but no log files",
                     )
                 })?;
                 return newest::missing(dir, &listing).map_or(Ok((sources?, *last)), Err);
@@ -196,7 +205,7 @@ impl<V: Vfs> Copying<'_, V> {
         self.files(wanted, &to)
     }
 
-    /// They are written after the log, so they are copied after it.
+    /// Attributions are written after the log, so they are copied after it.
     fn attributions(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
         self.files(
             files(self.vfs, &dir.join(ATTRIBUTIONS))?,
@@ -204,7 +213,7 @@ impl<V: Vfs> Copying<'_, V> {
         )
     }
 
-    /// Copies those of the files that still exist.
+    /// Copies the files in `wanted` that still exist.
     fn files(&mut self, wanted: Vec<PathBuf>, to: &Path) -> Result<(), StorageError> {
         if wanted.is_empty() {
             return Ok(());
@@ -234,16 +243,20 @@ impl<V: Vfs> Copying<'_, V> {
         }
     }
 
-    fn file(
+    fn file(&mut self, source: Source<V::File>, folder: &Path) -> Result<(), StorageError> {
+        let to = folder.join(source.path.file_name().unwrap_or_default());
+        self.file_as(source, to)
+    }
+
+    fn file_as(
         &mut self,
         Source {
             path,
             mut file,
             len_bytes,
         }: Source<V::File>,
-        to: &Path,
+        to: PathBuf,
     ) -> Result<(), StorageError> {
-        let to = to.join(path.file_name().unwrap_or_default());
         let (not_read, not_written) = (
             |error| StorageError::io("read", &path, error),
             |error| StorageError::io("write", &to, error),
@@ -255,7 +268,7 @@ impl<V: Vfs> Copying<'_, V> {
             piece.resize((len_bytes - offset).min(COPY_BYTES) as usize, 0);
             if file.read_at(offset, &mut piece).map_err(not_read)? < piece.len() {
                 return Err(not_read(io::Error::other(
-                    "a start of the node has cut it meanwhile",
+                    "a node restart has truncated it in the meantime",
                 )));
             }
             copy.append(&piece).map_err(not_written)?;

@@ -1,4 +1,5 @@
-//! Batches that are acknowledged before their sync. No failure of the disk makes the log cut them off.
+//! Batches that are acknowledged before their sync. The log never truncates them after a disk
+//! failure.
 
 use super::Log;
 use crate::error::StorageError;
@@ -11,12 +12,13 @@ use crate::vfs::Vfs;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deferred {
     pub(super) batch: u64,
-    /// The offset of its end in the last segment.
+    /// The offset of the batch's end in the last segment.
     pub(super) end_bytes: u64,
 }
 
 impl<V: Vfs> Log<V> {
-    /// Like [`append`](Self::append), for a batch that the caller acknowledges at once. [`reopen`](Self::reopen) keeps it.
+    /// Like [`append`](Self::append), for a batch that the caller acknowledges at once. [`reopen`](Self::reopen)
+    /// preserves the batch.
     #[doc(hidden)]
     pub fn append_deferred<R: AsRef<[u8]>>(
         &mut self,
@@ -36,14 +38,14 @@ impl<V: Vfs> Log<V> {
         Ok(position)
     }
 
-    /// Whether a power cut may have taken deferred batches. The answer stays the same, also for later processes, until a
-    /// new batch is synced.
+    /// Returns whether a power cut may have lost deferred batches. The result stays the same, also for later processes,
+    /// until a new batch is synced.
     #[doc(hidden)]
     pub fn may_lack_batches(&self) -> bool {
         self.deferral.is_in_doubt
     }
 
-    /// Syncs the deferred batches, and notes that none is lost.
+    /// Syncs the deferred batches, and records that no batch was lost.
     #[doc(hidden)]
     pub fn close(mut self) -> Result<(), StorageError> {
         if self.deferred.is_some() {
@@ -55,7 +57,7 @@ impl<V: Vfs> Log<V> {
         self.deferral.clear(&self.vfs, &self.dir)
     }
 
-    /// Goes on in a new segment, which begins with a copy of the deferred batches. After a failed sync, another sync would
+    /// Continues in a new segment, which begins with a copy of the deferred batches. After a failed sync, another sync would
     /// not write their pages.
     pub(super) fn rewrite_deferred(
         &mut self,

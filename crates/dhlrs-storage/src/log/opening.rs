@@ -1,4 +1,4 @@
-//! Opening a log: what is on disk for certain, what is not, and what never was.
+//! Opening a log: separates durable data, possibly unsynced data and torn writes.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -20,50 +20,50 @@ use crate::segment::{
 use crate::times::{self, Times};
 use crate::vfs::Vfs;
 
-/// A last segment of at most this size goes into the new file as a whole. Otherwise each start would leave one more small file.
+/// A last segment of at most this size is copied into the new file entirely. Otherwise each start
+/// would leave one more small file.
 const JOINED_BYTES_MAX: u64 = 256 << 10;
 
-/// What opening found and put right.
+/// A repair that was made while opening a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Repair {
-    /// The last write did not finish, and had not been confirmed. It was cut off.
+    /// The last write did not finish, and had not been confirmed. The partial data was truncated.
     TornTail {
-        /// The file.
+        /// The truncated file.
         path: PathBuf,
-        /// Where it ends now.
+        /// The new length of the file.
         offset: u64,
-        /// How much was cut off.
+        /// The number of bytes removed.
         bytes: u64,
     },
-    /// A file that was being written, and never got its name, was removed.
+    /// An unfinished temporary file was removed.
     Leftover {
-        /// The file.
+        /// The removed file.
         path: PathBuf,
     },
-    /// A damaged file has given way to a new log of what could be read of it, and is kept.
+    /// A damaged file was replaced by a new log of its readable parts. The damaged file is kept.
     Replaced {
-        /// What it was called.
+        /// The original path.
         path: PathBuf,
-        /// What it is called now.
+        /// The path under which the file is now kept.
         kept: PathBuf,
     },
 }
 
 impl<V: Vfs> Log<V> {
-    /// Opens the log in `dir`, or begins one there if the directory holds none; `id` names a new
-    /// log and is ignored for one that exists. It should be random: files of logs with different
-    /// ids do not mix.
+    /// Opens the log in `dir`, or creates a log if none exists. `id` identifies a new log, and is ignored for an
+    /// existing log. The id should be random, because it prevents files of different logs from being mixed.
     ///
-    /// Files and directory are synced before this returns, and what may not have reached the disk
-    /// is written again to a new file, so that everything in the log is durable then. A write
-    /// that did not finish is cut off and listed in [`repairs`](Self::repairs).
+    /// Files and directory are synced before this returns. Data that may not have reached the disk is written again to
+    /// a new file, so the whole log is durable afterwards. A torn write is truncated and listed in
+    /// [`repairs`](Self::repairs).
     ///
-    /// Cost: reads the header of each segment file and all of the last one.
+    /// Cost: reads the header of each segment file and the entire last segment.
     ///
     /// # Errors
-    /// `Corrupt` if what is there was damaged ([`cut_tail`](Self::cut_tail) may help then), `VersionTooNew`, or what the file system reports.
-    /// A second attempt begins afresh.
+    /// `Corrupt` if the log is damaged ([`cut_tail`](Self::cut_tail) may help then), `VersionTooNew`, or any file system
+    /// error. A second attempt begins afresh.
     pub fn open(
         vfs: V,
         dir: impl Into<PathBuf>,
@@ -74,7 +74,8 @@ impl<V: Vfs> Log<V> {
         full.map_or(Ok(log), Err)
     }
 
-    /// Like [`open`](Self::open). If a full disk lets the log only be read, it is poisoned, and the error stands beside it.
+    /// Like [`open`](Self::open). If a full disk makes the log read-only, returns the poisoned log together with the
+    /// error.
     pub(crate) fn open_even_if_full(
         vfs: V,
         dir: PathBuf,
@@ -95,11 +96,12 @@ impl<V: Vfs> Log<V> {
         Self::resume(vfs, dir, options, &listing, repairs)
     }
 
-    /// Hands over all that can be read of a damaged log: the newest checkpoint of which something can
-    /// be read, then the records of all segments. Changes nothing; reads each file into memory.
+    /// Passes the readable parts of a damaged log to the callback: the newest checkpoint that is at
+    /// least partly readable, then the records of all segments. Changes nothing, and reads each
+    /// file into memory.
     ///
     /// # Errors
-    /// What the file system reports. Damage is none.
+    /// Any file system error. Corruption is not an error here.
     pub fn salvage(
         vfs: &V,
         dir: &Path,
@@ -108,22 +110,21 @@ impl<V: Vfs> Log<V> {
         salvage::salvage(vfs, dir, take)
     }
 
-    /// Removes what follows the last readable batch of a log that does not open, if nothing says that
-    /// it was confirmed; see [`LooseTail`]. Returns the file beside the log that has these bytes now, or
-    /// `None` if there is no such tail.
+    /// Removes the bytes after the last readable batch of a log that does not open, if nothing shows that they were
+    /// confirmed; see [`LooseTail`]. Returns the path of the file in which the removed bytes are saved, or `None` if
+    /// there is no such tail.
     ///
     /// # Errors
-    /// What the file system reports; the log is as it was then.
+    /// Any file system error. The log is then unchanged.
     pub fn cut_tail(vfs: &V, dir: &Path) -> Result<Option<PathBuf>, StorageError> {
         loose_tail::cut(vfs, dir)
     }
 
-    /// Writes a log of these batches which takes the place of the damaged one when that is opened
-    /// next; the damaged files are kept under other names. Whatever happens on the way, there is one
-    /// or the other.
+    /// Writes these batches as a new log, which replaces the damaged log when it is next opened. The damaged files are kept
+    /// under other names. The replacement is atomic: a failure leaves either the old log or the new one.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn begin_anew(
         vfs: &V,
         dir: &Path,
@@ -213,7 +214,7 @@ impl<V: Vfs> Log<V> {
         let newest = Newest::open(&vfs, &dir, listing)?;
         let deferral = Deferral::found(&vfs, listing);
         if let Some(first) = listing.times.last().filter(|_| deferral.is_in_doubt) {
-            // The log does not need its times.
+            // Ignore errors: the log works without its file of batch times.
             let _ = times::cut_after(&vfs, &times_path(&dir, *first), tail.end);
         }
         let is_sure = tail.unsure.is_empty() && tail.end_bytes == tail.reader.len_bytes();
@@ -255,7 +256,7 @@ impl<V: Vfs> Log<V> {
     }
 
     fn go_on_in(&mut self, next: Rewritten<V::File>, old_path: &Path) -> Result<(), StorageError> {
-        // The new file's `first` has cut the old one already; this only frees the room.
+        // The new segment's `first` already supersedes these batches. Truncating only frees space.
         let mut old = std::mem::replace(&mut self.file, next.file);
         if next.cut == SEGMENT_HEADER_BYTES {
             drop(old);
@@ -284,7 +285,7 @@ impl<V: Vfs> Log<V> {
     }
 }
 
-/// A new segment with the end of the last one.
+/// A new segment that contains a copy of the end of the previous segment.
 struct Rewritten<F> {
     segment: Segment,
     file: F,
@@ -295,10 +296,10 @@ struct Rewritten<F> {
 /// The last segment as it was found.
 pub(crate) struct Tail<V: Vfs> {
     reader: SegmentReader<V>,
-    /// The last batch that is whole.
+    /// The last complete batch.
     pub(crate) end: u64,
     end_bytes: u64,
-    // Batches that nothing proves to be on disk.
+    // The batches that are not known to be on disk.
     unsure: VecDeque<Unsure>,
 }
 
@@ -308,8 +309,8 @@ struct Unsure {
 }
 
 impl<V: Vfs> Tail<V> {
-    /// Copies the batches that no later one vouches for into a new file. A page that a failed sync left behind reads well
-    /// and is not on disk; a sync does not write it.
+    /// Copies the batches that no later batch confirms into a new file. After a failed sync, a page can be readable without
+    /// being on disk, and another sync does not write it.
     fn rewrite(
         &mut self,
         vfs: &V,
@@ -335,7 +336,7 @@ impl<V: Vfs> Tail<V> {
         Ok(Rewritten { segment, file, cut })
     }
 
-    /// What of it is a write that did not finish.
+    /// Returns the repair for a torn write, if there is one.
     pub(crate) fn torn(&self, path: &Path) -> Option<Repair> {
         let bytes = self.reader.len_bytes() - self.end_bytes;
         (bytes > 0).then(|| Repair::TornTail {

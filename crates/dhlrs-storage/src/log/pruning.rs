@@ -1,4 +1,4 @@
-//! Forgetting what a checkpoint covers.
+//! Deletes the files that a checkpoint makes obsolete.
 
 use std::path::{Path, PathBuf};
 
@@ -11,26 +11,26 @@ use crate::segment::{list, segment_path, sync_dir, times_path};
 use crate::times;
 use crate::vfs::{Vfs, VfsFile as _};
 
-/// What [`Log::prune`] removed.
+/// A summary of the files that [`Log::prune`] removed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Pruned {
-    /// Segment files.
+    /// The number of segment files removed.
     pub segments: u64,
-    /// Checkpoint files.
+    /// The number of checkpoint files removed.
     pub checkpoints: u64,
 }
 
-/// Finds out what a log can do without; see [`Log::check_prune`].
+/// Determines which files of a log can be deleted; see [`Log::check_prune`].
 #[derive(Debug)]
 pub struct PruneCheck<V: Vfs> {
     vfs: V,
     dir: PathBuf,
     id: [u8; 16],
-    // Those that would let something go, the newest first.
+    // The checkpoints that would allow a deletion, the newest first.
     candidates: Vec<u64>,
 }
 
-/// A checkpoint of a log that was read and is good, so that what is older can go.
+/// A verified checkpoint, which allows older files to be deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Prunable {
     id: [u8; 16],
@@ -38,11 +38,11 @@ pub struct Prunable {
 }
 
 impl<V: Vfs> PruneCheck<V> {
-    /// Reads the checkpoint that is to stay, or one before it if that is damaged. `None` if there is
-    /// nothing to remove.
+    /// Verifies the checkpoint to keep, falling back to an earlier checkpoint if it is damaged. Returns `None` if there
+    /// is nothing to remove.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn run(self) -> Result<Option<Prunable>, StorageError> {
         for covers in self.candidates {
             match checkpoint::verify(&self.vfs, &self.dir, &self.id, covers) {
@@ -59,16 +59,16 @@ impl<V: Vfs> PruneCheck<V> {
 }
 
 impl<V: Vfs> Log<V> {
-    /// Removes what is not needed to recover the state at `keep` and every batch after it: the
-    /// newest good checkpoint at or before `keep` stays, older ones and the segments wholly
-    /// before it go. Without one nothing is removed. May stop anywhere and be called again.
+    /// Removes the files that are not needed to recover the state at `keep` and every later batch. The newest valid
+    /// checkpoint at or before `keep` stays; older checkpoints and the segments entirely before it are deleted. Without such
+    /// a checkpoint, nothing is removed. It is safe to interrupt and retry.
     ///
-    /// Cost: reads the checkpoint that stays, if there is anything to remove. Who must not wait for
-    /// that takes the steps one by one: [`check_prune`](Self::check_prune), [`PruneCheck::run`],
+    /// Cost: reads the checkpoint that stays, if there is anything to remove. A caller that must not block on this read can
+    /// run the steps separately: [`check_prune`](Self::check_prune), [`PruneCheck::run`],
     /// [`remove_prunable`](Self::remove_prunable).
     ///
     /// # Errors
-    /// What the file system reports. The log is not poisoned.
+    /// Any file system error. The log is not poisoned.
     pub fn prune(&mut self, keep: LogPosition) -> Result<Pruned, StorageError> {
         match self.check_prune(keep)?.run()? {
             Some(prunable) => self.remove_prunable(prunable),
@@ -76,11 +76,11 @@ impl<V: Vfs> Log<V> {
         }
     }
 
-    /// The first step of [`prune`](Self::prune), and a cheap one. The check reads a checkpoint and
-    /// is independent of the log, which may be appended to meanwhile.
+    /// Performs the cheap first step of [`prune`](Self::prune). The returned check reads a checkpoint and is
+    /// independent of the log, which may be appended to meanwhile.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any file system error.
     pub fn check_prune(&self, keep: LogPosition) -> Result<PruneCheck<V>, StorageError> {
         let checkpoints = list(&self.vfs, &self.dir)?.checkpoints;
         let lets_go = |covers: &u64| {
@@ -99,10 +99,10 @@ impl<V: Vfs> Log<V> {
         })
     }
 
-    /// The last step of [`prune`](Self::prune): removes files, and syncs the directory after each segment.
+    /// Performs the last step of [`prune`](Self::prune): removes files, and syncs the directory after each segment.
     ///
     /// # Errors
-    /// What the file system reports. The log is not poisoned.
+    /// Any file system error. The log is not poisoned.
     pub fn remove_prunable(&mut self, prunable: Prunable) -> Result<Pruned, StorageError> {
         let mut pruned = Pruned::default();
         let listing = list(&self.vfs, &self.dir)?;
@@ -111,8 +111,8 @@ impl<V: Vfs> Log<V> {
         if prunable.id != self.id || !checkpoints.contains(&base) {
             return Ok(pruned);
         }
-        // Whatever is removed, what is to stay must be on disk by then, also by its name; the checkpoints go before
-        // the log that they need, and that from its beginning on, so that no loss of power leaves a gap.
+        // Before any removal, the remaining files and their directory entries must be on disk. Checkpoints are removed before
+        // the segments they need, and segments oldest first, so that a power loss leaves no gap.
         self.sync_names()?;
         for covers in checkpoints.iter().filter(|covers| **covers < base) {
             self.discard(&checkpoint::path(&self.dir, *covers))?;
@@ -142,10 +142,11 @@ impl<V: Vfs> Log<V> {
         }
     }
 
-    /// Makes the names in the directory durable.
+    /// Makes the directory entries durable.
     fn sync_names(&mut self) -> Result<(), StorageError> {
         if !sync_dir(&self.vfs, &self.dir)? {
-            // Where a directory cannot be synced, most file systems save its names with a file.
+            // If a directory cannot be synced, sync a file instead: most file systems then persist the directory
+            // entries too.
             self.file
                 .sync()
                 .map_err(|error| self.poison("sync", error))?;

@@ -83,7 +83,7 @@ fn a_partial_blob_goes_on_where_it_was_good() {
     for (index, piece) in pieces.iter().take(3).enumerate() {
         blobs.put(0, id, index as u32, piece).unwrap();
     }
-    // What is there already can be read, and is not taken twice; what is too early is not taken.
+    // Stored pieces can be read. Duplicate and out-of-order pieces are not accepted.
     assert_eq!(blobs.piece(id, 2).unwrap().as_deref(), Some(pieces[2]));
     assert_eq!(blobs.piece(id, 3).unwrap(), None);
     assert_eq!(blobs.put(0, id, 1, pieces[1]).unwrap(), 3);
@@ -250,7 +250,7 @@ fn any_operation_may_fail_and_what_was_said_to_be_whole_is() {
         let mut kept = Vec::new();
         if let Ok(mut blobs) = Blobs::open(vfs.clone(), DIR, BlobLimits::default()) {
             for content in &contents {
-                // Whoever is refused tries once more.
+                // A failed transfer is retried once.
                 if bring(&mut blobs, content).is_ok() || bring(&mut blobs, content).is_ok() {
                     kept.push(content);
                 }

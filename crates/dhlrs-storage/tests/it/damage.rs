@@ -1,4 +1,4 @@
-//! What is read is what was written, or it is reported with its place.
+//! Reads return the data that was written, or report the position of the corruption.
 
 use std::path::Path;
 
@@ -170,7 +170,7 @@ fn no_records_make_a_sector_that_looks_unwritten() {
         let at = 60 + 36 + 8;
         (vfs, bytes[at..at + record.len()].to_vec())
     };
-    // What zeros are written as is what is written as zeros.
+    // Writing zeros reveals the mask. A record equal to that mask would be stored as zeros.
     let (_, mask) = written(vec![0; 1500]);
     let (vfs, stored) = written(mask.clone());
     assert!(stored.chunks(64).all(|stretch| stretch != [0; 64]));

@@ -18,7 +18,7 @@ pub(crate) fn open<V: Vfs>(vfs: &V, dir: &Path) -> Result<Log<V>, StorageError> 
     Log::open(vfs.clone(), dir, ID, OPTIONS)
 }
 
-/// What file systems may lack; `None` for one that lacks nothing.
+/// The capabilities that a file system may lack. `None`: it lacks nothing.
 pub(crate) const LACKS: [Option<Lack>; 5] = [
     None,
     Some(Lack::HardLinks),
@@ -171,7 +171,7 @@ impl<V: Vfs> Driver<V> {
     }
 
     pub(crate) fn sync(&mut self) -> Result<(), StorageError> {
-        // What appending may have confirmed already, on its way into a new file.
+        // An append that starts a new file may already have confirmed earlier batches.
         self.settle();
         self.log.sync()?;
         self.settle();

@@ -30,7 +30,7 @@ fn operations_of_the_workload() -> u64 {
     operations
 }
 
-/// What is done after the failure.
+/// The action taken after the failure.
 #[derive(Debug, Clone, Copy)]
 enum After {
     /// The process lives and reopens the log.

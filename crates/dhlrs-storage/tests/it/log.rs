@@ -1,4 +1,4 @@
-//! What a log does, on both file systems.
+//! The behaviour of a log, on both file systems.
 
 use std::path::{Path, PathBuf};
 

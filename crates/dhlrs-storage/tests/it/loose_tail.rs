@@ -1,5 +1,5 @@
-//! What a loss of power leaves behind the last confirmed batch is cut off when a person says so, and
-//! nothing else is.
+//! On an operator's request, the bytes that a power loss left after the last confirmed batch are truncated. Nothing else is
+//! removed.
 
 use std::path::{Path, PathBuf};
 

@@ -101,8 +101,14 @@ fn a_real_file_that_others_may_read_stays_as_it_is() {
     make(&OsVfs::new(), &path, 1);
     let load = || SecretFile::load(&OsVfs::new(), &path).unwrap().unwrap();
     assert_eq!(load().readers, Readers::Owner);
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
-    assert_eq!(load().readers, Readers::Others { mode: 0o640 });
-    let mode = fs::metadata(&path).unwrap().permissions().mode();
-    assert_eq!(mode & 0o777, 0o640);
+    for mode in [0o640, 0o440, 0o660, 0o644, 0o604, 0o662] {
+        fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+        let expected = match mode {
+            0o640 | 0o440 | 0o660 if cfg!(target_os = "linux") => Readers::OwnGroup,
+            _ => Readers::Others { mode },
+        };
+        assert_eq!(load().readers, expected);
+        let after = fs::metadata(&path).unwrap().permissions().mode();
+        assert_eq!(after & 0o777, mode);
+    }
 }

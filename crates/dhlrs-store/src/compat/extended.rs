@@ -16,11 +16,11 @@ use crate::request::{Caller, ErrandId, RequestId};
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ExtendedInput {
-    /// An input that [`Store::handle`](crate::Store::handle) takes too.
+    /// An input that [`Store::handle`](crate::Store::handle) also accepts.
     Plain(Input),
     /// A request. Unless it is cancelled first, it gets exactly one [`Output::Answer`] or [`ExtendedOutput::Reply`].
     Request {
-        /// The name under which the answer comes back.
+        /// The request id, which the answer carries.
         id: RequestId,
         /// The process that makes the request.
         caller: Caller,
@@ -29,21 +29,22 @@ pub enum ExtendedInput {
         /// The request itself.
         request: ExtendedRequest,
     },
-    /// The link that [`Gossip::Opened`](crate::Gossip::Opened) has just named is slow. A replica then waits minutes for
-    /// answers, and sends its periodic beacons at least 12 hours apart.
+    /// The link that [`Gossip::Opened`](crate::Gossip::Opened) has just reported is slow. A replica then waits minutes
+    /// for answers, and sends its periodic beacons at least 12 hours apart.
     SlowLink(FeedLinkId),
-    /// The answer to an [`ExtendedOutput::Errand`], if [`Input::ErrandDone`] cannot hold it.
+    /// The answer to an [`ExtendedOutput::Errand`], if [`Input::ErrandDone`] cannot represent that answer.
     ErrandReply {
-        /// The name of the request.
+        /// The request id.
         errand: ErrandId,
         /// The reply.
         reply: ExtendedReply,
     },
-    /// Like [`Input::Source`], for a store that has an age.
+    /// Like [`Input::Source`], for a store that is a mirror or depends on a mirror. Includes the time at which that
+    /// store was last up to date.
     AgedSource(Box<Source>, UpToDate),
     /// The result of an [`ExtendedOutput::Work`].
     Worked(Worked),
-    /// A message of the Raft group. Only a [strong](crate::Store::strong) store takes it.
+    /// A message from the Raft group. Only a [strong](crate::Store::strong) store accepts this input.
     #[doc(hidden)]
     Strong(StrongInput),
 }
@@ -52,18 +53,19 @@ pub enum ExtendedInput {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ExtendedOutput {
-    /// An output that [`Store::handle`](crate::Store::handle) gives too.
+    /// An output that [`Store::handle`](crate::Store::handle) also produces.
     Plain(Output),
-    /// The answer to an [`ExtendedInput::Request`], if [`Output::Answer`] cannot hold it.
+    /// The answer to an [`ExtendedInput::Request`], if [`Output::Answer`] cannot represent that answer.
     Reply {
-        /// The name of the request.
+        /// The request id.
         id: RequestId,
         /// The reply.
         reply: ExtendedReply,
     },
-    /// Like [`Output::Errand`]. It gets exactly one [`Input::ErrandDone`] or [`ExtendedInput::ErrandReply`].
+    /// Like [`Output::Errand`]. The driver answers with exactly one [`Input::ErrandDone`] or
+    /// [`ExtendedInput::ErrandReply`].
     Errand {
-        /// The name under which the answer comes back.
+        /// The request id, which the answer carries.
         errand: ErrandId,
         /// The store that gets the request.
         target: StoreAddress,
@@ -72,20 +74,22 @@ pub enum ExtendedOutput {
         /// The time to wait for the answer, in ms.
         timeout_ms: u64,
     },
-    /// Like [`Output::Shown`], for a store that has an age.
+    /// Like [`Output::Shown`], for a store that is a mirror or depends on a mirror. Includes the time at which the
+    /// store was last up to date.
     AgedSource(Box<Source>, UpToDate),
-    /// Run this in another thread, and pass its result to [`ExtendedInput::Worked`]. The plain port runs it in place.
+    /// Run this job in another thread, and pass its result to [`ExtendedInput::Worked`]. The plain port runs the job
+    /// inline.
     Work(Work),
-    /// A write of records to a strong store of this process. It gets exactly one [`Input::ErrandDone`].
+    /// A write of records to a strong store of this process. The driver answers with exactly one [`Input::ErrandDone`].
     #[doc(hidden)]
     Records {
-        /// The name under which the answer comes back.
+        /// The request id, which the answer carries.
         errand: ErrandId,
         /// The strong store.
         store: StoreName,
-        /// The edits, of which each may fail alone.
+        /// The edits. Each edit may fail independently.
         edits: Vec<GuardedEdit>,
-        /// The condition of the whole write. `None`: this write is the fence.
+        /// The precondition of the whole write. `None`: this write sets the fence that later writes check.
         fence: Option<Extra>,
     },
     /// A message to the Raft group of a [strong](crate::Store::strong) store.

@@ -16,7 +16,7 @@ use crate::request::{Caller, ErrandId, RequestId};
 /// An event or a request that a store handles.
 #[derive(Debug)]
 pub enum Input {
-    /// A part of the log, at opening and after a failed sync. The last part opens the store.
+    /// A part of the log, read when the store opens or after a failed sync. The store opens after the last part.
     Recovered {
         /// The content of this part.
         chunk: Recovered,
@@ -25,7 +25,7 @@ pub enum Input {
     },
     /// A request, answered by exactly one [`Output::Answer`] unless it is cancelled first.
     Request {
-        /// The name under which the answer comes back.
+        /// The request id, which the answer carries.
         id: RequestId,
         /// The process that makes the request.
         caller: Caller,
@@ -40,49 +40,49 @@ pub enum Input {
     Credit {
         /// The request that began the watch.
         id: RequestId,
-        /// The number of further changes that it has room for.
+        /// The number of additional changes that the receiver can accept.
         changes: u32,
     },
-    /// The ticket is on disk.
+    /// The commit group is on disk.
     Durable {
-        /// The number of the ticket.
+        /// The sequence number of the commit group.
         ticket: u64,
     },
-    /// A write or sync of the log failed, so the ticket may or may not be on disk. The store is fenced until its log is
+    /// A write or sync of the log failed, so the commit group may or may not be on disk. The store is fenced until its log is
     /// recovered.
     PersistFailed {
-        /// The cause of the failure, for a person.
+        /// The human-readable cause of the failure.
         message: String,
     },
     /// The attempt to write a checkpoint has ended.
     ///
-    /// While the log is read for the first time, hand this over once behind the records that the newest checkpoint covers,
-    /// unless the reading began at that checkpoint.
+    /// During the first read of the log, send this input once after the records that the newest checkpoint covers,
+    /// unless the read started at that checkpoint.
     Checkpointed {
         /// Whether the checkpoint is on disk.
         is_written: bool,
     },
-    /// A resolver has ended.
+    /// A resolver call has finished.
     Resolved {
-        /// The name of the call, from [`Output::Resolve`].
+        /// The id of the call, from [`Output::Resolve`].
         flight: FlightId,
-        /// The value or branch, or the reason why there is none.
+        /// The resolved value or branch, or the resolver's error.
         result: Result<Content, ResolveError>,
     },
     /// The answer to a request that the store itself has made.
     ErrandDone {
-        /// The name of that request.
+        /// The id of the store's outgoing request.
         errand: ErrandId,
         /// The reply, or the reason why the request was refused.
         result: Result<Reply, Refusal>,
     },
-    /// News of a neighbour that may hold a replica of the same store.
+    /// A message or link event from a neighbour that may hold a replica of the same store.
     Gossip(Gossip),
     /// The newest tree of a store that this store's rules read ([`Output::Reads`]).
     Source(Source),
     /// A [`Reacting::Call`] has ended.
     Called {
-        /// The name of the call.
+        /// The call id.
         errand: ErrandId,
         /// The result of the call.
         outcome: Outcome,
@@ -94,22 +94,23 @@ pub enum Input {
 /// An action that the store asks of its driver.
 #[derive(Debug)]
 pub enum Output {
-    /// Append these records to the log as one unit, sync, then hand over [`Input::Durable`]. At most one ticket is in
-    /// flight.
+    /// Append these records to the log as one unit, sync, then pass in [`Input::Durable`]. At most one commit group is
+    /// in flight.
     Persist {
-        /// The number of the ticket.
+        /// The sequence number of the commit group.
         ticket: u64,
         /// The encoded records.
         records: Vec<Vec<u8>>,
     },
-    /// Write this checkpoint, then hand over [`Input::Checkpointed`].
+    /// Write this checkpoint, then pass in [`Input::Checkpointed`].
     Checkpoint {
-        /// The last ticket that the checkpoint covers; it covers all earlier ones too.
+        /// The sequence number of the last commit group in the checkpoint. The checkpoint covers all earlier groups
+        /// too.
         ticket: u64,
         /// The content, which the driver encodes while it writes.
         image: Box<Image>,
     },
-    /// Delete every checkpoint but the newest, and the log before the newest.
+    /// Delete all checkpoints except the newest, and the part of the log that precedes the newest checkpoint.
     Prune,
     /// A new tree is published: readers see it from now on.
     Published {
@@ -120,7 +121,7 @@ pub enum Output {
     },
     /// The answer to a request.
     Answer {
-        /// The name of the request.
+        /// The request id.
         id: RequestId,
         /// The reply, or the reason why the request was refused.
         result: Result<Reply, Refusal>,
@@ -132,9 +133,9 @@ pub enum Output {
         /// The changes, or the number of revisions that the watch has lost.
         delivery: Delivery,
     },
-    /// Call a resolver, then hand over [`Input::Resolved`].
+    /// Call a resolver, then pass in [`Input::Resolved`].
     Resolve {
-        /// The name under which the result comes back.
+        /// The call id, which the result carries.
         flight: FlightId,
         /// The resolver to call, and its arguments.
         call: Call,
@@ -143,9 +144,9 @@ pub enum Output {
     CancelResolve(FlightId),
     /// Send a request to another store. The store itself numbers and retries such requests.
     Errand {
-        /// The name under which the answer comes back.
+        /// The request id, which the answer carries.
         errand: ErrandId,
-        /// The store that is to answer.
+        /// The store that receives the request.
         target: StoreAddress,
         /// The request itself.
         request: Request,
@@ -160,7 +161,7 @@ pub enum Output {
         edit: GuardedEdit,
         /// The reason for the write, which subscribers see with the change. `None`: the trigger gave no reason.
         reason: Option<String>,
-        /// The subscribers that the change has passed on its way.
+        /// The subscribers that the change has already passed through.
         cause: Vec<SubscriberId>,
     },
     /// Send a message to a neighbour if the link has room for it. The replica sends lost messages again.
@@ -170,14 +171,14 @@ pub enum Output {
         /// The message. The neighbour hands it to its replica as [`Gossip::Received`].
         bytes: Vec<u8>,
     },
-    /// A warning for the person who runs the process.
+    /// A warning for the operator.
     Warning(String),
-    /// The stores that the rules of this store read. Hand over their trees as [`Input::Source`], now and whenever they
-    /// change.
+    /// The stores that the rules of this store read. Pass in their trees as [`Input::Source`], now and whenever the
+    /// trees change.
     Reads(BTreeSet<StoreName>),
     /// The newest published tree of this store, for the rules of other stores.
     Shown(Box<Source>),
-    /// Carry out the reaction of a rule.
+    /// Execute the reaction of a rule.
     React(Box<Reacting>),
     /// A line that a rule writes to the process's log.
     Log(String),

@@ -1,4 +1,4 @@
-//! Derived values: their definition, their inputs, and the errors of both.
+//! Derived values: their definition, their inputs, and their error types.
 
 use std::error::Error;
 use std::fmt;
@@ -6,23 +6,23 @@ use std::fmt;
 use dhlrs_bag::{Content, Tree, Value};
 use dhlrs_path::{ParsePathError, Path, Pattern};
 
-/// The most derived values of one store.
+/// The maximum number of derived values per store.
 pub const DERIVED_MAX: usize = 1_024;
-/// The most patterns that one derived value is computed from.
+/// The maximum number of input patterns per derived value.
 pub const DEPENDENCIES_MAX: usize = 64;
 
 type Compute = Box<dyn Fn(&Inputs<'_>) -> Result<Content, DeriveError> + Send>;
 
-/// A value that is computed from other paths of its store. It is computed again whenever they change.
+/// A value that is computed from other paths of its store. The value is recomputed whenever those paths change.
 ///
-/// The value shows at its path as an overlay. It exists in this process only, and is never logged, exported or forwarded;
-/// any process can read it like an ordinary value. The definition names all inputs as paths and patterns, and the function
-/// can read nothing else. Thus a cycle is found before the first value is computed. A pattern stands for the nodes that
-/// match it, with their attributes. A pattern with a query (`orders.*?price`) stands for those attributes alone. To include
-/// everything below a node, write `orders.**`.
+/// The value appears at its path as an overlay. It exists in this process only, and is never logged, exported or
+/// forwarded; any process can read it like an ordinary value. The definition declares all inputs as paths and patterns,
+/// and the function can read nothing else. Thus a cycle is found before the first value is computed. A pattern selects
+/// the nodes that match it, with their attributes. A pattern with a query (`orders.*?price`) selects only those
+/// attributes. To include everything below a node, write `orders.**`.
 ///
-/// The function must return the same result for the same inputs. It runs inside the store whenever an input changes, and
-/// must not block. If it fails or panics, the value is Null, and the store reports that once.
+/// The function must return the same result for the same inputs. It runs inside the store whenever an input changes,
+/// and must not block. If it fails or panics, the value is Null, and the store reports the failure once.
 ///
 /// ```
 /// use dhlrs_bag::Value;
@@ -46,8 +46,8 @@ impl Derived {
     ///
     /// # Errors
     ///
-    /// - [`BadPath`](DefinitionErrorKind::BadPath): `path` is not a path of labels alone, or is the root.
-    /// - [`BadPattern`](DefinitionErrorKind::BadPattern): a text in `from` is not a pattern.
+    /// - [`BadPath`](DefinitionErrorKind::BadPath): `path` contains a step that is not a label, or is the root.
+    /// - [`BadPattern`](DefinitionErrorKind::BadPattern): a string in `from` is not a pattern.
     /// - [`TooManyDependencies`](DefinitionErrorKind::TooManyDependencies): there are more than [`DEPENDENCIES_MAX`]
     ///   patterns.
     pub fn new<C: Into<Content>>(
@@ -79,13 +79,13 @@ impl Derived {
         })
     }
 
-    /// The path at which the value shows.
+    /// Returns the path at which the value appears.
     #[must_use]
     pub fn path(&self) -> &Path<'static> {
         &self.path
     }
 
-    /// The patterns that the value is computed from.
+    /// Returns the patterns that the value is computed from.
     #[must_use]
     pub fn from(&self) -> &[Pattern] {
         &self.from
@@ -120,7 +120,7 @@ impl fmt::Debug for Derived {
     }
 }
 
-/// The inputs of a derived value: the parts of the tree that its definition names, overlays included.
+/// The inputs of a derived value: the parts of the tree that its definition declares, overlays included.
 #[derive(Debug)]
 pub struct Inputs<'a> {
     tree: &'a Tree,
@@ -128,12 +128,13 @@ pub struct Inputs<'a> {
 }
 
 impl<'a> Inputs<'a> {
-    /// The value at a path, or of an attribute (`path?name`). `None`: nothing is there, or a bag.
+    /// Returns the value at a path, or the value of an attribute (`path?name`). `None`: the path does not exist, or
+    /// refers to a bag.
     ///
     /// # Errors
     ///
-    /// - [`Undeclared`](DeriveErrorKind::Undeclared): the definition does not name the path, so a change there would go
-    ///   unnoticed.
+    /// - [`Undeclared`](DeriveErrorKind::Undeclared): the definition does not declare the path, so a change at that
+    ///   path would go unnoticed.
     /// - [`BadPath`](DeriveErrorKind::BadPath): the text is not a path.
     pub fn get(&self, path: &str) -> Result<Option<&'a Value>, DeriveError> {
         let parsed = Path::parse(path).map_err(|error| {
@@ -150,14 +151,14 @@ impl<'a> Inputs<'a> {
             names_it && pattern.matches_path(&place)
         };
         if !self.from.iter().any(covers) {
-            let message = format!("it reads {path:?}, which its definition does not name");
+            let message = format!("it reads {path:?}, which its definition does not declare");
             return Err(DeriveError::new(DeriveErrorKind::Undeclared, message));
         }
         Ok(self.tree.get(path))
     }
 
-    /// All values that the definition names, with their paths: pattern by pattern, each in the order of the tree. Bags have
-    /// no value and are left out. For a pattern with a query, these are the attributes.
+    /// Returns all declared input values with their paths, pattern by pattern and in tree order. Bags have no value and
+    /// are skipped. A pattern with a query yields attribute values.
     pub fn values(&self) -> impl Iterator<Item = (Path<'static>, &'a Value)> {
         let tree = self.tree;
         self.from
@@ -165,7 +166,7 @@ impl<'a> Inputs<'a> {
             .flat_map(move |pattern| values(tree, pattern))
     }
 
-    /// The values of the `n`-th pattern alone, counted from 0.
+    /// Returns only the values that match the `n`-th pattern, counted from 0.
     pub fn values_of(&self, n: usize) -> impl Iterator<Item = (Path<'static>, &'a Value)> {
         let tree = self.tree;
         let pattern = self.from.get(n).into_iter();
@@ -208,13 +209,13 @@ pub struct DeriveError {
 pub enum DeriveErrorKind {
     /// The function returned [`DeriveError::failed`].
     Failed,
-    /// The function read a path that its definition does not name.
+    /// The function read a path that its definition does not declare.
     Undeclared,
-    /// The function read a text that is not a path.
+    /// The function read a string that is not a path.
     BadPath,
     /// The function panicked.
     Panicked,
-    /// The result cannot be shown at the path: it exceeds a limit, or the path lies below a value.
+    /// The result cannot be placed at the path: the result exceeds a limit, or the path lies below a value.
     NoPlace,
 }
 
@@ -224,13 +225,13 @@ impl DeriveError {
         Self { kind, message }
     }
 
-    /// An error for inputs that allow no result. The message tells a person the reason.
+    /// Creates an error for inputs from which no result can be computed. `message` is the human-readable reason.
     #[must_use]
     pub fn failed(message: impl Into<String>) -> Self {
         Self::new(DeriveErrorKind::Failed, message)
     }
 
-    /// The cause of the error.
+    /// Returns the cause of the error.
     #[must_use]
     pub fn kind(&self) -> DeriveErrorKind {
         self.kind
@@ -258,7 +259,7 @@ pub struct DefinitionError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum DefinitionErrorKind {
-    /// The path is the root, or has anything but labels.
+    /// The path is the root, or contains a step that is not a label.
     BadPath,
     /// An input is not a pattern.
     BadPattern,
@@ -296,14 +297,14 @@ impl DefinitionError {
         self
     }
 
-    /// The cause of the error.
+    /// Returns the cause of the error.
     #[must_use]
     pub fn kind(&self) -> DefinitionErrorKind {
         self.kind
     }
 
-    /// The paths of a cycle, each computed from the one after it. The first path is repeated at the end. Empty for other
-    /// kinds.
+    /// Returns the paths of a cycle, each computed from the next path. The first path is repeated at the end. Empty for
+    /// other error kinds.
     #[must_use]
     pub fn cycle(&self) -> &[Path<'static>] {
         &self.cycle
@@ -320,9 +321,7 @@ impl fmt::Display for DefinitionError {
                     "{what:?} cannot be the path of a derived value: use labels only"
                 )?;
             }
-            DefinitionErrorKind::BadPattern => {
-                write!(f, "{what:?} is not a pattern to derive from")?
-            }
+            DefinitionErrorKind::BadPattern => write!(f, "invalid dependency pattern {what:?}")?,
             DefinitionErrorKind::TooMany => {
                 write!(
                     f,
@@ -334,7 +333,10 @@ impl fmt::Display for DefinitionError {
                 "{what:?} is derived from too many patterns, limit {DEPENDENCIES_MAX}"
             )?,
             DefinitionErrorKind::Exists => {
-                write!(f, "there is a derived value at {what:?}, or around it")?;
+                write!(
+                    f,
+                    "a derived value already exists at, above or below {what:?}"
+                )?;
             }
             DefinitionErrorKind::Cycle => write!(f, "derived from itself: {what}")?,
         }

@@ -3,20 +3,20 @@
 use std::fmt;
 use std::sync::Arc;
 
-/// Default for the bytes of changes that may wait for one forward's target, or for one topic.
+/// Default limit on the bytes of changes that may wait for one forward's target, or for one topic.
 pub const BACKLOG_BYTES_MAX: u64 = 4 << 30;
 
-/// How a forward treats the bag nodes that only its target has.
+/// How a forward treats the bag nodes that exist only in its target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ForwardMode {
-    /// It sends each removal, and removes nothing else.
+    /// The forward sends each removal, and removes nothing else from the target.
     #[default]
     Plain,
-    /// It also makes the target equal to the source, at its beginning and after a gap. An empty source clears the target
-    /// only when a repair is requested.
+    /// Like `Plain`, but the forward also makes the target equal to the source, when the forward begins and after a
+    /// gap. An empty source clears the target only when a repair is requested.
     Exact,
-    /// It sends no removals, and so no expiries.
+    /// The forward sends no removals, and therefore no expiries.
     Keep,
 }
 
@@ -24,17 +24,17 @@ pub enum ForwardMode {
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct OutletOptions {
-    /// The bound of each outlet's backlog.
+    /// The size limit of each outlet's backlog, in bytes.
     pub backlog_bytes_max: u64,
-    /// One item for each forward.
+    /// The mode of each forward.
     pub modes: Vec<ForwardMode>,
-    /// One item for each publication.
+    /// The topic options of each publication.
     pub topics: Vec<TopicOptions>,
-    /// `None`: the backlogs stay in memory.
+    /// On-disk storage for backlogs. `None`: the backlogs stay in memory.
     pub spool: Option<Arc<dyn Spool>>,
-    /// The names of the files that the spool has now.
+    /// The names of the files that are currently in the spool.
     pub spooled: Vec<String>,
-    /// The present result of [`Spool::room_bytes`].
+    /// The current result of [`Spool::room_bytes`].
     pub room_bytes: Option<i64>,
 }
 
@@ -42,21 +42,22 @@ pub struct OutletOptions {
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct TopicOptions {
-    /// The topic's name for people, without secrets.
+    /// The topic's display name, without secrets.
     pub shown: String,
-    /// Whether its records show lists as JSON arrays.
+    /// Whether the topic's records encode lists as JSON arrays.
     pub has_lists: bool,
 }
 
-/// A folder of immutable files. The store calls it only inside a [`Work`](crate::Work), one call at a time.
+/// A directory of immutable files. The store calls these methods only inside a [`Work`](crate::Work), one call at a
+/// time.
 #[doc(hidden)]
 pub trait Spool: fmt::Debug + Send + Sync {
-    /// Makes a file durable, wholly or not at all.
+    /// Writes a file atomically and durably.
     fn write(&self, name: &str, bytes: &[u8]) -> Result<(), String>;
-    /// `None`: the file is missing or damaged. After an error, the store tries again.
+    /// Reads a file. Returns `None` if the file is missing or damaged. After an error, the store retries.
     fn read(&self, name: &str) -> Result<Option<Vec<u8>>, String>;
-    /// Removes files durably. A missing file is no error.
+    /// Removes files durably. A missing file is not an error.
     fn remove(&self, names: &[String]) -> Result<(), String>;
-    /// The free bytes of the disk, less a reserve for other files. `None`: they are unknown.
+    /// Returns the free disk space in bytes, minus a reserve for other files. `None`: the free space is unknown.
     fn room_bytes(&self) -> Option<i64>;
 }

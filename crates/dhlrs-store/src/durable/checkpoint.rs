@@ -1,5 +1,5 @@
-//! When a checkpoint is due, which requests wait for one, and when the log before it may go. The module `image` has its
-//! content.
+//! Decides when a checkpoint is due and when the log before it may be deleted, and tracks the requests that wait for a
+//! checkpoint. The module `image` defines a checkpoint's content.
 
 use dhlrs_wire::{AnyAnswer, AnyReply, Refusal, RefusalKind};
 
@@ -8,26 +8,28 @@ use crate::durable::image::ImageBytes;
 use crate::durable::ticket::Tickets;
 use crate::request::RequestId;
 
-/// A checkpoint of a replica is worth its cost when one part in so many of the history is new.
+/// A replica's checkpoint is worth its cost when 1/N of the history is new.
 const NEW_HISTORY_SHARE: usize = 8;
-/// A checkpoint waits until the log has grown by one part in so many of the last one's size.
+/// A checkpoint waits until the log has grown by 1/N of the previous checkpoint's size.
 const NEW_LOG_SHARE: usize = 2;
-/// A checkpoint of up to so many bytes is always worth its cost.
+/// A checkpoint of at most this many bytes is always worth its cost.
 const CHEAP_IMAGE_BYTES: usize = 1 << 20;
 
-/// The state of checkpoints: the log since the last one, and the requests that wait for the next.
+/// Checkpoint scheduling state: the log's growth since the last checkpoint, and the requests that wait for the next
+/// checkpoint.
 #[derive(Debug, Default)]
 pub(crate) struct Checkpointing {
     pub(crate) bytes_since: usize,
     pub(crate) changes_since: usize,
-    /// The bytes of history in the last checkpoint that this process took, or began at.
+    /// The bytes of history in the last checkpoint that this process wrote or started from.
     pub(crate) history_bytes: usize,
-    /// The size of the last checkpoint that this process took, or began at.
+    /// The size of the last checkpoint that this process wrote or started from.
     pub(crate) image_bytes: ImageBytes,
     pub(crate) under_way: bool,
     /// Whether the last checkpoint could not be written.
     pub(crate) has_failed: bool,
-    /// The revision of the newest checkpoint, while an older one is kept beside it. `None`: there is at most one.
+    /// The revision of the newest checkpoint, while an older checkpoint is also kept. `None`: there is at most one
+    /// checkpoint.
     pub(crate) newest: Option<u64>,
     /// Whether an earlier process has written the checkpoint `newest`.
     pub(crate) is_inherited: bool,
@@ -36,15 +38,17 @@ pub(crate) struct Checkpointing {
 }
 
 impl Checkpointing {
-    /// Whether a checkpoint is due: the log has grown by as much as the window holds and by a share of the store, or a
-    /// request waits for one.
+    /// Whether a checkpoint is due. A waiting request makes a checkpoint due. Otherwise the log must have grown by at
+    /// least the size of the replay window, and by at least a fraction of the store's size.
     ///
-    /// The image is taken while a ticket is sealed, because head is then exactly the state after the ticket. It is written
-    /// once the ticket is on disk. `history_bytes` is the history that a checkpoint would hold beside the tree.
+    /// The checkpoint's content (its image) is captured when a commit group is sealed, because the newest tree (head)
+    /// then ends exactly with that group. The image is written once the group is on disk. `history_bytes` is the size
+    /// of the history that a checkpoint would contain in addition to the tree.
     pub(crate) fn is_due(&self, config: &Config, history_bytes: usize) -> bool {
         let much = self.bytes_since >= config.limits.window_bytes_max
             || self.changes_since >= config.limits.window_changes_max;
-        // Each checkpoint of a replica repeats its history. Waiting for a share of new history keeps the sum linear.
+        // Each checkpoint of a replica rewrites its history. Waiting until a fixed fraction is new keeps the total cost
+        // linear.
         let new_bytes = history_bytes.saturating_sub(self.history_bytes);
         let image_bytes = self.image_bytes.get();
         let is_worth_it = match history_bytes {
@@ -55,14 +59,14 @@ impl Checkpointing {
                 self.bytes_since >= history_bytes || new_bytes >= history_bytes / NEW_HISTORY_SHARE
             }
         };
-        // There are at most two checkpoints. The older one stays as long as the window needs it.
+        // There are at most two checkpoints. The older one stays as long as the replay window needs it.
         config.logged
             && (much && is_worth_it || !self.asked.is_empty())
             && self.newest.is_none()
             && !self.under_way
     }
 
-    /// Notes that an image was taken.
+    /// Records that an image was taken.
     pub(crate) fn begin(&mut self, history_bytes: usize) {
         self.under_way = true;
         self.bytes_since = 0;
@@ -107,10 +111,10 @@ impl Checkpointing {
         let answer = match is_written {
             true => Ok(AnyReply::Done),
             false => {
-                // The next checkpoint is due when the log has grown by as much again.
+                // The next checkpoint is due when the log has grown by the same threshold again.
                 self.newest = None;
-                let message = "the checkpoint was not written, and the previous one stays in use: the node's log has \
-                               the reason";
+                let message = "the checkpoint could not be written, and the previous one stays in use: the node's \
+                               log has the reason";
                 Err(Refusal::new(RefusalKind::Unavailable, message))
             }
         };
@@ -119,8 +123,8 @@ impl Checkpointing {
         }
     }
 
-    /// Gives up the older checkpoint if there is one, and `is_needed` is false for the revision of the newer one. Returns
-    /// whether the log may be pruned now.
+    /// Returns whether the older checkpoint and its log may be pruned now. `is_needed` receives the revision of the
+    /// newest checkpoint, and prevents pruning by returning `true`.
     pub(crate) fn prune(&mut self, is_needed: impl FnOnce(u64) -> bool) -> bool {
         if self.under_way || self.newest.is_none_or(is_needed) {
             return false;

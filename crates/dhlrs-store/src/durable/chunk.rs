@@ -1,7 +1,7 @@
 //! The files of a spool. Each holds one chunk: consecutive entries of one outlet's backlog.
 //!
-//! The name of a file describes its chunk, so a start reads no file. An entry is its revision and its time, in eight
-//! little-endian bytes each, and its payload behind its length.
+//! A file's name describes its chunk, so no file is read at start-up. An entry consists of its revision and its time,
+//! eight little-endian bytes each, and its length-prefixed payload.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::durable::cursor::ForwardId;
 use crate::durable::entry::{push_piece, split_piece};
 
-/// The bytes of an entry in a file, beside its payload.
+/// The per-entry overhead in a file, in bytes, excluding the payload.
 pub(crate) const ENTRY_FILE_BYTES: u64 = 20;
 const PAYLOAD_BYTES_MAX: usize = u32::MAX as usize;
 
@@ -33,7 +33,7 @@ pub(crate) struct Entry {
 pub(crate) struct ForwardPayload {
     pub(crate) stamp: Stamp,
     pub(crate) reason: Option<String>,
-    /// The cause of the change, and then the forward's own id.
+    /// The cause of the change, followed by the forward's own id.
     pub(crate) cause: Vec<SubscriberId>,
     pub(crate) messages: Vec<Vec<GuardedEdit>>,
 }
@@ -42,16 +42,16 @@ pub(crate) struct ForwardPayload {
 #[doc(hidden)]
 #[derive(Debug, Serialize, Deserialize)]
 pub struct TopicPayload {
-    /// The incarnation that has made the revision.
+    /// The incarnation that produced the revision.
     pub incarnation: Incarnation,
     pub reason: Option<String>,
     pub cause: Vec<SubscriberId>,
-    /// The path and the JSON of each bag node. `None`: it was removed.
+    /// The path and the JSON of each bag node. `None`: the bag node was removed.
     pub nodes: Vec<(String, Option<String>)>,
 }
 
 impl Entry {
-    /// `None`: the payload takes over 4 GiB.
+    /// Encodes an entry. Returns `None` if the payload exceeds 4 GiB.
     pub(crate) fn new(revision: u64, wall_ms: u64, payload: &impl Serialize) -> Option<Self> {
         let payload = dhlrs_codec::encode(payload, PAYLOAD_BYTES_MAX).ok()?.into();
         Some(Self {
@@ -83,7 +83,7 @@ impl Entry {
 pub(crate) struct Amount {
     pub(crate) changes: u64,
     pub(crate) bytes: u64,
-    /// The first known time of a change, in ms since 1970. 0: there is none.
+    /// The first known time of a change, in ms since 1970. 0: no time is known.
     pub(crate) first_ms: u64,
 }
 
@@ -105,7 +105,7 @@ impl Amount {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Span {
     pub(crate) outlet: ForwardId,
-    /// The revision of the entry before the chunk. So a missing chunk shows.
+    /// The revision of the entry before the chunk, used to detect a missing chunk.
     pub(crate) after: u64,
     /// The revision of the last entry.
     pub(crate) upto: u64,
@@ -124,7 +124,7 @@ impl Span {
         format!("{outlet:032x}-{after}-{upto}-{changes}-{bytes}-{first_ms}")
     }
 
-    /// `None`: no chunk has such a name.
+    /// Parses a chunk's file name. Returns `None` if the name is invalid.
     pub(crate) fn of_file(name: &str) -> Option<Self> {
         let mut parts = name.split('-');
         let outlet = u128::from_str_radix(parts.next()?, 16).ok()?.to_be_bytes();
@@ -153,7 +153,7 @@ pub(crate) fn encode(entries: &[Entry]) -> Vec<u8> {
     file
 }
 
-/// `None`: the file does not hold this chunk.
+/// Decodes a chunk file. Returns `None` if the file does not contain the chunk that `span` describes.
 pub(crate) fn decode(span: &Span, mut file: &[u8]) -> Option<Arc<[Entry]>> {
     let mut entries = Vec::new();
     while !file.is_empty() {

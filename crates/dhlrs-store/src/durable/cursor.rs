@@ -6,11 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::durable::session::SessionId;
 
-/// Identifies a forward in its store's log: a hash of the store's name, the pattern and the target. So a restart finds the
-/// cursor again, even if the process has another name.
+/// Identifies a forward in its store's log: a hash of the store's name, the pattern and the target. The cursor is
+/// therefore found after a restart, even if the process was renamed.
 pub(crate) type ForwardId = [u8; 16];
 
-/// In the log, the session of a forward that has left its last one. Earlier releases find that the target does not know it.
+/// The session id that is logged when a forward abandons its session. To earlier releases, it looks like a session that
+/// the target does not know.
 pub(crate) const NO_SESSION: SessionId = [0; 16];
 
 /// The cursors of all forwards and publications of a store.
@@ -27,20 +28,20 @@ pub(crate) struct ForwardCursor {
     pub(crate) session: Option<SessionId>,
     /// The counter of the last message that was answered.
     pub(crate) counter: u64,
-    /// The target has answered every message of this revision and of those before.
+    /// The target has answered every message of this revision and of all earlier revisions.
     pub(crate) revision: u64,
-    /// The number of messages that were answered of the next revision that makes any.
+    /// The number of answered messages in the next revision that produces any messages.
     pub(crate) sent_of_next: u64,
-    /// The messages after these that were answered in an earlier session, as bits; the lowest bit is the next message. They
-    /// have no counter in the present session, and are not sent again.
+    /// A bitmap of later messages that were answered in an earlier session; the lowest bit is the next message. They
+    /// have no counter in the current session, and are not resent.
     pub(crate) answered_ahead: u64,
     /// The number of messages and edits that the target has refused. They are not sent again.
     pub(crate) refused: u64,
-    /// Whether the forward has stopped for good, because more changes waited than the limit allows. The target has missed
-    /// changes.
+    /// Whether the forward has stopped permanently, because more changes waited than the limit allows. The target has
+    /// missed changes.
     pub(crate) stopped: bool,
-    /// Only in the cursor of a checkpoint: the last revision before the checkpoint that has made messages. If the target has
-    /// answered these, it may be 0.
+    /// Set only in checkpoints: the last revision before the checkpoint that produced messages. May be 0 if the target
+    /// has answered those messages.
     pub(crate) needs_older: u64,
 }
 
@@ -62,7 +63,7 @@ impl ForwardCursor {
         self.answered_ahead & bit(place) != 0
     }
 
-    /// The position that determines the next message and its counter.
+    /// Returns the position that determines the next message and its counter.
     pub(crate) fn place(&self) -> (u64, u64, u64) {
         (self.revision, self.sent_of_next, self.counter)
     }
@@ -71,14 +72,14 @@ impl ForwardCursor {
 /// The progress of a topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicCursor {
-    /// The topic has all records of this revision and of those before.
+    /// The topic has received all records up to and including this revision.
     pub revision: u64,
-    /// The number of records of the next revision that the topic has too.
+    /// The number of records of the next revision that the topic has also received.
     pub records_of_next: u64,
-    /// The newest record that was seen in the topic, in the topic's own notation. `None`: the topic was never compared with
-    /// the tree.
+    /// The position of the newest record that was seen in the topic, in the topic's own notation. `None`: the topic was
+    /// never compared with the tree.
     pub position: Option<String>,
-    /// Whether the topic may differ from the tree. If so, the two are to be compared.
+    /// Whether the topic may differ from the tree. If so, the topic must be compared with the tree.
     pub differs: bool,
 }
 
@@ -91,7 +92,7 @@ impl TopicCursor {
     }
 }
 
-/// The bit of the message that has so many others before it. 0: the message is beyond the first 64.
+/// Returns the bit for the message at this index. 0: the message is beyond the first 64.
 pub(crate) fn bit(place: usize) -> u64 {
     u32::try_from(place)
         .ok()

@@ -1,20 +1,48 @@
 //! The stored time at which a bag node expires.
 
+use dhlrs_bag::NodeId;
 use dhlrs_wire::Ttl;
 use serde::{Deserialize, Serialize};
 
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deadline {
-    /// By the clock of the process that has judged the write.
+    /// The expiry time, according to the wall clock of the process that validated the write.
     pub wall_ms: u64,
     pub ttl: Ttl,
 }
 
 impl Deadline {
-    /// The time that is left. A clock that is behind makes it no longer than the time to live.
+    /// Returns the remaining time. It never exceeds the TTL, even if the clock is behind.
     #[must_use]
     pub fn left_ms(self, wall_ms: u64) -> u64 {
         self.wall_ms.saturating_sub(wall_ms).min(self.ttl.ms)
+    }
+}
+
+/// A bag node and its new deadline. `None` clears the deadline.
+pub(crate) type DeadlineChange = (NodeId, Option<Deadline>);
+
+/// Returns the header of a record that corrects stored expiry times without renewing any TTL. `wall_ms` is the writer's
+/// clock.
+///
+/// The header sets a deadline on the root and then clears it, which no write can do. Release 47a1107 reads such a
+/// header without harm.
+pub(crate) const fn correction_header(wall_ms: u64) -> [DeadlineChange; 2] {
+    let ttl = Ttl {
+        ms: 0,
+        is_held: false,
+    };
+    [
+        (NodeId::ROOT, Some(Deadline { wall_ms, ttl })),
+        (NodeId::ROOT, None),
+    ]
+}
+
+/// Splits a record into the clock of its [`correction_header`], if it has one, and its deadlines.
+pub(crate) fn split_header(record: &[DeadlineChange]) -> (Option<u64>, &[DeadlineChange]) {
+    match record {
+        [(id, Some(clock)), _, rest @ ..] if *id == NodeId::ROOT => (Some(clock.wall_ms), rest),
+        _ => (None, record),
     }
 }

@@ -1,4 +1,4 @@
-//! The records of one ticket of a strong store, as an entry of the Raft log holds them: each behind its length, in four
+//! The encoding of a strong store's commit group as a Raft log entry. Each record is prefixed with its length, in four
 //! little-endian bytes.
 
 use bytes::Bytes;
@@ -7,15 +7,17 @@ use dhlrs_wire::Incarnation;
 use crate::durable::record::Record;
 use crate::error::{StoreError, StoreErrorKind};
 
-/// The first record of each batch and checkpoint in the log of a cluster's member. No other kind of store can decode it.
+/// The first record of each batch and checkpoint in the log of a cluster's member. No other kind of store can decode
+/// this marker.
 #[doc(hidden)]
 pub const RAFT_LOG_MARK: &[u8] = b"dhlrs raft 1";
 
-/// The entry that a recovered cluster begins with. It begins an incarnation, and raises the revision to at least `revision`.
+/// Returns the first log entry of a recovered cluster. The entry starts a new incarnation, and raises the revision to
+/// at least `revision`.
 ///
 /// # Errors
 ///
-/// None in practice: both records are far below the limit.
+/// Does not fail in practice: both records are far below the size limit.
 #[doc(hidden)]
 pub fn records_of_recovery(incarnation: u64, revision: u64) -> Result<Bytes, StoreError> {
     let begins = Record::Incarnation(Incarnation(incarnation)).encode()?;
@@ -33,7 +35,7 @@ pub(crate) fn pack(records: &[Vec<u8>]) -> Bytes {
 pub(crate) fn unpack(mut packed: &[u8]) -> Result<Vec<Record>, StoreError> {
     let mut records = Vec::new();
     while !packed.is_empty() {
-        let cut_off = || StoreError::new(StoreErrorKind::Corrupt, "a record is cut off");
+        let cut_off = || StoreError::new(StoreErrorKind::Corrupt, "a record is truncated");
         let (record, rest) = split_piece(packed).ok_or_else(cut_off)?;
         records.push(Record::decode(record)?);
         packed = rest;
@@ -41,14 +43,14 @@ pub(crate) fn unpack(mut packed: &[u8]) -> Result<Vec<Record>, StoreError> {
     Ok(records)
 }
 
-/// Appends a record or a part of an image, behind its length.
+/// Appends a record or a part of an image, prefixed with its length.
 pub(crate) fn push_piece(to: &mut Vec<u8>, piece: &[u8]) {
     let length = u32::try_from(piece.len()).unwrap_or(u32::MAX);
     to.extend_from_slice(&length.to_le_bytes());
     to.extend_from_slice(piece);
 }
 
-/// The first piece, and the bytes behind it. `None`: the piece is cut off.
+/// Splits off the first length-prefixed item, and returns it with the remaining bytes. `None`: the item is truncated.
 pub(crate) fn split_piece(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, after) = bytes.split_first_chunk::<4>()?;
     after.split_at_checked(usize::try_from(u32::from_le_bytes(*length)).ok()?)

@@ -1,6 +1,6 @@
-//! The logged facts about changes that the target of an outlet has missed.
+//! The logged state of gaps: changes that the target of a forward or publication has missed.
 //!
-//! They are stored as the cursor of a topic that does not exist. So members of earlier releases can replay the record.
+//! Gaps are stored as the cursor of a non-existent topic, so that members of earlier releases can replay the record.
 
 use dhlrs_wire::Incarnation;
 use serde::{Deserialize, Serialize};
@@ -12,27 +12,27 @@ const ENCODED_BYTES_MAX: usize = 256;
 /// The gaps of one outlet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Gaps {
-    /// The number of revisions that were given up since the outlet began.
+    /// The number of revisions that were dropped since the outlet began.
     pub(crate) given_up: u64,
-    /// The cause of the gap that is neither repaired nor dismissed. `None`: there is none.
+    /// The cause of the gap that is neither repaired nor dismissed. `None`: there is no such gap.
     pub(crate) open: Option<GapCause>,
     pub(crate) foreign: Foreign,
-    /// The comparison that a forward still has to make. `None`: it has none to make.
+    /// The purpose of the forward's pending comparison with its target. `None`: no comparison is pending.
     pub(crate) goal: Option<Goal>,
-    /// Whether the forward was exact when it last ran.
+    /// Whether the forward was in exact mode when it last ran.
     pub(crate) is_exact: bool,
     /// The incarnation of this store. `None`: the forward has not run in this version.
     pub(crate) source: Option<Incarnation>,
-    /// The incarnation of the target. `None`: it has answered no write.
+    /// The incarnation of the target. `None`: the target has not answered a write yet.
     pub(crate) target: Option<Incarnation>,
 }
 
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GapCause {
-    /// The backlog has exceeded its bound.
+    /// The backlog has exceeded its size limit.
     Overflow,
-    /// Neither the spool nor the log has a part of the backlog.
+    /// A part of the backlog is missing from both the spool and the log.
     Missing,
     RestoredTarget,
     RestoredSource,
@@ -42,14 +42,15 @@ pub enum GapCause {
     Interrupted,
 }
 
-/// Whether the target has bag nodes that a new or empty source lacks. They may be the only copy of a former source's data.
+/// Whether the target has bag nodes that a new or empty source lacks. Those bag nodes may be the only copy of a former
+/// source's data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Foreign {
     #[default]
     Absent,
-    /// The status shows them as a problem.
+    /// The status reports the target's extra bag nodes as a problem.
     Reported,
-    /// An admin has kept them.
+    /// An admin has chosen to keep the target's extra bag nodes.
     Kept,
 }
 
@@ -64,9 +65,9 @@ impl Foreign {
 /// The purpose of a comparison with the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Goal {
-    /// Find out whether the source has replaced another one.
+    /// Find out whether the source has replaced an earlier source.
     Check,
-    /// The repair that an exact forward makes by itself.
+    /// The repair that an exact forward starts automatically.
     Automatic,
     /// The repair that an admin has requested.
     Requested,

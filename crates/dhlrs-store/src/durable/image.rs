@@ -1,8 +1,8 @@
-//! The content of a checkpoint: the state that replaying the log up to a ticket would give. The module `checkpoint` decides
-//! when one is due.
+//! The content of a checkpoint: the state that replaying the log up to a commit group would produce. The module
+//! `checkpoint` decides when a checkpoint is due.
 //!
-//! Taking an image costs `O(1)` for the tree and `O(sessions + keys)`. It is encoded in chunks while it is written. Overlays exist
-//! in this process only, and are left out.
+//! Taking an image costs `O(1)` for the tree and `O(sessions + keys)`. The image is encoded in chunks while it is
+//! written. Overlays exist in this process only, and are left out.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,12 +23,12 @@ use crate::error::{StoreError, StoreErrorKind};
 
 use dhlrs_codec as codec;
 
-/// Bytes after which a chunk ends. The last part may exceed it.
+/// The size in bytes at which a chunk is closed. The chunk's last part may extend beyond this size.
 const CHUNK_BYTES: usize = 256 << 10;
-/// The most bytes of a chunk. This leaves room for one more part, such as a session with all its answers.
+/// The maximum size of a chunk in bytes. This leaves room for one more part, such as a session with all its answers.
 pub(crate) const CHUNK_BYTES_MAX: usize = 4 << 20;
 
-/// The state of a store after one ticket.
+/// A snapshot of a store after one commit group, to be written as a checkpoint.
 #[derive(Debug)]
 pub struct Image {
     pub(crate) revision: u64,
@@ -40,14 +40,15 @@ pub struct Image {
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
     pub(crate) materialised: Vec<NodeId>,
-    /// `None`: the store has never had one.
+    /// The expiry deadlines. `None`: the store has never had a deadline.
     pub(crate) deadlines: Option<Vec<(NodeId, Deadline)>>,
     pub(crate) tree: Snapshot,
     pub(crate) kind: KindImage,
     pub(crate) encoded_bytes: ImageBytes,
 }
 
-/// The size of an image. The thread that encodes the image counts it, and the store reads it when that has ended.
+/// The size of a snapshot. The encoding thread counts the bytes, and the store reads the total when encoding has
+/// finished.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ImageBytes(Arc<AtomicUsize>);
 
@@ -82,19 +83,20 @@ pub(crate) enum Part {
     Forward(ForwardId, ForwardCursor),
     Materialised(NodeId),
     Node(ImageRow),
-    /// An attribute of the last node. It has a part of its own if the attributes of the node are too large for one part.
+    /// An attribute of the preceding node. Attributes are stored as separate parts if together they are too large for
+    /// one part.
     Attribute(Name, Value),
     Replica(Box<ReplicaPart>),
     /// The progress of a publication's topic.
     Topic(ForwardId, TopicCursor),
-    /// The options of the rules that make the store's nodes.
+    /// The options of the rules that produce the store's nodes.
     Rules(RuleOptions),
     /// How far the rules have processed their sources.
     RulesRead(Progress),
-    /// The options of a mirror, and the state of the original that it has.
+    /// The options of a mirror, and the source state that the mirror has copied.
     Mirror(MirrorOptions, Option<Mirrored>),
     Keyed(KeyedWrite),
-    /// The store has had a deadline, so all its members know such records.
+    /// The store has had a deadline, so all its members understand deadline records.
     HadDeadlines,
     Deadline(NodeId, Deadline),
     /// This session was open at a power cut.
@@ -102,11 +104,11 @@ pub(crate) enum Part {
 }
 
 impl Image {
-    /// The encoded image in chunks of at most 4 MiB.
+    /// Returns the encoded image in chunks of at most 4 MiB.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](StoreErrorKind::TooLarge) if a part does not fit a chunk. The limits of stores rule that out.
+    /// [`TooLarge`](StoreErrorKind::TooLarge) if a part does not fit a chunk. The limits of stores prevent this error.
     pub fn chunks(&self) -> impl Iterator<Item = Result<Vec<u8>, StoreError>> + '_ {
         let head = Part::Head {
             revision: self.revision,
@@ -184,8 +186,8 @@ impl Image {
     }
 }
 
-/// The parts for a row. Concurrent writes of several replicas may give a node more attributes than one replica could write,
-/// so large ones get parts of their own.
+/// Returns the parts for a row. Concurrent writes of several replicas may give a node more attributes than one replica
+/// could write, so large attribute sets are split into separate parts.
 fn row_parts(mut row: ImageRow) -> impl Iterator<Item = Part> {
     let mut apart = Attributes::new();
     if row.attributes.encoded_bytes() > CHUNK_BYTES_MAX / 8 {
@@ -197,7 +199,7 @@ fn row_parts(mut row: ImageRow) -> impl Iterator<Item = Part> {
     std::iter::once(Part::Node(row)).chain(apart)
 }
 
-/// Decodes the parts of a chunk. A part that is cut off ends the iterator; an invalid one does not.
+/// Decodes the parts of a chunk. A truncated part ends the iterator; an invalid part does not.
 pub(crate) fn parts(chunk: &[u8]) -> impl Iterator<Item = Result<Part, StoreError>> + '_ {
     let mut rest = chunk;
     std::iter::from_fn(move || {
@@ -205,7 +207,7 @@ pub(crate) fn parts(chunk: &[u8]) -> impl Iterator<Item = Result<Part, StoreErro
             return None;
         }
         let Some((part, after)) = split_piece(std::mem::take(&mut rest)) else {
-            let what = "a checkpoint part is cut off";
+            let what = "a checkpoint part is truncated";
             return Some(Err(StoreError::new(StoreErrorKind::Corrupt, what)));
         };
         rest = after;

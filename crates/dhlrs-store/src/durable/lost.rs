@@ -1,29 +1,29 @@
-//! The nodes that ops take away inside of bags. Changes name only the bag that was removed or filled anew.
+//! Tracks the descendants that ops remove from bags. A change identifies only the bag that was removed or replaced.
 
 use dhlrs_bag::{
     Attributes, Bag, BagNode, Change, ChangeKind, Changes, Content, NodeId, Op, Snapshot, Value,
 };
 use dhlrs_trigger::{Departed, Inside};
 
-/// Estimated bytes of memory that one node takes beside its value and its attributes.
+/// Estimated memory overhead of one node in bytes, excluding its value and attributes.
 pub(crate) const NODE_BYTES: u64 = 256;
 
-/// The nodes that the ops of one revision took away inside of bags.
+/// The descendants that the ops of one revision removed from bags.
 #[derive(Debug, Default)]
 pub(crate) struct Lost {
-    /// The nodes, for resumed watches that follow one of them.
+    /// The removed nodes, kept for resumed watches that follow one of these nodes.
     pub(crate) departed: Departed,
-    /// Estimated bytes of memory that the nodes took.
+    /// Estimated bytes of memory that the removed nodes used.
     pub(crate) bytes: u64,
-    /// The tree before the first change of a whole branch, and the number of changes before that one. `None`: no branch has
-    /// changed.
+    /// The tree before the first change of a whole branch, and the number of changes that precede that change. `None`:
+    /// no branch has changed.
     pub(crate) before: Option<(usize, Snapshot)>,
     /// The number of changes so far.
     told: usize,
 }
 
 impl Lost {
-    /// Applies ops like [`Bag::apply`], and notes the nodes that are lost. This walks each lost bag once more than
+    /// Applies ops like [`Bag::apply`], and records the removed descendants. This walks each removed bag once more than
     /// [`Bag::apply`] does.
     pub(crate) fn apply(&mut self, bag: &mut Bag, ops: &[Op], revision: u64) -> Vec<Change> {
         let mut changes = Vec::new();
@@ -33,7 +33,7 @@ impl Lost {
             if taken.is_none() && (self.before.is_some() || !may_be_of_branch(op)) {
                 continue;
             }
-            // The ops before this one decide what is in the bag.
+            // The preceding ops determine the content of the bag.
             if from < at {
                 changes.extend(bag.apply(ops.get(from..at).unwrap_or_default(), revision));
                 from = at;
@@ -51,13 +51,13 @@ impl Lost {
         changes
     }
 
-    /// Notes the tree before the changes of one reduction.
+    /// Records the tree as it is before a replica applies a batch of events.
     pub(crate) fn note_before(&mut self, bag: &Bag) {
         let told = self.told;
         self.before.get_or_insert_with(|| (told, bag.snapshot()));
     }
 
-    /// Counts the changes of one reduction, and the bytes that they took out of the tree before.
+    /// Counts the changes from applying one batch of events, and the bytes that these changes removed from the tree.
     pub(crate) fn note_told(&mut self, changes: &[Change]) {
         self.told += changes.len();
         let Some((_, before)) = &self.before else {
@@ -77,7 +77,8 @@ impl Lost {
         }
     }
 
-    /// The nodes that came and went inside of branches in this revision. `changes` are all changes of the revision.
+    /// Returns the nodes that were added or removed inside branches in this revision. `changes` are all changes of the
+    /// revision.
     pub(crate) fn inside(&self, changes: &Changes, bag: &Bag) -> Inside {
         let (from, before) = match &self.before {
             Some((from, before)) => (*from, Some(before.clone())),
@@ -100,7 +101,7 @@ impl Lost {
     }
 }
 
-/// The node whose content the op takes away.
+/// Returns the node whose content the op removes.
 fn taken_from(op: &Op) -> Option<NodeId> {
     match op {
         Op::Remove { id }
@@ -141,7 +142,7 @@ fn is_branch(content: &Content) -> bool {
     matches!(content, Content::Branch(branch) if !branch.is_empty())
 }
 
-/// Estimated bytes of memory that a node takes, without the nodes in it.
+/// Estimates the memory that a node uses in bytes, excluding its descendants.
 pub(crate) fn node_bytes(node: &BagNode<'_>) -> u64 {
     let value = |value: Option<&Value>| value.map_or(0, Value::encoded_bytes) as u64;
     let stored = match node.has_overlay() && !node.is_overlay() {
@@ -152,7 +153,7 @@ pub(crate) fn node_bytes(node: &BagNode<'_>) -> u64 {
     NODE_BYTES + value(node.value()) + stored + attributes.encoded_bytes() as u64
 }
 
-/// Appends `more`. The first list is taken over as it is, without room for others: most writes have one edit.
+/// Appends `more`. The first list is reused without reserving extra capacity, because most writes have one edit.
 pub(crate) fn join<T>(list: &mut Vec<T>, more: Vec<T>) {
     match list.is_empty() {
         true => *list = more,

@@ -1,22 +1,22 @@
-//! The checkpoint of a Mark: the data with which the feeds and the reducer continue from there, as one byte string.
+//! The checkpoint of a compaction point (`Mark`): one byte string from which the feeds and the reducer can resume.
 
 use dhlrs_blob::{Outline, OutlineBuilder, PIECE_BYTES};
 use dhlrs_feed::Payload;
 use dhlrs_reducer::{FIELD_RECORD_KINDS, MarkTrial, Reducer, Verdict};
 
-/// Joins both parts. The length of the first one stands before them.
+/// Concatenates the feeds' part and the reducer's part, prefixed with the length of the feeds' part.
 pub(crate) fn join(feeds: &[u8], reducer: &[u8]) -> Vec<u8> {
     let length = feeds.len() as u64;
     [&length.to_le_bytes(), feeds, reducer].concat()
 }
 
-/// Splits a checkpoint into the part of the feeds and that of the reducer. `None`: the bytes are invalid.
+/// Splits a checkpoint into the feeds' part and the reducer's part. `None`: the bytes are invalid.
 pub(crate) fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk::<8>()?;
     rest.split_at_checked(usize::try_from(u64::from_le_bytes(*length)).ok()?)
 }
 
-/// The hashes that prove the pieces of a checkpoint. `None`: the checkpoint is too large to be sent.
+/// Returns the hashes that verify the chunks of a checkpoint. `None`: the checkpoint is too large to be sent.
 pub(crate) fn outline(bytes: &[u8]) -> Option<Outline> {
     let mut outline = OutlineBuilder::new();
     for piece in bytes.chunks(PIECE_BYTES) {
@@ -25,17 +25,17 @@ pub(crate) fn outline(bytes: &[u8]) -> Option<Outline> {
     Some(outline.finish())
 }
 
-/// A Mark that is not written yet.
+/// A compaction point that is not written yet.
 #[derive(Debug)]
 pub(crate) struct NextMark {
-    /// The feeds' part of its checkpoint.
+    /// The feeds' part of the compaction point's checkpoint.
     pub(crate) feeds: Vec<u8>,
     pub(crate) trial: MarkTrial,
-    /// The hash of its checkpoint. `None`: the trial has not run.
+    /// The hash of the compaction point's checkpoint. `None`: the trial compaction has not run.
     pub(crate) outcome: Option<Result<[u8; 32], Obstacle>>,
 }
 
-/// The reason why a Mark is not written.
+/// The reason why a compaction point is not written.
 #[derive(Debug)]
 pub(crate) enum Obstacle {
     FieldRecords,
@@ -43,7 +43,7 @@ pub(crate) enum Obstacle {
 }
 
 impl NextMark {
-    /// Costs O(bag nodes + events since the last Mark).
+    /// Runs a trial compaction. Costs O(bag nodes + events since the last compaction point).
     pub(crate) fn try_out(&mut self) {
         self.outcome = Some(self.hash());
     }
@@ -60,7 +60,7 @@ impl NextMark {
     }
 }
 
-/// Whether events since the last Mark belong to field records. A Mark keeps only the tree.
+/// Whether events since the last compaction point belong to field records. A compaction point keeps only the tree.
 fn has_field_records(reducer: &Reducer) -> bool {
     let feeds = reducer.reduced_feeds();
     let mut events = feeds.flat_map(|(feed, _)| reducer.events_of(feed, 0));

@@ -19,10 +19,11 @@ use crate::durable::rules::{Progress, RuleOptions};
 use crate::durable::session::{KeyedWrite, Opener, SessionId};
 use crate::error::{StoreError, StoreErrorKind};
 
-/// The most bytes of one encoded record. A write that needs more is refused.
+/// The maximum size of one encoded record in bytes. A write that needs a larger record is refused.
 pub const RECORD_BYTES_MAX: usize = 4 << 20;
 
-/// One step of a store's history. Replaying all records rebuilds head, its sessions and its forwards.
+/// One step of a store's history. Replaying all records rebuilds the newest tree (head), the sessions and the forwards'
+/// cursors.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Record {
     /// A new incarnation of the log begins. Sessions are forgotten, and revisions continue.
@@ -32,14 +33,14 @@ pub(crate) enum Record {
         meta: Meta,
         transaction: bool,
         ops: Vec<Op>,
-        /// Bound nodes that the change has materialised: no binding covers them any more.
+        /// Resolver-bound nodes that the change has materialised: no resolver binding covers them any more.
         materialised: Vec<NodeId>,
         answer: Option<SessionAnswer>,
     },
-    /// The answer to a request that changed nothing, because it was refused or had no effect. The request uses its counter
-    /// nevertheless.
+    /// The answer to a request that changed nothing, because it was refused or had no effect. The request still
+    /// consumes its session counter.
     Answer(SessionAnswer),
-    /// Bound nodes that were materialised without a change of the stored tree.
+    /// Resolver-bound nodes that were materialised without a change of the stored tree.
     Materialised(Vec<NodeId>),
     SessionOpened {
         session: SessionId,
@@ -53,12 +54,13 @@ pub(crate) enum Record {
         forward: ForwardId,
         revision: u64,
     },
-    /// From here on, the forward's messages are counted in this session at the target.
+    /// From this record on, the forward's messages are numbered in this session at the target.
     ForwardSession {
         forward: ForwardId,
         session: SessionId,
     },
-    /// The target has answered every message of the forward up to this place. The fields are those of `ForwardCursor`.
+    /// The target has answered every message of the forward up to this position. The fields are those of
+    /// `ForwardCursor`.
     ForwardAnswered {
         forward: ForwardId,
         counter: u64,
@@ -67,7 +69,7 @@ pub(crate) enum Record {
         answered_ahead: u64,
         refused: u64,
     },
-    /// The forward has stopped for good: more changes waited for its target than the limit allows.
+    /// The forward has stopped permanently: more changes waited for its target than the limit allows.
     ForwardStopped {
         forward: ForwardId,
     },
@@ -78,24 +80,25 @@ pub(crate) enum Record {
     /// The store is a replica of the store with this id. The record follows the first incarnation.
     Replica {
         id: StoreId,
-        /// The key that decides which authors may write. `None`: the store has no root.
+        /// The key that decides which authors may write. `None`: the store has no root key.
         root: Option<PublicKey>,
     },
     /// Events that this process has written, with the answer to the request that caused them.
     Own(Box<OwnChange>),
-    /// The signature of own events that earlier records hold, as a run.
+    /// The signature over local events that earlier records contain. The signature completes a signed batch (`Run`).
     Sealed(SealRecord),
-    /// Data that other replicas sent, or held events whose time has come.
+    /// Data that other replicas sent, or events that were delayed for having a future timestamp and are now due.
     Merged {
-        /// The revision after these parts. If they changed nothing, it is that of the record before.
+        /// The revision after these parts. If the parts changed nothing, it equals the previous record's revision.
         revision: u64,
-        /// The wall-clock time at which the parts were reduced, in ms. With it, a replay holds back the same events.
+        /// The wall-clock time in ms at which the parts were applied to the tree. Events with future timestamps are
+        /// delayed, so a replay needs this time to delay the same events.
         now_ms: u64,
-        /// Always 0. Older versions wrote the time that other clocks had given.
+        /// Always 0. Older versions wrote the time reported by other clocks.
         unused_ms: u64,
         parts: Vec<Merged>,
     },
-    /// All present drafts are forgotten.
+    /// All current drafts are discarded.
     DraftsDropped,
     /// The progress of a publication's topic.
     Topic {
@@ -106,54 +109,58 @@ pub(crate) enum Record {
     TopicEnded {
         publication: ForwardId,
     },
-    /// The store's nodes are made by rules with these options. The record follows the first incarnation, and each change of
-    /// the options.
+    /// The store's nodes are produced by rules with these options. The record is written after the first incarnation,
+    /// and after each change of the options.
     Rules(RuleOptions),
-    /// The rules have processed their sources this far, with the records that follow.
+    /// How far the rules have processed their sources, once the following records are applied.
     RulesRead(Progress),
-    /// The revision is at least this one from now on. Only a recovered cluster has this record.
+    /// Raises the store's revision to at least this value. Only a recovered cluster and a restored owned store have
+    /// this record.
     Raised {
         revision: u64,
     },
-    /// The store is a mirror, with these options from here on.
+    /// The store is a mirror, with these options from this record on.
     Mirror(MirrorOptions),
-    /// The tree of a mirror equals this state of its original. `None`: it is incomplete from here on.
+    /// The tree of a mirror equals this state of its source. `None`: the tree is incomplete from this record on.
     Mirrored(Option<Mirrored>),
-    /// Like `Own`, for events that replace these bags by a difference. The changes in each are reported as one.
+    /// Like `Own`, for events that replace these bags by writing a diff. The changes in each bag are reported as one
+    /// change.
     Replacing(Box<OwnChange>, Vec<NodeId>),
-    /// The key of the write before it in the same ticket.
+    /// The idempotency key of the preceding write in the same commit group.
     Keyed(KeyedWrite),
-    /// The deadlines that the write before it in the same ticket has set, or ended.
+    /// The deadlines that the preceding write in the same commit group has set or cleared.
     Deadlines(Vec<(NodeId, Option<Deadline>)>),
-    /// A new incarnation begins after a possible power cut. It has all that was synced, so forwards go on in both directions.
+    /// A new incarnation begins after a possible power cut. The incarnation contains all synced data, so incoming and
+    /// outgoing forwards continue.
     Continued(Incarnation),
 }
 
-/// Own events of a replica: those of an intent, or those that the replica writes by itself.
+/// Events that this replica has written, either for an intent or automatically.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct OwnChange {
     pub(crate) meta: Meta,
     pub(crate) transaction: bool,
-    /// The wall-clock time at which the events were reduced, in ms.
+    /// The wall-clock time at which the events were applied to the tree, in ms.
     pub(crate) now_ms: u64,
-    /// The epoch of the feed that the first event begins. `None`: the events continue the present feed.
+    /// The epoch of the feed that the first event begins. `None`: the events continue the current feed.
     pub(crate) begins: Option<Epoch>,
     pub(crate) written: Vec<OwnWritten>,
-    /// Bound nodes that the change has materialised: no binding covers them any more.
+    /// Resolver-bound nodes that the change has materialised: no resolver binding covers them any more.
     pub(crate) materialised: Vec<NodeId>,
     pub(crate) answer: Option<SessionAnswer>,
-    /// The drafts that these events write again.
+    /// The drafts that these events reapply.
     pub(crate) applies: Vec<DraftId>,
 }
 
-/// One transaction of own events. If an earlier run had to be signed first, `sealed` has its signature.
+/// One transaction of this replica's events. If the preceding batch of events had to be signed first, `sealed` contains
+/// that batch's signature.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct OwnWritten {
     pub(crate) sealed: Option<SealRecord>,
     pub(crate) record: OwnRecord,
 }
 
-/// One part of the data that a replica takes in.
+/// One part of the data that a replica merges.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Merged {
     /// A complete run of a feed.
@@ -169,10 +176,12 @@ pub(crate) enum Merged {
     Proof(Box<CloseProof>),
     /// A draft that was recovered from a damaged log.
     Draft { id: DraftId, draft: Box<Draft> },
-    /// The replica has left an own feed: it writes no more events there, and its next event begins another feed.
+    /// The replica has abandoned one of its feeds. It writes no more events to that feed, and its next event starts a
+    /// new feed.
     Left(Left),
-    /// The first own run that no neighbour has heard of: its feed, and the number of its first event. `None`: neighbours
-    /// have heard of all own runs. In a store without a root, only older versions wrote this part, and it has no effect.
+    /// Identifies the first locally signed batch of events that no neighbour knows about, as (feed, sequence number of
+    /// the first event). `None`: neighbours know about all local batches. In a store without a root key, only older
+    /// versions wrote this part, and it has no effect.
     Unheard(Option<(FeedId, u64)>),
     /// A control record. `is_own` is set if this process has written it.
     Control {
@@ -183,22 +192,23 @@ pub(crate) enum Merged {
         bytes: Vec<u8>,
         is_own: bool,
     },
-    /// This process has asked the root for another feed.
+    /// This process has asked the root-key node for a new feed.
     Asked(Ask),
-    /// The grants of this process belong to an earlier life of it, so that it has to ask the root for a feed again. The
-    /// number is a nonce that no ask has.
+    /// This process's grants predate a restore, move or salvage, so it must request a new feed. The number is a nonce
+    /// that no request for a feed has used.
     AsksAnew(u64),
     /// The proof that the root key was used in two places.
     ControlFork(Box<ControlForkProof>),
-    /// Which control record is the last one, by number and id, so that this process may continue the log. `None`: it writes
-    /// no control record until a person has said that.
+    /// The sequence number and id of the control record that is confirmed as the last. This process may append to the
+    /// control log after that record. `None`: the process writes no control record until an operator confirms the last
+    /// record.
     Adopted(Option<(u64, EventId)>),
     /// The capability that the author gets when it asks for its next feed.
     Promised {
         author: PublicKey,
         capability: Capability,
     },
-    /// A piece of the checkpoint of a Mark. Index 0 discards the pieces before it.
+    /// A chunk of a compaction point's checkpoint. Index 0 discards all earlier chunks.
     Piece {
         index: u32,
         #[serde(
@@ -207,7 +217,7 @@ pub(crate) enum Merged {
         )]
         bytes: Vec<u8>,
     },
-    /// All pieces of the checkpoint are there, and the replica continues from this Mark.
+    /// All chunks of the checkpoint have arrived, and the replica continues from this compaction point.
     Mark(
         #[serde(
             serialize_with = "dhlrs_codec::as_bytes",
@@ -215,29 +225,34 @@ pub(crate) enum Merged {
         )]
         Vec<u8>,
     ),
-    /// Only so many of the events that have arrived are reduced now. The next records of the ticket reduce the others.
+    /// Only this many of the received events are applied to the tree now. The following records of the commit group
+    /// apply the rest.
     Step { events: u32 },
-    /// From here on, shares are merged by the built-in functions and these.
+    /// From this record on, the writers' contributions (shares) to a value are merged by the built-in functions and the
+    /// listed functions.
     Policies {
         names: Vec<String>,
-        /// Whether the values that other functions have merged before are written to the tree again.
+        /// Whether values that were previously merged by other functions are rewritten to the tree.
         shows_again: bool,
     },
-    /// The tree forgets the values that the functions with these names merge in another way than the former ones. The next
-    /// record shows them again. Forwards compare the trees around that record, so this one stands alone.
+    /// Clears the values that the named functions merge differently from the previous functions. The next record writes
+    /// these values to the tree again. This is a separate record because forwards compare the trees before and after
+    /// that next record.
     StaleShares { names: Vec<String> },
+    /// Drops these drafts, which came from an old replica, because peers have since delivered the same changes.
+    DraftsArrived(Vec<DraftId>),
 }
 
-/// The end of an own feed that this replica has left.
+/// The end of a feed that this replica wrote and has abandoned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Left {
     pub(crate) feed: FeedId,
     pub(crate) why: DraftCause,
-    /// The number of the first event that is void.
+    /// The sequence number from which the feed's events are invalid and ignored.
     pub(crate) void_from: u64,
 }
 
-/// The answer to one counter of a request session.
+/// The answer to one request of a session, identified by its counter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SessionAnswer {
     pub(crate) session: SessionId,
@@ -250,7 +265,8 @@ pub(crate) struct SessionAnswer {
 }
 
 impl Record {
-    /// The revision after the record, if the record may change the tree. `None`: it cannot.
+    /// Returns the revision after the record, if the record may change the tree. `None`: the record cannot change the
+    /// tree.
     pub(crate) fn changes_to(&self) -> Option<u64> {
         match self {
             Self::Change { meta, .. } => Some(meta.revision),
@@ -267,8 +283,7 @@ impl Record {
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, StoreError> {
         if bytes == RAFT_LOG_MARK {
-            let what =
-                "it belongs to a member of a cluster: start it with `dhlrs serve --cluster NAME`";
+            let what = "the directory belongs to a member of a cluster: start the member with `dhlrs serve --cluster NAME`";
             return Err(StoreError::new(StoreErrorKind::Config, what));
         }
         codec::decode(bytes, RECORD_BYTES_MAX)

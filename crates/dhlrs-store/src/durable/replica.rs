@@ -16,10 +16,10 @@ use serde::{Deserialize, Serialize};
 use crate::durable::image::CHUNK_BYTES_MAX;
 use crate::error::{StoreError, StoreErrorKind};
 
-/// The most bytes in one piece of the feed set's image.
+/// The maximum size in bytes of one chunk of the feed set's image.
 const FEEDS_PIECE_BYTES_MAX: usize = 1 << 20;
 
-/// The state of a replica after one ticket.
+/// A snapshot of a replica after one commit group.
 #[derive(Debug)]
 pub(crate) struct ReplicaImage {
     pub(crate) head: ReplicaHead,
@@ -43,11 +43,13 @@ pub(crate) struct ReplicaHead {
     pub(crate) root: Option<PublicKey>,
     pub(crate) left: Option<(FeedId, DraftCause)>,
     pub(crate) last_ask: Option<u64>,
-    /// Always 0. Older versions kept the time that other clocks had given.
+    /// Always 0. Older versions kept the time reported by other clocks.
     pub(crate) unused_ms: u64,
-    /// Whether there are own runs that no neighbour has heard of. They are not in the feed set either.
+    /// Whether any locally signed batch of events is unknown to all neighbours. Such batches are not in the feed set
+    /// either.
     pub(crate) is_unheard: bool,
-    /// The own feed, the end of its signed events, and the last stamp up to there. `None`: there is no own feed.
+    /// The feed that this replica writes, as (epoch, position of the last signed event, timestamp of that event).
+    /// `None`: this replica has no feed.
     pub(crate) own: Option<(Epoch, FeedEnd, Option<Stamp>)>,
 }
 
@@ -68,7 +70,8 @@ pub(crate) enum ReplicaPart {
         )]
         bytes: Vec<u8>,
     },
-    /// The proof that a feed has ended. The feed set has it too, but a damaged checkpoint may lack the set.
+    /// The proof that a feed has ended. The feed set also contains the proof, but a damaged checkpoint may lack the
+    /// set.
     Proof(Box<CloseProof>),
     Feeds(
         #[serde(
@@ -85,7 +88,7 @@ pub(crate) enum ReplicaPart {
         Vec<u8>,
     ),
     Promised(PublicKey, Capability),
-    /// A piece of a Mark's checkpoint that is being fetched.
+    /// A piece of a compaction point's checkpoint that is being fetched.
     Arriving(
         #[serde(
             serialize_with = "dhlrs_codec::as_bytes",
@@ -93,27 +96,29 @@ pub(crate) enum ReplicaPart {
         )]
         Vec<u8>,
     ),
-    /// The last event that the log has as an own one, for this feed.
+    /// The last event of this feed that the log records as written by this replica.
     Written(FeedId, u64),
     /// The names of the program's functions by which shares were merged. A replica that never had a share lacks this part.
     Policies(Vec<String>),
 }
 
-/// Identifies a draft: the feed that it was written to, and the number of its first event there.
+/// Identifies a draft by its feed and the sequence number of its first event.
 pub(crate) type DraftId = (FeedId, u64);
 
-/// One transaction that no longer counts.
+/// One withdrawn transaction.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Draft {
     pub(crate) why: DraftCause,
-    /// The id of the first event. [`EventId::NONE`]: it is uncertain whether a Mark has the transaction.
+    /// The id of the first event. [`EventId::NONE`]: it is uncertain whether a compaction point includes the
+    /// transaction.
     pub(crate) id: EventId,
-    /// The events of the transaction. The first one also names the event that its feed continued from, and the dependencies
-    /// of withdrawn events without content.
+    /// The events of the transaction. The first event has extra dependencies: the event from which its feed continued,
+    /// and the dependencies of any withdrawn events that had no content.
     pub(crate) events: Vec<Event>,
 }
 
-/// A run in the form in which it is sent. Its key is the number of the event before its first one.
+/// A signed batch of events (`Run`) in wire format. It is keyed by the sequence number of the event just before the
+/// batch.
 #[derive(Clone, Debug)]
 pub(crate) struct StoredRun {
     pub(crate) prev: EventId,

@@ -1,26 +1,26 @@
-//! The state of a rule store that records and checkpoints hold beside its tree.
+//! The rule store state that log records and checkpoints store in addition to the tree.
 
 use serde::{Deserialize, Serialize};
 
-/// The part of a [`Ruling`](crate::Ruling) that the log keeps beside the text.
+/// The part of a [`Ruling`](crate::Ruling) that the log stores in addition to the rule text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RuleOptions {
-    /// The name of a process, or `//STORE` for the leader of a strong store.
+    /// The process that executes reactions: a process name, or `//STORE` for the leader of a strong store.
     pub(crate) reacts: Option<String>,
     pub(crate) reactions_max: Option<u64>,
 }
 
 impl RuleOptions {
-    /// The strong store whose leader reacts. `None`: there is none.
+    /// Returns the strong store whose leader executes reactions, if any.
     pub(crate) fn leader_of(&self) -> Option<dhlrs_path::StoreName> {
         self.reacts.as_ref()?.strip_prefix("//")?.parse().ok()
     }
 }
 
-/// The state of the sources from which the records of a rule store follow.
+/// How far the rules had read each source store when they produced the rule store's log records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// The hash of the text in force.
+    /// The hash of the active rule text.
     pub(crate) text: u64,
     /// The wall-clock time in ms that the rules had reached at the last step.
     pub(crate) wall_ms: u64,

@@ -1,4 +1,4 @@
-//! Request sessions, as records and checkpoints hold them.
+//! Request sessions, as stored in log records and checkpoints.
 
 use std::collections::VecDeque;
 
@@ -6,14 +6,14 @@ use dhlrs_path::NodeName;
 use dhlrs_wire::Revision;
 use serde::{Deserialize, Serialize};
 
-/// The name of a session: 16 random bytes, chosen by the store.
+/// The id of a session: 16 random bytes, chosen by the store.
 pub(crate) type SessionId = [u8; 16];
 
 /// The process that opened a session. No other process may use the session, and the limits count sessions by opener.
 ///
-/// The name of a session is no secret, because watchers see it with each change. So a request must come from the source that
-/// opened the session. The neighbour that passes the request on vouches for the source, as it does for every request. That
-/// neighbour may be another one than at the opening.
+/// A session id is not secret, because watchers see it with each change. A request must therefore come from the source
+/// that opened the session. The neighbour that relays the request vouches for the source, as for every request. This
+/// neighbour may differ from the neighbour that relayed the opening request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Opener {
     /// The name of the process that opened the session.
@@ -35,14 +35,15 @@ impl Opener {
 pub(crate) struct Session {
     pub(crate) opener: Opener,
     pub(crate) last_counter: u64,
-    /// The tickets and encoded answers of the last counters up to `last_counter`, without a gap. A checkpoint has 0 for each
-    /// ticket, because everything that it holds is durable.
+    /// The commit group number and encoded answer for each recent counter, consecutive up to `last_counter`. A
+    /// checkpoint stores 0 as the commit group number, because all its content is durable.
     pub(crate) answers: VecDeque<(u64, Vec<u8>)>,
-    /// The value of `Sessions::uses` when the session was last used: the smallest one is the longest idle.
+    /// The value of `Sessions::uses` when the session was last used. The session with the smallest value has been idle
+    /// longest.
     pub(crate) used: u64,
 }
 
-/// A write that was applied under a key of its caller.
+/// A write that was applied with a caller-supplied idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeyedWrite {
     pub(crate) key: [u8; 16],

@@ -1,17 +1,18 @@
-//! How far the tree of a mirror or a rule store can be trusted. It is published with the revisions that it describes.
+//! The completeness and freshness of a mirror's or rule store's tree. Both are published with the revisions that they
+//! describe.
 
 use dhlrs_clock::Time;
 
-/// The standing of a tree.
+/// The completeness and freshness of a tree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Standing {
-    /// Whether a mirror has a whole state of its original, or the rules of a rule store have begun.
+    /// Whether a mirror has a complete copy of its source, or the rules of a rule store have started.
     pub(crate) is_complete: bool,
-    /// `None`: the store depends on no mirror, and has no age.
+    /// When the store was last up to date. `None`: the store depends on no mirror, and has no age.
     pub(crate) up_to_date: Option<UpToDate>,
 }
 
-/// The monotonic time in ms at which a store was last known to be up to date. It may lie before the clock's beginning.
+/// The monotonic time in ms at which a store was last known to be up to date. The time may precede the clock's origin.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UpToDate(i64);

@@ -1,37 +1,38 @@
-//! Which tickets are released before their sync, and when that sync is due.
+//! Which commit groups are released before their sync, and when that sync is due.
 
 use dhlrs_bag::Snapshot;
 
-/// A sync begins one part in so many before the promised time, because it takes time itself.
+/// A sync starts early by 1/N of the promised interval, because the sync itself takes time.
 const EARLY_SHARE: u64 = 10;
 
-/// How a ticket reaches the disk.
+/// How a commit group reaches the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Durability {
-    /// It has no records, or only such whose loss does no harm.
+    /// The commit group has no records, or only records that are safe to lose.
     #[default]
     Needless,
-    /// It is released when it is written, and synced later.
+    /// The commit group is released once it is written, and synced later.
     Deferred,
-    /// It is released when it is synced, with all tickets before it.
+    /// The commit group is released once it and all earlier groups are synced.
     Synced,
 }
 
-/// The released tickets that are not synced yet.
+/// The released commit groups that are not synced yet.
 #[derive(Debug)]
 pub(crate) struct Unsynced {
-    /// The number of the last ticket before them.
+    /// The sequence number of the last synced commit group. The unsynced groups follow it.
     pub(crate) after_ticket: u64,
-    /// The published revision before them.
+    /// The published revision before the unsynced groups.
     pub(crate) after_revision: u64,
-    /// The published tree before them.
+    /// The published tree before the unsynced groups.
     pub(crate) after_tree: Snapshot,
-    /// Monotonic time in ms at which the first one was released.
+    /// Monotonic time in ms at which the first unsynced group was released.
     pub(crate) since_ms: u64,
 }
 
 impl Unsynced {
-    /// Monotonic time in ms at which a sync begins that is to end `within_ms` after the first release.
+    /// Returns the monotonic time in ms at which a sync must start in order to finish within `within_ms` of the first
+    /// release.
     pub(crate) const fn due_ms(&self, within_ms: u64) -> u64 {
         self.since_ms
             .saturating_add(within_ms - within_ms / EARLY_SHARE)

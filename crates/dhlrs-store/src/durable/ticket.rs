@@ -1,8 +1,8 @@
-//! Tickets: the log step of a write. Changes that are ordered together are logged and released together, as a ticket.
+//! Commit groups (`Ticket`): the log step of a write. Changes that are ordered together are logged and released together.
 //!
-//! At most one ticket is on its way to the disk. Meanwhile, further changes gather in the next ticket, so that many writers
-//! share one sync (group commit). A ticket without records, or of a store without a log, is released as soon as those before
-//! it are.
+//! At most one commit group is being written to disk at a time. Meanwhile, further changes collect in the next, *open* group,
+//! so that many writers share one sync. A group without records, or of a store without a log, is released as soon as the
+//! earlier groups are.
 
 use std::sync::Arc;
 
@@ -17,26 +17,26 @@ use crate::durable::standing::Standing;
 use crate::durable::syncing::{Durability, Unsynced};
 use crate::request::RequestId;
 
-/// Bytes of records in one ticket. Once a ticket has as many, nothing more joins it. The last record may exceed the limit.
+/// The bytes of records at which a commit group is full. The last record may exceed the limit.
 pub const TICKET_BYTES_MAX: usize = 8 << 20;
-/// Estimated bytes of memory that one ticket takes beside its records until it is on disk: answers, and changes for
-/// subscribers. Once a ticket has as many, nothing more joins it.
+/// The estimated bytes of memory at which a commit group is full. This counts the answers and the changes for
+/// subscribers that the group holds until it is on disk, and excludes its records.
 pub const TICKET_MEMORY_BYTES_MAX: usize = 32 << 20;
 /// Estimated bytes of an answer without its variable part.
 const ANSWER_BYTES: usize = 256;
 
-/// The changes of one revision, to be told to subscribers.
+/// The changes of one revision, to be delivered to subscribers.
 #[derive(Debug)]
 pub(crate) struct Batch {
     pub(crate) changes: Arc<Changes>,
-    /// The trees around the revision. `None`: no subscriber and no forward that may be concerned needs them.
+    /// The trees before and after the revision. `None`: no affected subscriber or forward needs them.
     pub(crate) trees: Option<Trees>,
-    /// The nodes that came and went inside of branches, for subscribers to places there.
+    /// The nodes that were added or removed inside branches, for subscribers to those paths.
     pub(crate) inside: Inside,
     pub(crate) lost: Lost,
 }
 
-/// The tree after a revision, for subscribers, and the tree before it, for forwards.
+/// The tree after a revision (used by subscribers) and the tree before the revision (used by forwards).
 #[derive(Clone, Debug)]
 pub(crate) struct Trees {
     pub(crate) before: Option<Snapshot>,
@@ -53,15 +53,15 @@ pub(crate) struct Ticket {
     pub(crate) batches: Vec<Batch>,
     /// Messages of the replica to its neighbours.
     pub(crate) sends: Vec<(FeedLinkId, Vec<u8>)>,
-    /// Own runs that were signed in this ticket.
+    /// This replica's event batches that were signed in this commit group.
     pub(crate) signed: Vec<Run>,
-    /// The standing of the tree after this ticket. `None`: it stays.
+    /// The completeness and freshness of the tree after this commit group. `None`: unchanged.
     pub(crate) standing: Option<Standing>,
-    /// Whether the ticket is synced before it is released, even in a store that defers syncs.
+    /// Whether the commit group is synced before it is released, even in a store that defers syncs.
     requires_sync: bool,
-    /// The number of its records whose loss does no harm.
+    /// The number of records in this commit group that are safe to lose.
     dispensable_records: usize,
-    /// It is decided when the ticket is sealed.
+    /// How this commit group reaches the disk. Decided when the group is sealed.
     pub(crate) durability: Durability,
 }
 
@@ -76,29 +76,30 @@ impl Ticket {
     }
 }
 
-/// A ticket that takes nothing more, with the tree after its changes.
+/// A commit group that accepts no more changes, with the resulting tree.
 #[derive(Debug)]
 pub(crate) struct Sealed {
     pub(crate) ticket: Ticket,
     pub(crate) tree: Snapshot,
     pub(crate) revision: u64,
-    /// A checkpoint of exactly this state, to be written once the ticket is on disk. `None`: none is due.
+    /// A checkpoint of exactly this state, to be written once the commit group is on disk. `None`: none is due.
     pub(crate) image: Option<Box<Image>>,
 }
 
-/// The ticket that is on its way to the disk, and the one that gathers.
+/// The commit group that is being written to disk, and the open group that collects new changes.
 #[derive(Debug)]
 pub(crate) struct Tickets {
     gathering: Ticket,
     out: Option<Sealed>,
     released: u64,
-    /// `None`: all released tickets are synced.
+    /// The released commit groups that await a sync. `None`: all are synced.
     pub(crate) unsynced: Option<Unsynced>,
-    /// The time in ms within which a released ticket is synced. `None`: the sync comes first.
+    /// The time in ms within which a released commit group is synced. `None`: each group is synced before it is
+    /// released.
     pub(crate) sync_within_ms: Option<u64>,
-    /// The standing that was noted last. `None`: a ticket was given up since.
+    /// The tree's last recorded completeness and freshness. `None`: a commit group has been abandoned since then.
     standing: Option<Standing>,
-    /// Bytes of records at which a ticket is full.
+    /// Bytes of records at which a commit group is full.
     pub(crate) bytes_max: usize,
 }
 
@@ -118,35 +119,35 @@ impl Tickets {
         }
     }
 
-    /// The number of the gathering ticket.
+    /// Returns the sequence number of the open commit group.
     pub(crate) fn number(&self) -> u64 {
         self.gathering.number
     }
 
-    /// The number of the last ticket that was released.
+    /// Returns the sequence number of the last commit group that was released.
     pub(crate) fn released(&self) -> u64 {
         self.released
     }
 
-    /// The number of the last ticket up to which all tickets are released and synced.
+    /// Returns the highest sequence number up to which all commit groups are released and synced.
     pub(crate) fn synced(&self) -> u64 {
         self.unsynced
             .as_ref()
             .map_or(self.released, |unsynced| unsynced.after_ticket)
     }
 
-    /// Makes the gathering ticket wait for a sync before it is released.
+    /// Makes the open commit group wait for a sync before it is released.
     pub(crate) fn require_sync(&mut self) {
         self.gathering.requires_sync = true;
     }
 
-    /// Notes that the record which was logged last needs no sync of its own.
+    /// Records that the record which was logged last needs no sync of its own.
     pub(crate) fn note_dispensable(&mut self) {
         self.gathering.dispensable_records += 1;
     }
 
-    /// Monotonic time in ms from which the next ticket syncs the released ones. `None`: they are synced, or a ticket is
-    /// on its way.
+    /// Returns the monotonic time in ms from which the next commit group also syncs the released groups. `None`: all
+    /// released groups are synced, or a group is in flight.
     pub(crate) fn sync_due_ms(&self) -> Option<u64> {
         let unsynced = self.unsynced.as_ref().filter(|_| self.out.is_none())?;
         match self.gathering.requires_sync {
@@ -169,34 +170,34 @@ impl Tickets {
         self.out.is_none() && self.gathering.is_empty()
     }
 
-    /// Whether a ticket has records that are not on disk yet.
+    /// Whether a commit group has records that are not on disk yet.
     pub(crate) fn has_records(&self) -> bool {
         self.out.is_some() || !self.gathering.records.is_empty()
     }
 
-    /// Whether the gathering ticket has something in it and can be sealed now.
+    /// Whether the open commit group is non-empty and can be sealed now.
     pub(crate) fn is_due(&self) -> bool {
         self.out.is_none() && !self.gathering.is_empty()
     }
 
-    /// Whether the gathering ticket has reached a limit, so that nothing more may join it.
+    /// Whether the open commit group has reached a limit, so that nothing more may join it.
     pub(crate) fn is_full(&self) -> bool {
         self.gathering.record_bytes >= self.bytes_max
             || self.gathering.memory_bytes >= TICKET_MEMORY_BYTES_MAX
     }
 
-    /// Adds an answer. It is released when everything that was ordered before it is on disk.
+    /// Queues an answer. The answer is sent once all preceding writes are on disk.
     pub(crate) fn answer(&mut self, request: RequestId, result: AnyAnswer) {
         self.gathering.memory_bytes += answer_bytes(&result);
         self.gathering.answers.push((request, result));
     }
 
-    /// Adds an answer to the ticket with that number. If that ticket was released already, the answer joins the gathering
-    /// one.
+    /// Adds an answer to the commit group `number`. If that commit group was released already, the answer joins the
+    /// open group.
     pub(crate) fn answer_with(&mut self, number: u64, request: RequestId, result: AnyAnswer) {
         match &mut self.out {
             Some(out) if out.ticket.number == number => {
-                // The answer counts for the gathering ticket, so that the limit of that bounds it too.
+                // The answer counts against the open commit group, so that the group's limit bounds it too.
                 self.gathering.memory_bytes += answer_bytes(&result);
                 out.ticket.answers.push((request, result));
             }
@@ -204,34 +205,35 @@ impl Tickets {
         }
     }
 
-    /// Adds the changes of a revision. Subscribers are told of them when they are on disk.
+    /// Adds the changes of a revision. Subscribers are notified of them when they are on disk.
     pub(crate) fn tell(&mut self, batch: Batch) {
         let changes = batch.changes.list.iter().map(change_bytes);
         self.gathering.memory_bytes += size_of::<Batch>() + changes.sum::<usize>();
         self.gathering.batches.push(batch);
     }
 
-    /// Notes the standing of head. Readers get it with the changes so far.
+    /// Records head's completeness and freshness. Readers see both together with the changes made so far.
     pub(crate) fn note_standing(&mut self, standing: Standing) {
         if self.standing.replace(standing) != Some(standing) {
             self.gathering.standing = Some(standing);
         }
     }
 
-    /// Adds a message to a neighbour. It is sent when everything that was logged before it is on disk.
+    /// Queues a message to a neighbour. The message is sent once all preceding log records are on disk.
     pub(crate) fn send(&mut self, link: FeedLinkId, bytes: Vec<u8>) {
         self.gathering.memory_bytes += size_of::<(FeedLinkId, Vec<u8>)>() + bytes.len();
         self.gathering.sends.push((link, bytes));
     }
 
-    /// Adds an own run. It is sent to neighbours when it is on disk.
+    /// Adds an event batch that this replica has signed. The batch is sent to neighbours when it is on disk.
     pub(crate) fn signed(&mut self, run: Run) {
         self.gathering.memory_bytes += size_of::<Run>() + run.bytes().len();
         self.gathering.signed.push(run);
     }
 
-    /// Seals the gathering ticket, unless it is empty or another ticket is on its way to the disk. `image` is called only if
-    /// there are records. It gets the changes of the ticket, which no subscriber was told of yet.
+    /// Seals the open commit group, unless it is empty or another commit group is being written to disk. `image` is
+    /// called only if there are records. `image` receives the changes of the commit group, which no subscriber has been
+    /// notified of yet.
     pub(crate) fn seal(
         &mut self,
         tree: impl FnOnce() -> (Snapshot, u64),
@@ -266,7 +268,7 @@ impl Tickets {
         })
     }
 
-    /// Seals the gathering ticket, which has no records, even if it is empty.
+    /// Seals the open commit group, which has no records, even if it is empty.
     pub(crate) fn seal_unlogged(&mut self, tree: Snapshot, revision: u64) -> Sealed {
         Sealed {
             ticket: self.begin_next(),
@@ -276,7 +278,7 @@ impl Tickets {
         }
     }
 
-    /// Begins a ticket, and returns the one that was gathering.
+    /// Opens a new commit group, and returns the previous one.
     fn begin_next(&mut self) -> Ticket {
         let next = Ticket {
             number: self.gathering.number + 1,
@@ -285,29 +287,29 @@ impl Tickets {
         std::mem::replace(&mut self.gathering, next)
     }
 
-    /// Takes the ticket that is on disk now. `None`: no ticket with this number is on its way.
+    /// Takes the commit group that is on disk now. `None`: no commit group with this number is in flight.
     pub(crate) fn durable(&mut self, number: u64) -> Option<Sealed> {
         self.out.take_if(|sealed| sealed.ticket.number == number)
     }
 
-    /// Takes the ticket that was on its way, whatever its number. `None`: no ticket was.
+    /// Takes the commit group that was in flight, whatever its number. `None`: no commit group was in flight.
     pub(crate) fn committed(&mut self) -> Option<Sealed> {
         self.out.take()
     }
 
-    /// The tree after the ticket that is on its way to the disk. `None`: no ticket is.
+    /// Returns the tree after the commit group that is being written to disk. `None`: there is none.
     pub(crate) fn tree_in_flight(&self) -> Option<&Snapshot> {
         self.out.as_ref().map(|sealed| &sealed.tree)
     }
 
-    /// The changes that no subscriber was told of yet, the oldest first.
+    /// Returns the changes that no subscriber was notified of yet, the oldest first.
     pub(crate) fn untold(&self) -> impl Iterator<Item = &Batch> {
         let out = self.out.iter().flat_map(|sealed| &sealed.ticket.batches);
         out.chain(&self.gathering.batches)
     }
 
-    /// Gives up both tickets. The first one was on its way to the disk, and its outcome is unknown. The second one was
-    /// gathering, and was never written.
+    /// Abandons and returns both commit groups. The first group was being written to disk, and its outcome is unknown.
+    /// The second group was still open, and was never written.
     pub(crate) fn fail(&mut self) -> (Option<Ticket>, Ticket) {
         let out = self.out.take().map(|sealed| sealed.ticket);
         self.standing = None;
@@ -351,7 +353,7 @@ fn answer_bytes(result: &AnyAnswer) -> usize {
     }
 }
 
-/// The next action for a ticket that was just sealed.
+/// The next action for a commit group that was just sealed.
 #[derive(Debug)]
 pub(crate) enum Step {
     Persist {

@@ -1,4 +1,4 @@
-//! The edits that make a tree equal to the rows of another one.
+//! Computes the edits that make a tree equal to another tree, which is given as rows.
 
 use std::collections::BTreeSet;
 
@@ -8,19 +8,19 @@ use dhlrs_wire::ChangedRow;
 
 use crate::serving::records::stored_children;
 
-/// Compares rows with a tree, one after the other. The order of children does not count.
+/// Compares rows with a tree, one row at a time. The order of children is ignored.
 pub(crate) struct TreeDifference<'a> {
     tree: &'a Snapshot,
     edits: Vec<GuardedEdit>,
-    /// The bags of a whole region that lie above the next row, from its top down.
+    /// The ancestor bags of the next row, outermost first, within a region that is sent in full.
     open: Vec<OpenBag<'a>>,
 }
 
 struct OpenBag<'a> {
     path: Path<'static>,
-    /// The bag that the tree has here. `None`: it has none.
+    /// The tree's existing bag at this path, if any.
     present: Option<BagNode<'a>>,
-    /// The labels of those of its children that the rows have too.
+    /// The labels of the bag's children that also appear in the rows.
     kept: BTreeSet<Label>,
 }
 
@@ -33,7 +33,7 @@ impl<'a> TreeDifference<'a> {
         }
     }
 
-    /// `None`: the row does not fit those before it.
+    /// Compares one row. Returns `None` if the row is inconsistent with the preceding rows.
     pub(crate) fn take(&mut self, row: ChangedRow) -> Option<()> {
         match row {
             ChangedRow::Missing(path) => {
@@ -70,7 +70,7 @@ impl<'a> TreeDifference<'a> {
         Some(())
     }
 
-    /// Removes all that lies neither at or below `path` nor on the way to it.
+    /// Removes everything except `path`, its ancestors and its descendants.
     pub(crate) fn remove_around(&mut self, path: &Path<'_>) {
         for depth in 0..path.depth() {
             let (above, next) = (path.head(depth), path.head(depth + 1));
@@ -125,7 +125,7 @@ impl<'a> TreeDifference<'a> {
             .iter()
             .filter(|(name, value)| old.get(name) != Some(*value));
         let written = written.map(|(name, value)| (name.clone(), value.clone()));
-        // Together, the two could exceed the limit of attributes.
+        // In a single edit, the removed and the written attributes could exceed the attribute limit.
         for attributes in [gone.collect::<Attributes>(), written.collect()] {
             if !attributes.is_empty() {
                 let path = path.borrowed().into_owned();
@@ -135,7 +135,7 @@ impl<'a> TreeDifference<'a> {
         }
     }
 
-    /// Ends the open bags beyond this number, and removes their children that the rows lack.
+    /// Closes the open bags beyond the first `bags`, and removes their children that are missing from the rows.
     fn close(&mut self, bags: usize) {
         while self.open.len() > bags
             && let Some(OpenBag { present, kept, .. }) = self.open.pop()

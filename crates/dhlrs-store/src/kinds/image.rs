@@ -1,4 +1,4 @@
-//! Restores head and the kind of a store from the chunks of an image.
+//! Restores a store's newest tree (head) and its kind-specific data from the chunks of a checkpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ use crate::state::head::Head;
 use crate::state::keys::Keys;
 use crate::state::session::Sessions;
 
-/// Restores a state from the chunks of an image.
+/// Restores a store's state from the chunks of a checkpoint.
 #[derive(Debug, Default)]
 pub(crate) struct ImageReader {
     head: Option<(u64, Incarnation)>,
@@ -51,12 +51,12 @@ pub(crate) struct Restored {
 }
 
 impl ImageReader {
-    /// Gives the time from which the stored deadlines are counted. Only a call before the first record has an effect.
-    pub(crate) const fn note_time(&mut self, now: Time) {
-        self.deadlines.now = now;
+    /// Sets the time from which the stored deadlines are counted. Only a call before the first record has an effect.
+    pub(crate) fn note_time(&mut self, now: Time) {
+        self.deadlines.note_time(now);
     }
 
-    /// The revision of the checkpoint. `None`: no chunk has been read.
+    /// Returns the revision of the checkpoint. `None`: no chunk has been read.
     pub(crate) fn revision(&self) -> Option<u64> {
         self.head.map(|(revision, _)| revision)
     }
@@ -111,7 +111,7 @@ impl ImageReader {
             return Ok(());
         };
         let Some(nodes) = &mut self.nodes else {
-            let what = "a checkpoint without a head";
+            let what = "a checkpoint is missing its head";
             return Err(StoreError::new(StoreErrorKind::Corrupt, what));
         };
         let placed = nodes.push(row);
@@ -119,7 +119,8 @@ impl ImageReader {
             .map_err(|error| StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint", error))
     }
 
-    /// The state to which records are applied: that of the checkpoint, or an empty one if there was no checkpoint.
+    /// Returns the state to which records are applied: the checkpoint's state, or an empty state if there was no
+    /// checkpoint.
     pub(crate) fn restored(
         &mut self,
         replication: Option<&Replication>,

@@ -1,7 +1,8 @@
-//! Authority over a mirror: it follows the tree of another store, its original, and takes no other writes.
+//! The mirror store kind. A mirror follows the tree of another store (its source), and accepts no other writes.
 //!
-//! A mirror repeats one question: what has changed since the revision that it has? It writes the difference to its own tree
-//! like ordinary changes, so readers, watches and rules need no special code for it.
+//! A mirror repeatedly polls its source for the changes since its last revision; the code calls a poll a *question*.
+//! The mirror writes the difference to its own tree as ordinary changes, so readers, watches and rules need no special
+//! handling.
 
 mod asking;
 mod health;
@@ -26,10 +27,10 @@ use crate::write::apply::Decided;
 use crate::write::order::Ordered;
 use crate::write::room::Room;
 
-/// The most addresses of one mirror.
+/// The maximum number of source addresses per mirror.
 const ADDRESSES_MAX: usize = 16;
 
-/// The least age in ms of a mirror that has had no answer since its start.
+/// The minimum age in ms of a mirror that has received no answer since it started.
 const UNKNOWN_AGE_MS_MIN: u64 = 24 * 3_600_000;
 
 /// The configuration of a mirror.
@@ -42,7 +43,7 @@ pub struct Mirroring {
 }
 
 impl Mirroring {
-    /// Mirrors the bag node at this address, and all below it.
+    /// Mirrors the bag node at this address, and its descendants.
     pub fn of(original: &Address) -> Self {
         Self {
             addresses: vec![original.store().clone()],
@@ -51,19 +52,19 @@ impl Mirroring {
         }
     }
 
-    /// Adds a store that is asked if the ones before it fail.
+    /// Adds a fallback store, which is polled if all previously added stores fail.
     pub fn or(mut self, store: StoreAddress) -> Self {
         self.addresses.push(store);
         self
     }
 
-    /// Waits so long after each answer before it asks again.
+    /// Sets the pause between an answer and the next poll.
     pub fn every_ms(mut self, pause_ms: u64) -> Self {
         self.every_ms = pause_ms;
         self
     }
 
-    /// The part of the original that is copied.
+    /// Returns the part of the source that is copied.
     #[must_use]
     pub const fn path(&self) -> &Path<'static> {
         &self.path
@@ -71,9 +72,9 @@ impl Mirroring {
 
     pub(crate) fn check(&self, own: &StoreAddress) -> Result<(), StoreError> {
         let what = if !self.path.labels_only() || self.path.query().is_some() {
-            format!("{}: the path of a mirror consists of labels", self.path)
+            format!("{}: the path of a mirror must consist of labels", self.path)
         } else if self.addresses.len() > ADDRESSES_MAX {
-            format!("a mirror has at most {ADDRESSES_MAX} addresses")
+            format!("a mirror must have at most {ADDRESSES_MAX} addresses")
         } else if self.addresses.contains(own) {
             format!("{own} cannot be a mirror of itself")
         } else {
@@ -97,17 +98,18 @@ pub(crate) struct Mirror {
     options: MirrorOptions,
     addresses: Vec<StoreAddress>,
     path: Path<'static>,
-    /// The state that the log names. `None`: the tree is incomplete.
+    /// The source state recorded in the log. `None`: the tree is incomplete.
     mirrored: Option<Mirrored>,
-    /// The newest revision of the original that head equals. `None`: the next answer has to be a full copy.
+    /// The newest revision of the source that head equals. `None`: the next answer has to be a full copy.
     since: Option<Revision>,
     up_to_date: UpToDate,
-    /// The place in `addresses` of the one that is asked.
+    /// The index in `addresses` of the address that is being polled.
     asks: usize,
     phase: Phase,
-    /// Monotonic time in ms until which the original is asked by ordinary reads, because it has an earlier version.
+    /// Monotonic time in ms until which the source is polled with ordinary reads, because the source runs an older
+    /// release.
     reads_until_ms: u64,
-    /// The addresses of the mirrors that the original is or depends on.
+    /// The addresses of the upstream mirrors, including the source itself if it is a mirror.
     pub(crate) upstream: Vec<String>,
     /// Whether the store itself is writing.
     pub(crate) is_writing: bool,
@@ -116,22 +118,22 @@ pub(crate) struct Mirror {
 
 #[derive(Debug)]
 enum Phase {
-    /// The next question is due at this monotonic time in ms.
+    /// The next poll is due at this monotonic time in ms.
     Paused(u64),
     Asking(Asking),
     Writing(Answer),
-    /// The answer is in the ticket with this number.
+    /// The answer is in the commit group with this number.
     Storing(u64),
 }
 
-/// An answer whose differences are being written.
+/// An answer from the source that is being applied to the mirror's tree.
 #[derive(Debug)]
 struct Answer {
-    /// The edits of each intent that is still due.
+    /// The edits of each intent that remains to be applied.
     intents: VecDeque<Vec<GuardedEdit>>,
     revision: Revision,
     up_to_date: UpToDate,
-    /// Whether the log gets its revision.
+    /// Whether the answer's revision is written to the log.
     is_logged: bool,
 }
 
@@ -156,7 +158,7 @@ impl Mirror {
         })
     }
 
-    /// The mirror after its options have changed. With another path, its tree is incomplete.
+    /// Returns the mirror with new options. If the mirrored path has changed, the tree is marked as incomplete.
     pub(crate) fn with_options(&self, options: MirrorOptions) -> Box<Self> {
         let mirrored = self.mirrored.filter(|_| options.path == self.options.path);
         Self::new(options, mirrored)
@@ -170,7 +172,8 @@ impl Mirror {
         (self.options.clone(), self.mirrored)
     }
 
-    /// Begins the work of an open store. `configured` is `None` if the process has only found the mirror on its disk.
+    /// Starts the mirror once its store is open. `configured` is `None` if the mirror was found on disk but is not in
+    /// the configuration.
     pub(crate) fn opened(&mut self, state: &mut State, now: Time, configured: Option<&Mirroring>) {
         if let Some(options) = configured
             .map(Mirroring::options)
@@ -194,7 +197,7 @@ impl Mirror {
         }
     }
 
-    /// The standing of head.
+    /// Returns head's completeness and freshness.
     pub(crate) const fn standing(&self) -> Standing {
         Standing {
             is_complete: self.mirrored.is_some(),
@@ -214,14 +217,14 @@ impl Mirror {
         }
         let (own, original) = (&state.config.name, self.original());
         let message =
-            format!("{own} is a mirror, and takes no writes: write to its original, {original}");
+            format!("{own} is a mirror, and accepts no writes: write to its source, {original}");
         Err(Refusal::new(RefusalKind::Invalid, message))
     }
 
-    /// The refusal of a read while the mirror is incomplete.
+    /// Returns the refusal of a read while the mirror is incomplete.
     pub(crate) fn incomplete(&self, state: &State) -> Refusal {
         let (own, original) = (&state.config.name, self.original());
-        let mut message = format!("the mirror {own} has no whole copy of {original} yet");
+        let mut message = format!("the mirror {own} has no complete copy of {original} yet");
         if let Some(error) = self.health.present_error() {
             message = format!("{message}: {error}");
         }
@@ -232,7 +235,8 @@ impl Mirror {
         self.options.addresses.first().map_or("", String::as_str)
     }
 
-    /// Takes the next step. Returns edits of an answer, which the caller executes. `None`: there is nothing to write now.
+    /// Advances the mirror by one step. Returns the next edits from the source's answer, which the caller executes.
+    /// `None`: there is nothing to write now.
     pub(crate) fn go_on(
         &mut self,
         state: &mut State,
@@ -272,7 +276,8 @@ impl Mirror {
         None
     }
 
-    /// Monotonic time in ms at which [`go_on`](Self::go_on) is due. `None`: the mirror waits for an answer or for the disk.
+    /// Returns the monotonic time in ms at which [`go_on`](Self::go_on) is due. `None`: the mirror waits for an answer
+    /// or for the disk.
     pub(crate) const fn next_wake_ms(&self) -> Option<u64> {
         match self.phase {
             Phase::Paused(until_ms) => Some(until_ms),

@@ -1,6 +1,6 @@
-//! The state of a kind of store that a browser does not have.
+//! A wrapper for the state of a store kind that is not available in browsers.
 //!
-//! In WebAssembly, the type has no value. So the compiler drops all code of that kind, and the module is smaller.
+//! In WebAssembly, the type is uninhabited, so the compiler drops all code for that kind and the module is smaller.
 
 use std::ops::{Deref, DerefMut};
 
@@ -23,7 +23,7 @@ impl<T> Native<T> {
     pub(crate) fn new(_: impl FnOnce() -> Box<T>) -> Result<Self, StoreError> {
         Err(StoreError::new(
             crate::error::StoreErrorKind::Config,
-            "in WebAssembly, a store is owned or replicated",
+            "in WebAssembly, a store must be owned or replicated",
         ))
     }
 }

@@ -1,4 +1,4 @@
-//! Authority over an owned store: one process judges every write against the tree itself.
+//! The owned store kind: one process validates every write against the tree itself.
 
 use dhlrs_bag::{Bag, Change, Edit, Op, Snapshot};
 use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalKind, views};
@@ -73,7 +73,8 @@ pub(crate) fn order(
     room: Room,
 ) -> Result<(Ordered, Decided), Refusal> {
     if !intent.emitted.is_empty() {
-        // This refusal uses the intent's counter. `Unsupported` would tell the caller that it does not.
+        // This refusal consumes the intent's session counter. `Unsupported` would tell the caller that the counter was
+        // not consumed.
         let refusal = not_replicated("events");
         return Err(Refusal::new(RefusalKind::Invalid, refusal.message()));
     }
@@ -97,7 +98,7 @@ pub(crate) fn order(
     Ok((ordered, Decided::Ops(ops)))
 }
 
-/// Refuses requests for feeds, history and the like: an owned store has only its present tree.
+/// Refuses requests for feeds, history and the like: an owned store has only its current tree.
 pub(crate) fn ask(state: &mut State, id: RequestId, request: &KindRequest, out: &mut Outputs) {
     let refusal = match request {
         KindRequest::MarkCheckpoint { mark, .. } => {
@@ -119,18 +120,18 @@ pub(crate) fn ask(state: &mut State, id: RequestId, request: &KindRequest, out: 
     }
 }
 
-/// The refusal of a request for `what`, which only a replicated store has.
+/// Returns the refusal for a request for `what`, a feature of replicated stores only.
 pub(crate) fn not_replicated(what: &str) -> Refusal {
     Refusal::new(
         RefusalKind::Unsupported,
         format!(
-            "the store is not replicated, so it has no {what}: export it into a store that was made with --store \
-             NAME=replicated"
+            "the store is not replicated, so it has no {what}: export it into a store that was created with \
+             --store NAME=replicated"
         ),
     )
 }
 
-/// The refusal of a request for the checkpoint of a Mark that this process does not have.
+/// Returns the refusal of a request for the checkpoint of a compaction point that this process does not have.
 pub(crate) fn no_checkpoint(mark: u64) -> Refusal {
     let message = format!("this node does not have the checkpoint of control record {mark}");
     Refusal::new(RefusalKind::Missing, message)

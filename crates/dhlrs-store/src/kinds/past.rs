@@ -1,37 +1,45 @@
-//! The state of a store at an earlier point of its log, apart from the running store.
+//! Reconstructs a store's state at an earlier point in its log, independently of the running store.
 
 #![expect(
     clippy::missing_errors_doc,
     reason = "each call fails only for invalid bytes"
 )]
 
-use dhlrs_bag::{Bag, NodeId};
-use dhlrs_path::Path;
+pub(crate) mod blob_scan;
+pub(crate) mod trail;
+
+use dhlrs_bag::{Bag, NodeId, Value};
+use dhlrs_blob::BlobHash;
+use dhlrs_path::{Path, StoreAddress};
 use dhlrs_policy::Policies;
 use dhlrs_wire::Revision;
 
-use crate::config::Config;
+use crate::config::{Config, Keys, Replication};
 use crate::durable::deadline::Deadline;
 use crate::durable::entry::unpack;
 use crate::durable::record::Record;
 use crate::error::StoreError;
-use crate::kinds::KindName;
 use crate::kinds::image::{ImageReader, Restored};
+use crate::kinds::past::trail::Trail;
+use crate::kinds::replicated::old_copy::OldCopy;
+use crate::kinds::{Kind, KindName};
 use crate::state::head::Head;
 use crate::write::commit::Replay;
 
-/// Takes a checkpoint and the records after it, and stops before the first change beyond a revision.
+/// Reads a checkpoint and the records after it, and stops before the first change beyond a given revision.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct PastReader {
     config: Config,
     revision_max: u64,
     path: Path<'static>,
-    /// `None`: the checkpoint has ended.
+    /// The checkpoint reader. `None`: the checkpoint has been read completely.
     reader: Option<ImageReader>,
     state: Restored,
     is_done: bool,
+    wall_ms: Option<u64>,
     last_with_path: Option<u64>,
+    trail: Trail,
 }
 
 impl PastReader {
@@ -44,11 +52,24 @@ impl PastReader {
             reader: Some(ImageReader::default()),
             state: Restored::default(),
             is_done: false,
+            wall_ms: None,
             last_with_path: None,
+            trail: Trail::default(),
         }
     }
 
-    /// Takes a chunk of the checkpoint. If that is too new, the result has only its revision.
+    /// Creates a reader for a whole log that was written with `keys`.
+    #[must_use]
+    pub fn of_whole_log(store: &StoreAddress, keys: Keys) -> Self {
+        let mut replication = Replication::new(keys);
+        replication.limits.authors_max = usize::MAX;
+        let mut config = Config::new(store.node().clone(), store.store().clone(), [0; 32]);
+        config.replication = Some(replication);
+        Self::new(config, u64::MAX, Path::ROOT)
+    }
+
+    /// Reads a chunk of the checkpoint. If the checkpoint is newer than the requested state, the result contains only
+    /// the checkpoint's revision.
     pub fn chunk(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
         let Some(reader) = &mut self.reader else {
             return Ok(());
@@ -67,7 +88,7 @@ impl PastReader {
         self.apply(Record::decode(bytes)?)
     }
 
-    /// Takes the records in an entry of a Raft log.
+    /// Reads the records in an entry of a Raft log.
     pub fn ticket(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         unpack(bytes)?
             .into_iter()
@@ -76,14 +97,29 @@ impl PastReader {
 
     pub fn finish(mut self) -> Result<PastStore, StoreError> {
         self.settle()?;
+        let replica = self.state.kind.replica();
         Ok(PastStore {
+            concurrent_hashes: replica
+                .map_or_else(Vec::new, |replica| replica.reducer.concurrent_hashes()),
             kind: self.state.kind.name(),
             head: self.state.head,
             last_with_path: self.last_with_path,
+            trail: self.trail,
+            wall_ms: self.wall_ms,
         })
     }
 
-    /// Brings the state up to the input so far.
+    /// Returns the state as an old replica, or `None` if the store is not a replica.
+    pub fn into_old_copy(mut self) -> Result<Option<OldCopy>, StoreError> {
+        self.settle()?;
+        let Restored { head, kind } = self.state;
+        Ok(match kind {
+            Kind::Replicated(replicated) => Some(OldCopy::new(replicated.replica, &head.bag)),
+            _ => None,
+        })
+    }
+
+    /// Applies all input received so far to the state.
     fn settle(&mut self) -> Result<(), StoreError> {
         if let Some(mut reader) = self.reader.take() {
             self.state = std::mem::take(reader.restored(self.config.replication.as_ref())?);
@@ -115,7 +151,10 @@ impl PastReader {
         }
         let Restored { head, kind } = &mut self.state;
         let makes_replica = matches!(record, Record::Replica { .. });
-        kind.replay(head, &self.config, record)?;
+        if let Some((changes, _)) = kind.replay(head, &self.config, record)? {
+            self.wall_ms = changes.meta.stamp.map(|(wall_ms, _)| wall_ms);
+            self.trail.note(&self.path, &head.bag, changes);
+        }
         if makes_replica {
             kind.use_policies(&Policies::default(), head);
         }
@@ -127,9 +166,13 @@ impl PastReader {
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct PastStore {
+    /// The time of the state in ms since 1970. `None`: it is unknown.
+    pub wall_ms: Option<u64>,
     head: Head,
+    concurrent_hashes: Vec<(NodeId, Value)>,
     kind: KindName,
     last_with_path: Option<u64>,
+    trail: Trail,
 }
 
 impl PastStore {
@@ -141,7 +184,7 @@ impl PastStore {
         }
     }
 
-    /// The last revision that had a bag node at the reader's path.
+    /// Returns the last revision that had a bag node at the reader's path.
     #[must_use]
     pub const fn last_with_path(&self) -> Option<u64> {
         self.last_with_path
@@ -157,7 +200,21 @@ impl PastStore {
         self.head.deadlines.get(id).map(|(_, deadline)| deadline)
     }
 
-    /// Whether rules or an original make the tree.
+    /// Returns the files involved in the unresolved conflicts of a replica.
+    pub fn concurrent_files(&self) -> impl Iterator<Item = (Path<'static>, BlobHash)> {
+        self.concurrent_hashes.iter().filter_map(|(id, hash)| {
+            let node = self.head.bag.node_by_id(*id)?;
+            Some((node.path(), hash.as_text()?.parse().ok()?))
+        })
+    }
+
+    /// Returns the writes to the reader's path after the checkpoint.
+    #[must_use]
+    pub fn into_trail(self) -> Trail {
+        self.trail
+    }
+
+    /// Whether the tree is produced by rules or mirrored from a source.
     #[must_use]
     pub const fn follows_others(&self) -> bool {
         matches!(self.kind, KindName::Ruled | KindName::Mirror)

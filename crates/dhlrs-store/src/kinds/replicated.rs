@@ -1,7 +1,8 @@
-//! Authority over a replicated store: every process that has a replica writes to it, and all replicas arrive at the same
+//! The replicated store kind: every process that has a replica writes to it, and all replicas converge to the same
 //! tree.
 //!
-//! [`Replica`] is the state that the log decides. The rest of this state is about neighbours, and ends with the process.
+//! [`Replica`] is the state that is rebuilt from the log. The remaining state concerns neighbours, and is lost when the
+//! process exits.
 
 pub(crate) mod asked;
 pub(crate) mod control;
@@ -15,10 +16,12 @@ pub(crate) mod image;
 mod merge_warnings;
 pub(crate) mod merging;
 pub(crate) mod neighbours;
+pub(crate) mod old_copy;
 mod own;
 mod plan;
 mod problems;
 pub(crate) mod replica;
+mod returning;
 pub(crate) mod salvage;
 mod sharing;
 mod starting;
@@ -28,6 +31,7 @@ use dhlrs_clock::Time;
 use dhlrs_feed::{FeedInput, Run};
 
 use crate::kinds::replicated::asked::lanes::Lanes;
+use crate::kinds::replicated::asked::periods::Spans;
 use crate::kinds::replicated::control::joining::{FailedJoin, Joining, Served};
 use crate::kinds::replicated::control::marking::Marking;
 use crate::kinds::replicated::ends::Ends;
@@ -37,6 +41,7 @@ use crate::kinds::replicated::merge_warnings::MergeWarnings;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::replicated::replica::{Feeds, Replica, reduced_at};
+use crate::kinds::replicated::returning::Returning;
 use crate::port::{Gossip, Output, Outputs};
 use crate::serving::readers::Readers;
 use crate::serving::reads::Reads;
@@ -46,7 +51,7 @@ use crate::write::commit::Committer;
 /// 365.25 days.
 const YEAR_MS: u64 = 31_557_600_000;
 
-/// The least time in ms between two periodic beacons on a slow link.
+/// The minimum interval in ms between two periodic beacons on a slow link.
 const SLOW_BEACON_MS_MIN: u64 = 12 * 3_600_000;
 
 /// The parts of a store that a replica works with.
@@ -59,40 +64,46 @@ pub(crate) struct ReplicaContext<'a> {
     pub(crate) neighbours: &'a Neighbours,
 }
 
-/// The authority of one process over its replica.
+/// One process's state for a replicated store: its replica and its run-time state.
 #[derive(Debug)]
 pub(crate) struct Replicated {
     pub(crate) replica: Replica,
     pub(crate) lanes: Lanes,
+    pub(crate) returning: Returning,
     next_beacon_ms: Option<u64>,
     /// Monotonic time in ms of the last periodic beacon that went to slow links too.
     slow_beacon_ms: u64,
     marking: Marking,
     growth: Growth,
+    spans: Spans,
     filling: Filling,
-    /// Monotonic time in ms since which our next event has depended on withdrawn events. `None`: it does not.
+    /// Monotonic time in ms since which our next event has depended on withdrawn events. `None`: there is no such
+    /// dependency.
     lost_branch_since_ms: Option<u64>,
-    /// The checkpoint of a Mark that is being fetched. `None`: none is.
+    /// The checkpoint of a compaction point that is being fetched. `None`: no fetch is in progress.
     joining: Option<Joining>,
-    /// The last checkpoint of a Mark that could not be fetched. `None`: there is none to fetch again.
+    /// The last checkpoint of a compaction point that could not be fetched. `None`: no fetch needs a retry.
     failed_join: Option<FailedJoin>,
-    /// Whether events were withdrawn that the replica has not followed up on yet ([`Replicated::follow_withdrawn`]).
+    /// Whether events were withdrawn that the replica has not processed yet ([`Replicated::follow_withdrawn`]).
     has_withdrawn: bool,
-    /// Monotonic time in ms at which the store opened, and began to hear its neighbours.
+    /// Monotonic time in ms at which the store opened, and began to listen to its neighbours.
     listens_since_ms: u64,
-    /// The checkpoint of a Mark that neighbours fetch from this process. `None`: none has asked for one lately.
+    /// The checkpoint of a compaction point that neighbours fetch from this process. `None`: no neighbour has requested
+    /// a checkpoint recently.
     served: Option<Served>,
-    /// Monotonic time in ms at which the next held event is due. Events are held while their stamps lie in the future.
-    /// `None`: no event is held.
+    /// Events with future timestamps are delayed. This is the monotonic time in ms at which the next such event is due.
+    /// `None`: no event is delayed.
     held_wake_ms: Option<u64>,
     /// The number of invalid messages from neighbours.
     refused_gossip: u64,
-    /// Ends of feeds that wait to be applied.
+    /// Feed closures that wait to be applied.
     ends: Ends,
-    /// Whether the wall clock was believed at the last input.
+    /// Whether the wall clock was trusted at the last input.
     believes_clock: bool,
-    /// Whether the latest stamp was far ahead of the wall clock at the last input.
+    /// Whether the latest timestamp was far ahead of the wall clock at the last input.
     is_dated_ahead: bool,
+    /// Whether the root-key node was waiting for `control adopt` at the last input.
+    awaits_adoption: bool,
     merge_warnings: MergeWarnings,
 }
 
@@ -101,10 +112,12 @@ impl Replicated {
         Box::new(Self {
             replica,
             lanes: Lanes::default(),
+            returning: Returning::default(),
             next_beacon_ms: None,
             slow_beacon_ms: 0,
             marking: Marking::default(),
             growth: Growth::default(),
+            spans: Spans::default(),
             lost_branch_since_ms: None,
             filling: Filling::NotBegun,
             joining: None,
@@ -117,11 +130,13 @@ impl Replicated {
             ends: Ends::default(),
             believes_clock: true,
             is_dated_ahead: false,
+            awaits_adoption: false,
             merge_warnings: MergeWarnings::default(),
         })
     }
 
-    /// Handles news of a neighbour. While the log is read, messages are ignored, because peers send lost ones again.
+    /// Handles a message or link event from a neighbour. While the log is read, messages are ignored, because peers
+    /// resend lost messages.
     pub(crate) fn message(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -156,7 +171,7 @@ impl Replicated {
         self.feed_input(cx, now, input, out);
     }
 
-    /// Passes on the properties of a link that its options lack.
+    /// Passes on the link properties that are not part of the link's options.
     pub(crate) fn note_link(
         &mut self,
         now: Time,
@@ -172,7 +187,8 @@ impl Replicated {
         self.limit_link(link, met);
     }
 
-    /// Events cannot be dropped one by one. So a neighbour that may write only paths needs a grant that keeps it there.
+    /// Events cannot be filtered individually. A neighbour whose key may write only certain paths is therefore treated
+    /// as read-only, unless its grant confines it to those paths.
     pub(crate) fn limit_link(&mut self, link: dhlrs_feed::FeedLinkId, met: &neighbours::Met) {
         let Some(paths) = &met.writable else {
             return;
@@ -195,7 +211,7 @@ impl Replicated {
         }
     }
 
-    /// Sends own runs, which are on disk now.
+    /// Sends this replica's signed event batches, which are now on disk.
     pub(crate) fn durable(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -204,7 +220,7 @@ impl Replicated {
         out: &mut Outputs,
     ) {
         for run in runs {
-            // A run that became void before it was on disk is not sent.
+            // A signed batch of events is not sent if it was invalidated before it reached the disk.
             if self.replica.has_run(&run) {
                 self.feed_input(cx, now, FeedInput::Own(run), out);
             }
@@ -220,12 +236,13 @@ impl Replicated {
         self.look_for_mark(cx, now, out);
         self.forget_served(now);
         self.join_again(cx, now, out);
-        // A large write goes to the disk first. The next tick is due at once, and tidies up while the disk works.
+        // After a large write, start the disk write before freeing unused memory. The next tick is due at once, and
+        // frees the memory while the disk works.
         if !(cx.state.tickets.is_due() && self.replica.reducer.has_grown()) {
             self.replica.reducer.shrink();
         }
         if self.next_beacon_ms.is_some_and(|at| at <= now.monotonic_ms) {
-            // The next beacon does not depend on answers to this one.
+            // The next beacon does not depend on answers to this beacon.
             self.next_beacon_ms = Some(self.beacon_after_ms(now));
             let Some(machine) = self.replica.machine_mut() else {
                 return;
@@ -249,14 +266,15 @@ impl Replicated {
         now.monotonic_ms.saturating_add(interval_ms)
     }
 
-    /// Monotonic time in ms at which the first held event may be reduced. `None`: no event is held.
+    /// Events with future timestamps are delayed. Returns the monotonic time in ms at which the first such event may be
+    /// applied to the tree. `None`: no event is delayed.
     fn held_until_ms(&self, now: Time) -> Option<u64> {
         let held_ms = self.replica.reducer.held_until_ms()?;
         let wait_ms = held_ms.saturating_sub(reduced_at(now));
         Some(now.monotonic_ms.saturating_add(wait_ms))
     }
 
-    /// Warns each time that the wall clock begins to be ignored, or the stamps begin to be far ahead of it.
+    /// Warns whenever the store starts to ignore the wall clock, or timestamps move far ahead of the wall clock.
     pub(crate) fn check_clock(&mut self, now: Time, out: &mut Outputs) {
         let clock = &mut self.replica.clock;
         clock.note_reading(now.wall_ms);
@@ -264,7 +282,7 @@ impl Replicated {
         if believed && !self.believes_clock {
             let ahead_ms = now.wall_ms.saturating_sub(clock.known_ms().unwrap_or(0));
             out.push(Output::Warning(format!(
-                "this node's clock is not believed: it is {} years ahead of the latest time that the store knows. New \
+                "this node's clock is not trusted: it is {} years ahead of the latest time that the store knows. New \
                  changes continue from that time until the clock is set",
                 ahead_ms / YEAR_MS
             )));
@@ -273,7 +291,7 @@ impl Replicated {
         if !std::mem::replace(&mut self.is_dated_ahead, ahead_years > 0) && ahead_years > 0 {
             out.push(Output::Warning(format!(
                 "the latest change is dated {ahead_years} years ahead of this node's clock, and new changes continue from \
-                 that date: this clock is wrong, or that of an author was"
+                 that date: this clock is wrong, or an author's clock was wrong"
             )));
         }
     }
@@ -303,6 +321,7 @@ impl Replicated {
             .chain(beacon)
             .chain(self.replica.reducer.has_grown().then_some(0))
             .chain(self.held_wake_ms)
+            .chain(self.return_wake_ms(state))
             .chain(self.ends.wake_ms())
             .chain(self.marking.next_look_ms)
             .chain(self.failed_join.as_ref().and_then(|failed| failed.again_ms))

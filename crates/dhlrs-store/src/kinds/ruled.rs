@@ -1,5 +1,5 @@
-//! Authority over a rule store. Its nodes are the conclusions that rules draw from other stores of this process, and records
-//! of their reactions.
+//! The rule store kind. A rule store's nodes are the conclusions that rules draw from other stores of this process, and
+//! records of their reactions.
 //!
 //! The rules see each published revision of the stores that they read, one after the other ([`sources`]).
 //! Their conclusions are written to the store's own tree like ordinary changes, so readers, watches and other rules need no
@@ -16,6 +16,7 @@ mod loading;
 mod nodes;
 pub(crate) mod progress;
 mod reacting;
+pub(crate) mod restores;
 mod running;
 mod sources;
 mod status;
@@ -48,29 +49,30 @@ use crate::state::State;
 
 /// The node that has the text of the rules as its value.
 pub const RULES_NODE: &str = "rules";
-/// The attribute of the root with the random id of the store. It makes the keys of the store's reactions unique.
+/// The root attribute that contains the store's random id. The id makes the keys of the store's reactions unique.
 const ID_ATTRIBUTE: &str = "id";
-/// The attribute of the root with the hash of the file text that was loaded last.
+/// The root attribute that contains the hash of the most recently loaded rules file.
 const FILE_ATTRIBUTE: &str = "file";
 
-/// The attribute by which the writer of a text marks all present matches as if they had reacted.
+/// The attribute by which the writer of a rule set marks all current matches as already handled.
 const SKIP_ATTRIBUTE: &str = "skip";
 
 /// The configuration of a rule store. The rules themselves are the value of its node `rules`, and are read from there after
 /// a restart.
 #[derive(Clone, Debug, Default)]
 pub struct Ruling {
-    /// The text of a file with rules. It replaces the text in the store if the file has changed since it was loaded last.
-    /// `None`: the text in the store stays.
+    /// The text of a file with rules. It replaces the text in the store if the file has changed since it was loaded
+    /// last. `None`: the stored text is kept.
     pub text: Option<String>,
-    /// The process that carries reactions out. `None`: this one, unless the rules read a replicated store.
+    /// The process that executes reactions. `None`: this process, unless the rules read a replicated store.
     pub reacts: Option<NodeName>,
-    /// The limit of the brake: the most matches of a rule that may be due, and the most reactions of a rule within a minute.
+    /// The per-rule rate limit. It limits both the number of due matches and the number of reactions per minute.
     /// `None`: the default of `dhlrs-rules`.
     pub reactions_max: Option<u64>,
     /// Pure functions that the rules may use.
     pub functions: Functions,
-    /// The names of the functions that rules may call. `None`: they are unknown, so every text is accepted.
+    /// The names of the functions that rules may call. `None`: the names are unknown, so calls to any function are
+    /// accepted.
     pub calls: Option<BTreeSet<String>>,
 }
 
@@ -101,51 +103,52 @@ pub(crate) struct Ruled {
     functions: Functions,
     /// The name of the process. `None`: the store has not opened yet.
     node: Option<NodeName>,
-    /// Whether the store itself is writing. Other writers may only change the text and remove records.
+    /// Whether the store itself is writing. Other writers may only change the rule text and remove records.
     concludes: bool,
-    /// Whether the text in the store still has to be loaded.
+    /// Whether the rule text in the store still has to be loaded.
     is_new: bool,
     id: [u8; 16],
-    /// The rules in force. `None`: they have not seen all stores that they read yet.
+    /// The active rules. `None`: the rules have not yet seen all stores that they read.
     reasoner: Option<Box<Reasoner>>,
-    /// A new text that waits until all stores that it reads were seen. The flag is that of [`Happened::Text`].
+    /// A pending rule set, activated once every store that it reads has supplied a tree. The flag has the same meaning
+    /// as in [`Happened::Text`].
     next: Option<(Rules, bool)>,
-    /// The stores that the text in force or the next one reads.
+    /// The stores that the active or the pending rule set reads.
     wanted: BTreeSet<StoreName>,
     sources: Sources,
-    /// Mirrors that have never given a tree. While there are any, `reasoner` has only the part of `next` that does not depend
-    /// on them.
+    /// Mirrors that have not supplied a tree yet. While this set is non-empty, `reasoner` runs only the part of `next`
+    /// that does not depend on these mirrors.
     absent: BTreeSet<StoreName>,
-    /// The mirrors that are too old. `reasoner` holds back the reactions that depend on them.
+    /// The mirrors that are stale. `reasoner` holds back the reactions that depend on them.
     stale: BTreeSet<StoreName>,
-    /// Whether the other stores of the process have changed, so that the rules may go on without an input.
+    /// Whether the other stores of the process have changed, so that the rules may continue without an input.
     is_woken: bool,
     analysis: Analysis,
     /// Whether a rule was stopped or resumed since the analysis.
     is_analysis_stale: bool,
-    /// `None`: the rules have made no whole state since they began.
+    /// The last complete state. `None`: the rules have produced no complete state since they started.
     last_state: Option<Arc<WholeState>>,
-    /// The types of facts that the rules in force read from each store.
+    /// The types of facts that the active rules read from each store.
     facts: BTreeMap<StoreName, Vec<Facts>>,
-    /// The names of the rules in force, by their ids in causes.
+    /// The names of the active rules, keyed by the ids that identify the rules in a change's cause.
     rules: BTreeMap<SubscriberId, Text>,
-    /// The hash of the text in force.
+    /// The hash of the active rule text.
     text_hash: u64,
-    /// Whether the rules in force make calls in this process.
-    has_calls: bool,
-    /// The progress that was logged last. `None`: the log has none that counts.
+    /// Whether the active rules execute calls or writes in this process.
+    has_effects: bool,
+    /// The most recently logged progress. `None`: the log has no valid progress.
     progress: Option<Progress>,
-    /// Whether the rules are still to begin, and will do so at `progress`.
+    /// Whether the rules have not started yet, and will resume from `progress`.
     resumes: bool,
-    /// How far each source is old history.
+    /// For each source, the revisions that are old history from a catch-up.
     history: BTreeMap<StoreName, CatchUp>,
-    /// Whether the rules have processed old history, and its source has not caught up since.
+    /// Whether the rules have processed old revisions from a source store that is still catching up.
     has_history: bool,
-    /// Problems of the text that stay until another one comes into force, such as a function that is missing.
+    /// Problems of the rule set, such as a missing function, that remain until another rule set is activated.
     problems: Vec<String>,
-    /// Why the changed file was not loaded. `None`: it was, or another text has come since.
+    /// Why the changed file was not loaded. `None`: the file was loaded, or another rule set has been written since.
     file_problem: Option<String>,
-    /// Layouts of the text that are valid, but probably wrong.
+    /// Warnings about constructs in the rule text that are valid, but probably wrong.
     warnings: Vec<String>,
     inbox: VecDeque<Happened>,
     /// Reactions that have begun and have no outcome yet.
@@ -155,34 +158,35 @@ pub(crate) struct Ruled {
     calls_began_ms: BTreeMap<ErrandId, u64>,
     call_times: BTreeMap<String, CallTimes>,
     ages: Ages,
-    /// `None`: the leader of no strong store reacts.
+    /// `None`: reactions are not assigned to the leader of a strong store.
     leading: Option<Leading>,
-    /// The last ticket to which the rules have written.
+    /// The last commit group to which the rules have written.
     ticket: u64,
-    /// The time of the last step that only the clock has caused. `None`: there was none.
+    /// The time of the last step that was caused only by the clock, if any.
     stepped: Option<Timestamp>,
     now: Time,
 }
 
-/// Something that the rules have not processed yet, beside the states of their sources.
+/// A pending input for the rules, other than a new snapshot of a source.
 #[derive(Debug)]
 enum Happened {
     Settled(ErrandId, Outcome),
-    /// The records of these matches were removed, so that they can react again.
+    /// The reaction records of these matches were removed, so the matches can trigger their reactions again.
     Forgotten(Vec<Key>),
-    /// The halt of this rule was removed, so that it continues.
+    /// This rule's halt record was removed, so the rule resumes.
     Resumed(Text),
-    /// A new text. If the flag is set, its present matches do not react.
+    /// A new rule set. If the flag is set, the rule set's current matches trigger no reactions.
     Text(Rules, bool),
 }
 
-/// A call that waits until its record is safe.
+/// A call that waits until its record is durable.
 #[derive(Clone, Copy, Debug)]
 struct WaitingCall {
     errand: ErrandId,
-    /// The number of the ticket that must be on disk first.
+    /// The sequence number of the commit group that must be on disk first.
     ticket: u64,
-    /// With a leader, the number of the step that must be committed first. `None`: it is not queued yet.
+    /// If a leader executes the reactions, the sequence number of the step that must be committed first. `None`: the
+    /// step is not queued yet.
     step: Option<u64>,
 }
 
@@ -195,7 +199,7 @@ struct CallTimes {
     last_ms: u64,
     /// The duration in ms of the longest call.
     max_ms: u64,
-    /// The durations in ms of all calls together.
+    /// The total duration of all calls in ms.
     total_ms: u64,
 }
 
@@ -217,7 +221,7 @@ impl Ruled {
         self.inbox.push_back(happened);
     }
 
-    /// Whether rules are in force, so that the nodes are their conclusions.
+    /// Whether rules are active, so that the store's nodes are their conclusions.
     pub(crate) const fn has_begun(&self) -> bool {
         self.reasoner.is_some()
     }
@@ -239,12 +243,12 @@ impl Ruled {
         self.is_woken = true;
     }
 
-    /// The reasoner, if it has the whole text.
+    /// Returns the reasoner, if it runs the complete rule set.
     fn whole_reasoner(&self) -> Option<&Reasoner> {
         self.reasoner.as_deref().filter(|_| self.absent.is_empty())
     }
 
-    /// The standing of head.
+    /// Returns head's completeness and freshness.
     pub(crate) fn standing(&self) -> Standing {
         Standing {
             is_complete: self.has_begun(),
@@ -256,7 +260,8 @@ impl Ruled {
         self.now = now;
     }
 
-    /// Monotonic time in ms at which the rules have something to do. `None`: they wait for other inputs only.
+    /// Returns the monotonic time in ms at which the rules have something to do. `None`: they wait for other inputs
+    /// only.
     pub(crate) fn next_wake_ms(&self) -> Option<u64> {
         if self.is_new || self.is_woken || !self.inbox.is_empty() {
             return Some(0);
@@ -287,7 +292,7 @@ impl Ruled {
         Some(self.now.monotonic_ms.saturating_add(delay_ms))
     }
 
-    /// The id of a rule in the causes of its changes.
+    /// Returns the id of a rule in the causes of its changes.
     fn cause_of(&self, rule: &str) -> SubscriberId {
         let name = [&self.id, rule.as_bytes()].concat();
         answer_id(SubscriberId(named("dhlrs rule 1", name)))

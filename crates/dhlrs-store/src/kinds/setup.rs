@@ -1,4 +1,4 @@
-//! What the process tells the kind of a store, and the edits that a kind makes by itself.
+//! The settings that the process passes to each kind of store, and the edits that a kind makes by itself.
 
 use std::collections::BTreeMap;
 
@@ -11,18 +11,18 @@ use crate::kinds::mirror::Mirroring;
 use crate::kinds::ruled::Ruling;
 use crate::port::strong::Role;
 
-/// The configuration that the process has given. It does not depend on the log.
+/// The configuration that the process supplies. It does not depend on the log.
 #[derive(Debug, Default)]
 pub(crate) struct Setup {
-    /// The configuration of the rules that make the store's nodes. `None`: the process names no rules.
+    /// The configuration of the rules that produce the store's nodes. `None`: the process configures no rules.
     pub(crate) ruling: Option<Ruling>,
-    /// The strong store whose leader reacts for these rules. `None`: `ruling` says who reacts.
+    /// The strong store whose leader reacts for these rules. `None`: `ruling` specifies the reacting process.
     pub(crate) leader_of: Option<StoreName>,
-    /// The functions of the process, by name. `None`: they are unknown.
+    /// The functions of the process, keyed by name. `None`: they are unknown.
     pub(crate) functions: Option<BTreeMap<String, FunctionOptions>>,
     /// The role of the process in each of its strong stores.
     pub(crate) roles: BTreeMap<StoreName, Role>,
-    /// `None`: the process names no original.
+    /// The mirror configuration. `None`: the process configures no source.
     pub(crate) mirroring: Option<Mirroring>,
 }
 

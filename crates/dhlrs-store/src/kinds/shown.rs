@@ -17,12 +17,12 @@ use crate::state::State;
 pub(crate) struct Shown(Bag);
 
 impl Shown {
-    /// The tree with the fields of a view.
+    /// Creates a tree from the fields of a view.
     pub(crate) fn of(view: &impl Serialize) -> Result<Self, Refusal> {
         let refusal = |error: &dyn Display| {
             Refusal::new(
                 RefusalKind::TooLarge,
-                format!("no tree can hold the answer: {error}"),
+                format!("cannot represent the answer as a tree: {error}"),
             )
         };
         let content = Content::from_type(view).map_err(|error| refusal(&error))?;
@@ -66,7 +66,7 @@ pub(crate) fn number(count: u64) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }
 
-/// Limits a figure of a view to the integers that a tree can hold.
+/// Clamps a number to the integer range that a tree can store.
 pub(crate) fn clamped(figure: u64) -> u64 {
     number(figure).unsigned_abs()
 }

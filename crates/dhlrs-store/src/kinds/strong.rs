@@ -1,9 +1,9 @@
-//! Authority over a strong store: the leader of a Raft group judges writes as an owned store does, and the other members
+//! The strong store kind: the leader of a Raft group validates writes as an owned store does, and the other members
 //! replay its records.
 
 pub(crate) mod confirming;
 mod growth;
-pub(crate) mod map_keys;
+pub(crate) mod timed_nodes;
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,7 @@ use dhlrs_wire::{Extra, Incarnation, Intent, MemberReport, PartPhase, Refusal, R
 use crate::durable::cursor::Cursors;
 use crate::kinds::owned;
 use crate::kinds::strong::confirming::Confirming;
-use crate::kinds::strong::map_keys::MapKeys;
+use crate::kinds::strong::timed_nodes::{TimedNodes, end_replaced_deadlines, replacing_attributes};
 use crate::planted::StrongFault;
 use crate::port::provenance::Currency;
 use crate::port::strong::{GroupFacts, Role};
@@ -23,28 +23,30 @@ use crate::write::apply::Decided;
 use crate::write::order::Ordered;
 use crate::write::room::Room;
 
-/// Bytes of records at which a ticket of a strong store is full. A larger one would hold up the leader's heartbeats.
+/// Bytes of records at which a commit group of a strong store is full. A larger group would delay the leader's
+/// heartbeats.
 pub(crate) const STRONG_TICKET_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Strong {
     pub(crate) role: Role,
-    /// The incarnation of the committed state. `None`: no ticket is committed yet.
+    /// The incarnation of the committed state. `None`: no commit group is committed yet.
     pub(crate) incarnation: Option<Incarnation>,
-    /// The writes that were judged and are not committed, the oldest first, each with the number of its ticket.
+    /// The validated but uncommitted writes, oldest first. Each is paired with the sequence number of its commit group.
     uncommitted: VecDeque<(u64, MsgId)>,
-    /// Whether the ticket that is being released was proposed here. Only then do the reactions of triggers count.
+    /// Whether the commit group that is being released was proposed by this member. Only then do the reactions of
+    /// triggers take effect.
     pub(crate) reacts: bool,
-    /// While it leads, the cursors of the committed state. Those of head are newer.
+    /// While this member leads, the cursors of the committed state. Head's cursors are newer.
     pub(crate) committed_cursors: Cursors,
-    /// The cursors after the ticket in flight.
+    /// The cursors after the commit group in flight.
     pub(crate) proposed_cursors: Cursors,
     pub(crate) group: GroupFacts,
     pub(crate) confirming: Confirming,
-    pub(crate) map_keys: MapKeys,
-    /// The state of the group, for people.
+    pub(crate) timed_nodes: TimedNodes,
+    /// A human-readable description of the Raft group's state.
     pub(crate) state: String,
-    /// The last report of the member. `None`: it has given none.
+    /// The member's last report, if any.
     pub(crate) report: Option<MemberReport>,
 }
 
@@ -59,13 +61,13 @@ impl Strong {
             proposed_cursors: Cursors::default(),
             group: GroupFacts::default(),
             confirming: Confirming::default(),
-            map_keys: MapKeys::default(),
+            timed_nodes: TimedNodes::default(),
             state: "starting".to_owned(),
             report: None,
         }
     }
 
-    /// The phase of the open store.
+    /// Returns the phase of the open store.
     pub(crate) fn phase(&self) -> PartPhase {
         self.report
             .as_ref()
@@ -83,17 +85,18 @@ impl Strong {
         }
     }
 
-    /// The refusal of a write, or of a request for a session, at a member that does not lead. It uses no counter.
+    /// Returns the refusal of a write, or of a request for a session, at a member that does not lead. The refusal
+    /// consumes no session counter.
     pub(crate) fn not_leading(state: &State) -> Refusal {
         let config = &state.config;
         let message = format!(
-            "{} does not lead the store {}, and reaches no leader",
+            "{} does not lead the store {}, and cannot reach the leader",
             config.node, config.name
         );
         Refusal::new(RefusalKind::Unavailable, message)
     }
 
-    /// Refuses a growing write while the disks lack room.
+    /// Refuses a write that would grow the store while disk space is low.
     pub(crate) fn check_room(
         &self,
         state: &State,
@@ -104,11 +107,11 @@ impl Strong {
             return Ok(());
         }
         let message =
-            "the disks of the cluster are nearly full: remove data, or free space on them";
+            "the disks of the cluster are nearly full: remove data, or free space on the disks";
         Err(Refusal::new(RefusalKind::StoreFull, message))
     }
 
-    /// Judges an intent as an owned store does.
+    /// Validates an intent as an owned store does.
     pub(crate) fn order(
         &self,
         state: &mut State,
@@ -124,7 +127,10 @@ impl Strong {
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
         self.check_room(state, intent, extras)?;
-        owned::order(state, intent, extras, revision, room)
+        let intent = replacing_attributes(&state.head.bag, intent, extras);
+        let (mut ordered, decided) = owned::order(state, &intent, extras, revision, room)?;
+        end_replaced_deadlines(state, &mut ordered);
+        Ok((ordered, decided))
     }
 
     pub(crate) fn note_judged(&mut self, ticket: u64, write: MsgId) {
@@ -136,7 +142,8 @@ impl Strong {
         while self.uncommitted.pop_front_if(is_committed).is_some() {}
     }
 
-    /// The ticket of the oldest write that is not committed. Without one, it is greater than every ticket.
+    /// Returns the commit group number of the oldest uncommitted write. If all writes are committed, returns a number
+    /// greater than any group's.
     pub(crate) fn first_uncommitted(&self) -> u64 {
         self.uncommitted
             .front()

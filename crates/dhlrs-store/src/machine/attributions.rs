@@ -1,4 +1,5 @@
-//! Notes the principal and the reason of each write to a replica.
+//! Records the principal and the reason of each write to a replica, and registers the sources from which the replica
+//! reads its history.
 
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use crate::kinds::replicated::asked::drafts::APPLY_REASON;
 use crate::kinds::replicated::replica::Replica;
 use crate::machine::Store;
 use crate::port::attribution::{AttributionBatch, AttributionSource};
+use crate::port::kept_log::LogSource;
 use crate::state::attributions::Origin;
 
 impl Store {
@@ -17,6 +19,12 @@ impl Store {
     #[doc(hidden)]
     pub fn keep_attributions(&mut self, source: Arc<dyn AttributionSource>) {
         self.state.attributions.source = Some(source);
+    }
+
+    /// Lets a replica read compacted history from the files of its log.
+    #[doc(hidden)]
+    pub fn use_kept_log(&mut self, source: Arc<dyn LogSource>) {
+        self.state.kept_log = Some(source);
     }
 
     /// Like [`begin_attribution`](Self::begin_attribution), if the request writes events.
@@ -33,7 +41,8 @@ impl Store {
         self.begin_attribution(principal, reason)
     }
 
-    /// The own events from here to [`end_attribution`](Self::end_attribution) get this origin. `None`: nothing is noted.
+    /// Local events written between this call and [`end_attribution`](Self::end_attribution) get this origin. `None`:
+    /// nothing is recorded.
     pub(super) fn begin_attribution(
         &mut self,
         principal: Option<Arc<Principal>>,
@@ -61,7 +70,7 @@ impl Store {
         }
     }
 
-    /// Takes the attributions of the ticket that was just sealed.
+    /// Takes the attributions of the commit group that was just sealed.
     pub(super) fn take_attributions(&mut self, with_checkpoint: bool) -> AttributionBatch {
         let replica = self.kind.replica().filter(|_| with_checkpoint);
         AttributionBatch {
@@ -71,7 +80,8 @@ impl Store {
     }
 }
 
-/// The stamp of the oldest own event that a Mark has left. `None`: there was no Mark, so peers may bring back any event.
+/// Returns the timestamp of our oldest event that survived compaction. `None`: there has been no compaction, so peers
+/// may resend any event.
 fn compacted_before(replica: &Replica) -> Option<u64> {
     let (reducer, key) = (&replica.reducer, replica.key());
     (reducer.mark() > 0).then(|| {

@@ -9,14 +9,14 @@ use crate::port::{Output, Outputs};
 use crate::request::RequestId;
 
 impl Store {
-    /// Gives the backlogs a bound and a spool, and lets the store report gaps instead of stopping. Call it once, after
+    /// Sets the backlogs' size limit and spool, and lets the store report gaps instead of stopping. Call it once, after
     /// [`publish`](Self::publish) and before the log is read. The driver must run each [`Work`](crate::Work).
     #[doc(hidden)]
     pub fn configure_outlets(&mut self, options: OutletOptions) {
         self.serving.forwards.configure(&self.state.config, options);
     }
 
-    /// One report for each forward, and then one for each publication.
+    /// Returns one report for each forward, and then one for each publication.
     #[doc(hidden)]
     #[must_use]
     pub fn backlogs(&self, now: Time) -> Vec<BacklogReport> {

@@ -6,11 +6,11 @@ use crate::config::derived::{DefinitionError, Derived};
 use crate::machine::Store;
 
 impl Store {
-    /// Defines a derived value; [`Config::derived`](crate::Config::derived) has those that exist from the beginning. The
-    /// value shows as soon as the tickets before it are released, with the next input at the earliest, and takes no
-    /// revision. If the store is not open, the value shows when it opens.
+    /// Defines a derived value; [`Config::derived`](crate::Config::derived) lists the initial derived values. The value
+    /// becomes visible once all earlier commit groups are released, with the next input at the earliest, and creates no
+    /// revision. If the store is not open, the value appears when the store opens.
     ///
-    /// This costs a pass over all definitions, and the computation of the value and of those that depend on it.
+    /// This costs a pass over all definitions, and the computation of the value and of the values that depend on it.
     ///
     /// # Errors
     ///
@@ -20,12 +20,12 @@ impl Store {
         self.serving.deriving(&mut self.state).define(derived)
     }
 
-    /// Removes a derived value with the next input. Returns whether there was one at this path.
+    /// Removes a derived value with the next input. Returns whether a derived value existed at this path.
     pub fn undefine(&mut self, path: &Path<'_>) -> bool {
         self.serving.deriving(&mut self.state).undefine(path)
     }
 
-    /// The paths of all derived values, each after those that it is computed from.
+    /// Returns the paths of all derived values, in dependency order.
     pub fn derived(&self) -> impl Iterator<Item = &Path<'static>> {
         self.serving.derivations.paths()
     }

@@ -1,33 +1,46 @@
-//! Removes the bag nodes whose time has come, and answers questions about deadlines.
+//! The scheduler of all expiry. It removes bag nodes that have expired by a deadline or an attribute, and answers TTL
+//! queries.
 
-use dhlrs_bag::{BagNode, Edit, NodeId};
+use dhlrs_bag::{BagNode, Edit};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_wire::{AnyAnswer, AnyReply, MESSAGE_BYTES_MAX, Refusal, RefusalKind};
 
-use crate::kinds::Concluded;
+use crate::durable::record::Record;
+use crate::kinds::{Concluded, Kind};
 use crate::machine::Store;
-use crate::port::Outputs;
+use crate::port::{Output, Outputs};
 use crate::state::head::Head;
+use crate::write::commit::log_judged;
 use crate::write::expiry::missing;
 
-/// The most bag nodes that one tick removes, so that requests get their turn.
+/// The maximum number of bag nodes of each kind that one tick removes, so that requests are not starved.
 const TICK_REMOVALS_MAX: usize = 512;
+/// The maximum number of stored expiry times that one tick checks.
+const TICK_DATES_MAX: usize = 2_048;
+/// The longest time in ms for which a jump of the clock goes unnoticed while anything can expire.
+const CLOCK_CHECK_MS_MAX: u64 = 1_000;
 
 impl Store {
-    /// Up to `count` keys of a cluster's maps whose attribute `expires` has passed.
-    #[doc(hidden)]
-    pub fn expired_map_keys(&mut self, wall_ms: u64, count: usize) -> Vec<NodeId> {
-        let tree = &self.state.published.tree;
-        self.kind
-            .strong_mut()
-            .map(|strong| strong.map_keys.due(tree, wall_ms, count))
-            .unwrap_or_default()
+    /// Starts expiry processing on a new leader. The stored expiry times may come from a clock that is behind.
+    pub(super) fn take_over_expiry(&mut self, now: Time) {
+        self.state.head.deadlines.begin_grace(now);
+        self.state.head.deadlines.begin_date_check();
+        if let Some(strong) = self.kind.strong_mut() {
+            strong
+                .timed_nodes
+                .restart_sessions(now, &self.state.published.tree);
+        }
     }
 
-    /// Monotonic time in ms of the next removal. `None`: there is no deadline, or this process cannot write now.
+    /// Returns the monotonic time in ms at which expiry processing is next due. `None`: nothing can expire, or this
+    /// process cannot write now.
     pub(super) fn next_expiry_ms(&self) -> Option<u64> {
-        let due_ms = self.state.head.deadlines.next_due_ms()?;
+        let deadlines = &self.state.head.deadlines;
+        let strong = self.kind.strong();
+        let timed_ms = strong.and_then(|strong| strong.timed_nodes.next_due_ms(deadlines.now));
+        let first_ms = deadlines.next_due_ms().into_iter().chain(timed_ms).min()?;
+        let due_ms = first_ms.min(deadlines.now.plus_ms(CLOCK_CHECK_MS_MAX).monotonic_ms);
         let judges = self.role().is_none() || self.lead().is_some();
         (judges && self.is_open() && !self.state.tickets.is_full()).then_some(due_ms)
     }
@@ -39,8 +52,21 @@ impl Store {
         {
             return;
         }
-        let Head { bag, deadlines, .. } = &mut self.state.head;
-        let due = deadlines.take_due(TICK_REMOVALS_MAX, self.state.tickets.number());
+        self.correct_dates(out);
+        let ticket = self.state.tickets.number();
+        let mut due = self
+            .state
+            .head
+            .deadlines
+            .take_due(TICK_REMOVALS_MAX, ticket);
+        if let Some(strong) = self.kind.strong_mut() {
+            due.extend(
+                strong
+                    .timed_nodes
+                    .take_due(now, &self.state, TICK_REMOVALS_MAX),
+            );
+        }
+        let bag = &self.state.head.bag;
         let edits: Vec<_> = due
             .into_iter()
             .filter_map(|id| {
@@ -56,16 +82,38 @@ impl Store {
             self.conclude(now, Concluded::of(edits, "expired".to_owned()), out);
         }
     }
+
+    /// Checks the next batch of deadlines, and logs corrections for those whose stored times no longer match the clock.
+    fn correct_dates(&mut self, out: &mut Outputs) {
+        let deadlines = &mut self.state.head.deadlines;
+        if let Some(jump_ms) = deadlines.unreported_jump_ms.take() {
+            out.push(Output::Warning(format!(
+                "the clock has jumped by {:+} s: deadlines keep their remaining time",
+                jump_ms / 1_000
+            )));
+        }
+        // Our clock may be the wrong one. Moving a stored expiry time earlier would then expire entries prematurely at
+        // a member that restarts.
+        let only_to_later = self.kind.strong().is_some();
+        if let Some(record) = deadlines.correct_dates(TICK_DATES_MAX, only_to_later) {
+            log_judged(&mut self.state, Record::Deadlines(record));
+        }
+    }
 }
 
-pub(super) fn time_to_live(head: &Head, now: Time, path: &Path<'_>) -> AnyAnswer {
+pub(super) fn time_to_live(head: &Head, kind: &Kind, now: Time, path: &Path<'_>) -> AnyAnswer {
     let node = head.bag.node(path).ok_or_else(|| missing(path))?;
-    Ok(AnyReply::TimeToLive(head.deadlines.get(node.id()).map(
-        |(due_ms, _)| due_ms.saturating_sub(now.monotonic_ms),
-    )))
+    let deadline = head.deadlines.get(node.id());
+    let by_deadline = deadline.map(|(due_ms, _)| due_ms.saturating_sub(now.monotonic_ms));
+    let by_attribute = kind
+        .strong()
+        .and_then(|strong| strong.timed_nodes.left_ms(now, node));
+    Ok(AnyReply::TimeToLive(
+        by_deadline.into_iter().chain(by_attribute).min(),
+    ))
 }
 
-/// `O(bag nodes of the branch)`.
+/// Lists the expiring paths in a branch. Costs `O(bag nodes of the branch)`.
 pub(super) fn expiring_paths(head: &Head, top: &Path<'_>, only_held: bool) -> AnyAnswer {
     let Some(top) = head
         .bag
@@ -92,14 +140,15 @@ pub(super) fn expiring_paths(head: &Head, top: &Path<'_>, only_held: bool) -> An
         if lines.len() > MESSAGE_BYTES_MAX / 2 {
             return Err(Refusal::new(
                 RefusalKind::TooLarge,
-                "the branch has too many deadlines to list: name a smaller one",
+                "the branch has too many deadlines to list: choose a smaller branch",
             ));
         }
     }
     Ok(AnyReply::ExpiringPaths(lines))
 }
 
-/// The bag nodes below `top` that may have a deadline, in any order. Costs the branch or the deadlines, whichever are fewer.
+/// Returns the bag nodes below `top` that may have a deadline, in any order. The cost is linear in the size of the
+/// branch or the number of deadlines, whichever is smaller.
 fn candidates_below<'a>(
     head: &'a Head,
     top: BagNode<'a>,

@@ -1,4 +1,4 @@
-//! Access to the state of a replica: its events, how far they were reduced, and its drafts.
+//! Access to the state of a replica: its events, how far they were applied to the tree, and its drafts.
 
 use std::collections::BTreeMap;
 
@@ -21,14 +21,14 @@ impl Store {
         (self.kind.replica()).is_some_and(|replica| replica.reducer.has_shares())
     }
 
-    /// The end of the stored runs of each feed. Empty for an owned store. `O(feeds)`.
+    /// Returns the position of the last stored signed event in each feed. Empty for an owned store. `O(feeds)`.
     pub fn feeds_held(&self) -> impl Iterator<Item = (FeedId, FeedState)> + '_ {
         let replica = self.kind.replica().into_iter();
         replica.flat_map(|replica| replica.feeds.set().frontier())
     }
 
-    /// The number of events that only this replica or only the neighbour over this link has. `None`: the neighbour has not
-    /// reported its state, or the store is not replicated. `O(feeds in which they differ)`.
+    /// Returns the number of events by which this replica and the neighbour on `link` differ. `None`: the neighbour has
+    /// not reported its state, or the store is not replicated. `O(feeds in which they differ)`.
     #[must_use]
     pub fn events_apart(&self, link: FeedLinkId) -> Option<u64> {
         let replica = self.kind.replica()?;
@@ -36,7 +36,7 @@ impl Store {
             return None;
         };
         let lag = machine.lag_of(link).filter(|lag| lag.is_known)?;
-        // Own events that are not signed yet are in no feed.
+        // Local events that are not signed yet are in no feed.
         let unsigned = replica.own.as_ref().map_or(0, |own| {
             let signed = replica.feeds.set().head(own.writer.feed());
             own.writer.head().seq.saturating_sub(signed.seq)
@@ -44,7 +44,8 @@ impl Store {
         Some(lag.ahead + lag.behind + unsigned)
     }
 
-    /// A new replica that has a topic as its log, to be a neighbour of this one. `None`: the store is not replicated.
+    /// Creates a replica that uses a topic as its log, and acts as a neighbour of this replica. `None`: the store is
+    /// not replicated.
     #[must_use]
     pub fn topic_replica(&self, now: Time) -> Option<TopicReplica> {
         let replica = self.kind.replica()?;
@@ -66,8 +67,8 @@ impl Store {
             && replica.is_some_and(|replica| replica.replication.keeper.is_some())
     }
 
-    /// A Mark and the bytes of its checkpoint. `None`: this replica does not have the checkpoint. Costs encoding all bag
-    /// nodes.
+    /// Returns a compaction point and the bytes of its checkpoint. `None`: this replica does not have the checkpoint.
+    /// This call encodes all bag nodes.
     #[must_use]
     pub fn checkpoint_of(&self, mark: u64) -> Option<(SignedRecord, Vec<u8>)> {
         let replica = self.kind.replica()?;
@@ -75,19 +76,19 @@ impl Store {
         Some((record, replica.checkpoint_of(mark)?))
     }
 
-    /// The feeds that have ended, with the number of the last event of each. Empty for an owned store.
+    /// Returns the feeds that have ended, with the sequence number of the last event of each. Empty for an owned store.
     pub fn feeds_closed(&self) -> impl Iterator<Item = (FeedId, u64)> + '_ {
         let replica = self.kind.replica().into_iter();
         replica.flat_map(|replica| replica.feeds.set().closed())
     }
 
-    /// The control log. `None`: the store has no root.
+    /// Returns the control log. `None`: the store has no root key.
     #[must_use]
     pub fn control_log(&self) -> Option<&ControlLog> {
         self.kind.replica()?.feeds.set().control()
     }
 
-    /// Whether the store has a root that has revoked this key, as far as this replica knows.
+    /// Whether the store's root key has revoked this key, as far as this replica knows.
     #[doc(hidden)]
     #[must_use]
     pub fn is_revoked(&self, key: &dhlrs_identity::PublicKey) -> bool {
@@ -107,15 +108,17 @@ impl Store {
             .is_some_and(|own| own.is_granted_within(key, paths))
     }
 
-    /// The number of the newest control record that was reduced. 0: none was, or the store has no root.
+    /// Returns the sequence number of the newest control record that was applied. 0: no record was applied, or the
+    /// store has no root key.
     #[must_use]
     pub fn reduced_control(&self) -> u64 {
         let replica = self.kind.replica();
         replica.map_or(0, |replica| replica.reducer.control_number())
     }
 
-    /// The newest Mark at which this replica has compacted its history, and whether the result is the one that the root has
-    /// signed. `None`: there is no Mark yet, or this replica keeps the whole history. Costs encoding all bag nodes.
+    /// Returns this replica's newest compaction point, and a flag. The flag is true if the local compaction result
+    /// matches the result that the root key has signed. `None`: there is no compaction point yet, or this replica keeps
+    /// the whole history. This call encodes all bag nodes.
     #[must_use]
     pub fn agrees_with_mark(&self) -> Option<(u64, bool)> {
         let replica = self.kind.replica()?;
@@ -128,29 +131,30 @@ impl Store {
         Some((mark, own.hash().as_bytes() == hash))
     }
 
-    /// Bytes of the stored signed runs. An empty replica would have to be sent as many.
+    /// Returns the size of the stored signed event batches in bytes. An empty replica would have to receive this many
+    /// bytes.
     #[must_use]
     pub fn run_bytes(&self) -> u64 {
         let replica = self.kind.replica();
         replica.map_or(0, |replica| replica.run_bytes as u64)
     }
 
-    /// The end up to which each feed was reduced. These are the events that [`state_hash`](Self::state_hash) covers.
-    /// `O(feeds)`.
+    /// Returns the end up to which each feed was applied to the tree. These are the events that
+    /// [`state_hash`](Self::state_hash) covers. `O(feeds)`.
     #[must_use]
     pub fn reduced(&self) -> BTreeMap<FeedId, FeedEnd> {
         let replica = self.kind.replica();
         replica.map_or_else(BTreeMap::new, |replica| replica.reducer.frontier())
     }
 
-    /// The stored events of a feed in their order, each with its verdict.
+    /// Returns the stored events of a feed in their order, each with its verdict.
     pub fn events_of<'a>(&'a self, feed: &'a FeedId) -> impl Iterator<Item = Stored<'a>> {
         let replica = self.kind.replica().into_iter();
         replica.flat_map(move |replica| replica.reducer.events_of(feed, 0))
     }
 
-    /// The events of all drafts: own events that were acknowledged and are void now, and were neither applied nor dropped
-    /// yet.
+    /// Returns the events of all drafts that have not been reapplied or dropped. These are local events that were
+    /// acknowledged, but later became invalid.
     pub fn draft_events(&self) -> impl Iterator<Item = &Event> {
         let replica = self.kind.replica().into_iter();
         let drafts = replica.flat_map(|replica| replica.drafts.values());

@@ -23,7 +23,7 @@ impl Store {
             Gossip::Received { link, .. } => Some(link),
             _ => None,
         };
-        // A grant can change while its link lasts.
+        // A grant can change while its link is open.
         if let (Some(link), Kind::Replicated(replicated)) = (sender, &mut self.kind)
             && let Some(met) = self.neighbours.get(&link)
         {

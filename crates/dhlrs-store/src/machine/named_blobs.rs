@@ -1,4 +1,4 @@
-//! The blobs that a store names, and that must not be deleted.
+//! The blobs that a store references, which must not be deleted.
 
 use std::collections::BTreeSet;
 
@@ -14,14 +14,15 @@ use crate::machine::Store;
 const BLOB: &str = "blob";
 
 impl Store {
-    /// The hashes that a bag node, a concurrent value, a draft, a waiting event or a field record names. Trees that are not
-    /// on disk yet count too, because a crash can leave any of them. `O(bag nodes + events)`.
+    /// Returns the hashes referenced by any bag node, concurrent value, draft, waiting event or field record. Trees
+    /// that are not on disk yet are included, because any of them may survive a crash. `O(bag nodes + events)`.
     ///
     /// # Errors
     ///
     /// [`Unavailable`](RefusalKind::Unavailable) if a part of the store cannot be read now.
     #[doc(hidden)]
     pub fn named_blobs(&mut self) -> Result<BTreeSet<BlobHash>, Refusal> {
+        let is_returning = self.is_returning();
         let state = &mut self.state;
         if !state.is_open() {
             return Err(state.unavailable());
@@ -40,8 +41,8 @@ impl Store {
         let (Some(replica), Ok(blob)) = (self.kind.replica(), Name::new(BLOB)) else {
             return Ok(named);
         };
-        if replica.awaits_events() {
-            let message = "the store is catching up with a peer, and changes that are still to come may name files";
+        if replica.awaits_events() || is_returning {
+            let message = "the store is catching up with a peer, and changes that are still to come may refer to files";
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         }
         let (reducer, blob) = (&replica.reducer, Cell::Attribute(blob));
@@ -65,7 +66,7 @@ impl Store {
                 Payload::Tree(TreeOp::Write { cell, value, .. }) if *cell == blob => {
                     named.extend(hash(value));
                 }
-                // A field record names its attachment by a text in JSON.
+                // A field record references its attachment by a string in JSON.
                 Payload::Other { bytes, .. } => {
                     let text = String::from_utf8_lossy(bytes);
                     let texts = text.split('"');

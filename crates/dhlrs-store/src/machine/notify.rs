@@ -1,4 +1,4 @@
-//! Notify: the fifth step. Once a ticket is on disk, its results are released in this order: the published tree, the
+//! Notify: the fifth step. Once a commit group is on disk, its results are released in this order: the published tree, the
 //! answers, the changes for subscribers, and the messages to neighbours.
 
 use dhlrs_bag::{Meta, MsgId};
@@ -24,7 +24,8 @@ impl Store {
         self.state.tickets.note_released(ticket.number);
         self.state.head.deadlines.note_released(ticket.number);
         if let Some(strong) = self.kind.strong_mut() {
-            strong.map_keys.follow(
+            strong.timed_nodes.follow(
+                now,
                 &tree,
                 ticket.batches.iter().flat_map(|batch| &batch.changes.list),
             );
@@ -54,7 +55,7 @@ impl Store {
             .serving
             .readers
             .revised(&self.state.config.name, &ticket.batches);
-        // Rules take the answer of an original as one step.
+        // Rules process a whole answer from the mirror's source as one step.
         if is_mirror
             && (revised.len() > 1 || !was_complete)
             && !MirrorFault::HalfAnAnswer.is_planted()
@@ -88,7 +89,7 @@ impl Store {
         self.prune_if_possible(out);
     }
 
-    /// Tells triggers, watches, forwards and resolvers of the changes of one revision.
+    /// Notifies triggers, watches, forwards and resolvers of the changes of one revision.
     fn notify(&mut self, now: Time, batch: Batch, out: &mut Outputs) {
         let Batch {
             changes,
@@ -125,8 +126,9 @@ impl Store {
             .take(incarnation, changes, lost.departed, inside, replaced, out);
     }
 
-    /// Whether another replica carries out what this trigger emits. That is the replica that made the change: only there,
-    /// the change has an origin. In a strong store, it is the member that proposed the ticket.
+    /// Whether another replica executes the writes of this trigger. The replica that made the change executes them,
+    /// because the change has an origin only in that replica. In a strong store, the member that proposed the commit
+    /// group executes them.
     fn is_answered_elsewhere(&self, meta: &Meta, emission: &Emission) -> bool {
         if let Some(own) = self.kind.strong() {
             return !own.reacts;
@@ -139,7 +141,8 @@ impl Store {
         is_here && self.kind.replica().is_some() && meta.origin.is_none()
     }
 
-    /// Carries out what a trigger emits: a write to this store is the next intent, and one to another store is a message.
+    /// Executes a trigger's write. A write to this store becomes the next intent, and a write to another store becomes a
+    /// message.
     fn emit(&mut self, now: Time, revision: u64, emission: Emission, out: &mut Outputs) {
         let Emission {
             to,

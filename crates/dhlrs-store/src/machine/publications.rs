@@ -1,4 +1,4 @@
-//! The calls of a program that appends the changes of a store to the topics of brokers.
+//! The API for a program that appends the changes of a store to the topics of brokers.
 
 use dhlrs_bag::SubscriberId;
 
@@ -22,22 +22,22 @@ impl Store {
         self.forwarding().publish(publications)
     }
 
-    /// The progress of a publication's topic. `None`: the store is not open, or has no such publication.
+    /// Returns the progress of a publication's topic. `None`: the store is not open, or has no such publication.
     #[must_use]
     pub fn topic_cursor(&self, publication: usize) -> Option<&TopicCursor> {
         let publishing = self.serving.forwards.publishing.get(publication)?;
         publishing.cursor().filter(|_| self.is_open())
     }
 
-    /// The subscriber that stands in the cause of everything that the publication sends. Changes with it in their cause are
-    /// not sent again. `None`: the store has no such publication.
+    /// Returns the subscriber id that the publication adds to the cause of every change it sends. A change whose cause
+    /// already contains this id is not sent again. `None`: the store has no such publication.
     #[must_use]
     pub fn publishing_subscriber(&self, publication: usize) -> Option<SubscriberId> {
         let publishing = self.serving.forwards.publishing.get(publication)?;
         Some(publishing.subscriber())
     }
 
-    /// The filter for commands that merely copy changes of this store.
+    /// Returns the filter for commands that merely copy changes of this store.
     #[doc(hidden)]
     #[must_use]
     pub fn echo_filter(&self) -> EchoFilter {
@@ -51,8 +51,8 @@ impl Store {
         }
     }
 
-    /// The number of revisions that the topic of a publication lacks. If the queue was given up, this counts all revisions
-    /// after the last one that the topic has.
+    /// Returns the number of revisions that the topic of a publication lacks. If the queue was discarded, this counts
+    /// all revisions after the last revision in the topic.
     #[must_use]
     pub fn unpublished_revisions(&self, publication: usize) -> u64 {
         let revision = self.state.published.revision;
@@ -60,15 +60,15 @@ impl Store {
         publishing.map_or(0, |own| own.unpublished_revisions(revision))
     }
 
-    /// Whether a neighbour has said that it has events which this replica lacks.
+    /// Whether a neighbour has reported that it has events which this replica lacks.
     #[must_use]
     pub fn lacks_events(&self) -> bool {
         self.kind.lacks_events(&self.neighbours)
     }
 
-    /// Notes the progress of a publication's topic, and returns the changes that the topic lacks.
+    /// Records the progress of a publication's topic, and returns the changes that the topic lacks.
     ///
-    /// The same revisions are returned until the cursor has passed them. The log gets the cursor within a second, so a
+    /// The same revisions are returned until the cursor has passed them. The cursor is logged within a second, so a
     /// restart may repeat the last revisions.
     pub fn unpublished(&mut self, publication: usize, cursor: TopicCursor) -> Unpublished {
         let lacks_events = self.lacks_events();

@@ -1,4 +1,4 @@
-//! Answers the questions of mirrors.
+//! Answers the polls of mirrors.
 
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
@@ -27,12 +27,13 @@ impl Store {
             result: Err(Refusal::new(kind, message)),
         };
         if !path.labels_only() || path.query().is_some() {
-            let message = format!("{path}: the path of a mirror consists of labels");
+            let message = format!("{path}: the path of a mirror must consist of labels");
             return out.push(refuse(RefusalKind::Invalid, message));
         }
         let watches_max = self.serving.watches.len_max;
         if self.serving.watches.len() + self.serving.questions.waiting.len() >= watches_max {
-            let message = format!("the store has {watches_max} watches and mirrors already");
+            let message =
+                format!("the store has reached its limit of {watches_max} watches and mirrors");
             return out.push(refuse(RefusalKind::Overloaded, message));
         }
         let mut question = Question {
@@ -52,7 +53,7 @@ impl Store {
         self.serving.questions.waiting.insert(id, question);
     }
 
-    /// Answers the questions that have waited for long enough.
+    /// Answers the polls that have waited for long enough.
     pub(super) fn end_due_waits(&mut self, now: Time, out: &mut Outputs) {
         while (self.serving.questions.next_deadline_ms()).is_some_and(|at| at <= now.monotonic_ms)
             && let Some((id, question)) = self.serving.questions.waiting.pop_first()
@@ -61,7 +62,7 @@ impl Store {
         }
     }
 
-    /// Answers a question. A strong store first makes sure that it has all that is committed.
+    /// Answers a mirror's poll. A strong store first confirms that it has all committed writes.
     pub(super) fn end_wait(
         &mut self,
         now: Time,
@@ -123,7 +124,7 @@ impl Store {
         });
     }
 
-    /// The changes since the question's revision. `None`: it needs a full copy.
+    /// Returns the changes since the poll's revision. `None`: the mirror needs a full copy.
     fn changed_rows(&self, question: &Question) -> Option<RegionRows> {
         let own = self.revision();
         let since = question
@@ -141,18 +142,18 @@ impl Store {
             .is_some_and(|since| since.incarnation == own.incarnation && since.number > own.number)
     }
 
-    /// The reason why a mirror must not take the published tree. `None`: it may.
+    /// Returns why a mirror must not copy the published tree, or `None` if copying is allowed.
     fn why_no_answer(&self, now: Time, question: &Question) -> Option<String> {
         let address = &self.state.address;
         let why = match &self.kind {
             _ if !self.is_open() => return Some(self.state.why_unavailable()),
-            Kind::Mirror(_) if !self.is_complete() => "is a mirror without a whole copy",
+            Kind::Mirror(_) if !self.is_complete() => "is a mirror without a complete copy",
             Kind::Ruled(_) if !self.is_complete() => "has rules that have not begun",
             Kind::Strong(_) if !self.is_complete() => "waits for its first members",
             Kind::Ruled(_) if has_stopped_rule(&self.state.published.tree) => {
                 "has a rule that is stopped"
             }
-            _ if self.is_behind(question) => "is behind its mirror, as after a backup was put back",
+            _ if self.is_behind(question) => "is behind its mirror, as after a backup was restored",
             _ => &self.why_not_current(now, question)?,
         };
         Some(format!("{address} {why}"))

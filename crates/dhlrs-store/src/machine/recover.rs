@@ -1,11 +1,12 @@
-//! Recovery: rebuilds head from a checkpoint and the log after it. The checkpoint is the newest one that still lets the
-//! window be refilled.
+//! Recovery: rebuilds head from a checkpoint and the log after it. It uses the newest checkpoint from which the replay
+//! window can still be refilled.
 
 use dhlrs_clock::Time;
 
 use crate::durable::checkpoint::Checkpointing;
 use crate::durable::record::Record;
 use crate::error::StoreError;
+use crate::kinds::Kind;
 use crate::kinds::image::{ImageReader, Restored};
 use crate::kinds::ruled::Ruled;
 use crate::machine::Store;
@@ -17,18 +18,18 @@ use crate::serving::readers::Backlog;
 use crate::state::{Phase, State};
 use crate::write::commit::Committer;
 
-/// One reading of the log.
+/// The state of one pass over the log.
 #[derive(Debug, Default)]
 pub(super) struct Recovery {
     reader: ImageReader,
-    /// Whether a part was invalid. The rest of this reading is skipped then.
+    /// Whether a part of the log was invalid. If so, the rest of this pass is skipped.
     is_broken: bool,
-    /// Whether the head that is being rebuilt shows the derived values already.
+    /// Whether the head that is being rebuilt includes the derived values already.
     derives: bool,
 }
 
 impl Store {
-    /// Whether the log is one of the configured authority, name and root. If it is not, the store does not open.
+    /// Whether the log matches the configured authority, name and root key. If not, the store does not open.
     #[must_use]
     pub fn is_as_asked(&self) -> bool {
         self.kind.check(&self.state, &self.setup).is_ok()
@@ -52,7 +53,8 @@ impl Store {
             return;
         }
         if self.recovery.is_broken {
-            // After an invalid part, the rest of this reading is skipped. The next attempt begins after its end.
+            // After an invalid part, the rest of this pass is skipped. The next attempt begins after the pass has
+            // ended.
             self.recovery.is_broken = !last;
             return;
         }
@@ -72,8 +74,8 @@ impl Store {
         }
     }
 
-    /// Notes that a checkpoint covers the records that were read so far. Without this, each start would write another one,
-    /// and a node that restarts often would never prune.
+    /// Records that a checkpoint covers the records that were read so far. Without this, each start would write another
+    /// checkpoint, and a node that restarts often would never prune.
     pub(super) fn found_checkpoint(&mut self) {
         let Some(Restored { head, kind }) = &self.recovery.reader.restored else {
             return;
@@ -88,8 +90,8 @@ impl Store {
         };
     }
 
-    /// Commits a part of the log. At the first opening, its changes fill the window, and no subscriber is notified. After a
-    /// fence, subscribers are notified of the changes that are not published yet.
+    /// Commits a part of the log. At the first opening, its changes fill the replay window, and no subscriber is
+    /// notified. After the store was fenced, subscribers are notified of the changes that are not published yet.
     fn take_records(&mut self, records: Vec<Vec<u8>>) -> Result<(), StoreError> {
         let (state, serving) = (&mut self.state, &mut self.serving);
         let Recovery {
@@ -99,7 +101,8 @@ impl Store {
         let is_unpublished = |revision| state.was_open && revision > state.published.revision;
         for bytes in records {
             let record = Record::decode(&bytes)?;
-            // Subscribers have seen the derived values, so these must follow each revision that is new to them.
+            // Subscribers have seen the derived values, so those values must be updated for each revision that
+            // subscribers have not seen.
             if record.changes_to().is_some_and(is_unpublished)
                 && !std::mem::replace(derives, true)
                 && let Some(batch) = derive_again(
@@ -111,7 +114,7 @@ impl Store {
             {
                 state.tickets.tell(batch);
             }
-            // The next step begins here, so the one before it is whole.
+            // This record begins the next step, so the previous step is complete.
             if let (Record::RulesRead(next), false) = (&record, state.was_open)
                 && let Some(progress) = kind.rules().and_then(Ruled::progress)
                 && serving.readers.may_be_read
@@ -120,6 +123,9 @@ impl Store {
                 readers
                     .states
                     .keep_logged(head, [progress, next], readers.backlog.beginning());
+            }
+            if let (Record::Raised { revision }, false) = (&record, state.was_open) {
+                serving.watches.begin_history(head.revision.max(*revision));
             }
             let mut committer = Committer::new(serving);
             committer.derivations.take_if(|_| !*derives);
@@ -171,7 +177,8 @@ impl Store {
         } else if self.state.follows_power_cut {
             self.begin_after_power_cut(out);
         }
-        // The driver has synced all that it has read. The records of an opening are not deferred either.
+        // The driver has synced every record that it has read. The records written while opening are synced immediately
+        // too.
         self.state.tickets.unsynced = None;
         self.state.tickets.require_sync();
         let (state, serving) = (&mut self.state, &mut self.serving);
@@ -208,13 +215,20 @@ impl Store {
     fn begin_after_backup(&mut self, now: Time, is_new: bool, out: &mut Outputs) {
         let state = &mut self.state;
         let incarnation = state.new_incarnation();
-        // Until the new incarnation is on disk, the log has that of the backup.
+        // Until the new incarnation is on disk, the log has the backup's incarnation.
         let is_backup = state.head.incarnation != Some(incarnation);
         if is_backup {
             state.log_and_replay(Record::Incarnation(incarnation));
             self.serving.watches.begin_history(state.head.revision);
         }
-        // If the log is new, the root key may have been moved here without the control log that it has signed.
+        // The lost revisions were used as fencing tokens. No store produces a revision every microsecond, so the
+        // current time in microseconds exceeds all of them.
+        if (is_new || is_backup) && matches!(self.kind, Kind::Owned) {
+            let revision = now.wall_ms.saturating_mul(1_000);
+            state.log_and_replay(Record::Raised { revision });
+            self.serving.watches.begin_history(state.head.revision);
+        }
+        // If the log is new, the root key may have been moved to this node without the control log that it has signed.
         if is_new || is_backup {
             self.with_kind(|kind, cx| kind.restored(cx, now, out));
         }
@@ -236,7 +250,8 @@ impl Store {
     }
 }
 
-/// The state after the part of the log that was read so far. The history of a process begins at its first checkpoint.
+/// Returns the store's state as rebuilt from the log so far. Watches and forwards get history only from the first
+/// checkpoint that this process reads.
 fn restored<'r>(
     reader: &'r mut ImageReader,
     state: &mut State,

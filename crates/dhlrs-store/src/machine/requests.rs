@@ -8,6 +8,7 @@ use crate::machine::expiry::{expiring_paths, time_to_live};
 use crate::port::strong::StrongOutput;
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, KindRequest, RequestId};
+use crate::serving::locks::Ask;
 use crate::write::sessions::{close_session, open_session};
 
 impl Store {
@@ -42,6 +43,14 @@ impl Store {
                 self.resolving()
                     .read(now, id, caller, timeout_ms, *read, out);
             }
+            AnyRequest::Lock(request) => {
+                let ask = Ask {
+                    id,
+                    caller: caller.clone(),
+                    request,
+                };
+                self.ask_for_lock(now, ask, out);
+            }
             AnyRequest::Search(search) => {
                 self.search(now, (id, caller, timeout_ms), *search, None, out)
             }
@@ -73,12 +82,12 @@ impl Store {
                     .is_resolved(&path)
                     .map(AnyReply::IsResolved),
             )),
-            // Only head has deadlines, so these answers wait for its ticket.
+            // Only head has deadlines, so these answers wait for its commit group.
             AnyRequest::TimeToLive { .. } | AnyRequest::ExpiringPaths { .. }
                 if !state.takes_more(id, out) => {}
             AnyRequest::TimeToLive { path } => state
                 .tickets
-                .answer(id, time_to_live(&state.head, now, &path)),
+                .answer(id, time_to_live(&state.head, &self.kind, now, &path)),
             AnyRequest::ExpiringPaths { path, only_held } => state
                 .tickets
                 .answer(id, expiring_paths(&state.head, &path, only_held)),
@@ -99,12 +108,13 @@ impl Store {
             | AnyRequest::Report { .. }
             | AnyRequest::Topics
             | AnyRequest::Indexes
+            | AnyRequest::Roster(_)
             | AnyRequest::Admin(_)
             | AnyRequest::Names { .. }
             | AnyRequest::Blob(_)
             | AnyRequest::PruneBlobs { .. }
             | AnyRequest::Writes(_) => {
-                let message = "this request goes to a process, not to a store";
+                let message = "this request must be sent to a process, not to a store";
                 out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));
             }
             AnyRequest::Drain { is_wanted } if self.kind.strong().is_some() => {
@@ -114,7 +124,7 @@ impl Store {
             AnyRequest::Drain { .. } => {
                 out.push(answer(Err(Refusal::new(
                     RefusalKind::Invalid,
-                    "the store belongs to no cluster",
+                    "the store does not belong to a cluster",
                 ))));
             }
             AnyRequest::Backlogs { action, target } => {

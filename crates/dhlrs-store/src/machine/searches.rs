@@ -12,11 +12,11 @@ use crate::serving::search::index::IndexedField;
 use crate::serving::search::indexes::Indexes;
 
 impl Store {
-    /// Builds these indexes, in the place of any others. From now on, a slow search warns of a missing one.
+    /// Builds these indexes, replacing any existing indexes. From now on, a slow search warns about a missing index.
     ///
     /// # Errors
     ///
-    /// [`Config`](crate::StoreErrorKind::Config) if they are too many.
+    /// [`Config`](crate::StoreErrorKind::Config) if there are too many indexes.
     #[doc(hidden)]
     pub fn set_indexes(&mut self, fields: Vec<IndexedField>) -> Result<(), StoreError> {
         self.serving.searches.indexes = Indexes::new(fields, &self.state.published.tree)?;

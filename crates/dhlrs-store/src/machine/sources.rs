@@ -1,4 +1,4 @@
-//! The store as a source for the rules of other stores, and what its own rules are told of the process.
+//! The store as a source for the rules of other stores, and the information that its own rules receive about the process.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,8 +22,8 @@ impl Store {
         self.serving.readers.may_be_read = true;
     }
 
-    /// Names the stores of the process, each with the stores that its rules read. If any rules read this store, it tells
-    /// them its tree by [`Output::Shown`].
+    /// Registers the stores of the process, each with the stores that its rules read. If any rules read this store, the
+    /// store sends its tree through [`Output::Shown`].
     pub fn know_stores(&mut self, stores: &BTreeMap<StoreName, BTreeSet<StoreName>>) {
         self.serving.readers.stores.clone_from(stores);
         self.note_process();
@@ -39,8 +39,8 @@ impl Store {
         }
     }
 
-    /// The published tree, for the rules of other stores. `None`: the store is not open, its own rules have not run yet, or
-    /// it is a mirror without a whole copy.
+    /// Returns the published tree, for the rules of other stores. `None`: the store is not open, its own rules have not
+    /// run yet, or it is a mirror without a complete copy.
     #[must_use]
     pub fn source(&self) -> Option<Source> {
         let is_ready = self.is_complete()
@@ -53,7 +53,7 @@ impl Store {
         })
     }
 
-    /// The age and the whole states that go with [`source`](Self::source).
+    /// Returns the store's age and the rule store snapshots that accompany [`source`](Self::source).
     #[doc(hidden)]
     #[must_use]
     pub fn provenance(&self) -> Provenance {
@@ -74,7 +74,7 @@ impl Store {
         }
     }
 
-    /// Whether the published tree may stand for the store. If not, a bag node that it lacks may exist all the same.
+    /// Whether the published tree is complete. If not, a bag node that is missing from the tree may still exist.
     pub(super) fn is_complete(&self) -> bool {
         match &self.kind {
             Kind::Owned | Kind::Replicated(_) => true,
@@ -90,19 +90,19 @@ impl Store {
         self.kind.mirror().is_some() || self.setup.mirroring.is_some()
     }
 
-    /// Names the mirrors of the process, so that rules that write to one are refused.
+    /// Registers the mirrors of the process, so that rules that write to a mirror are refused.
     #[doc(hidden)]
     pub fn know_mirrors(&mut self, mirrors: &BTreeSet<StoreName>) {
         self.serving.readers.mirrors.clone_from(mirrors);
     }
 
-    /// Tells the role of the process in a strong store. Rules act on it at the next input.
+    /// Records the role of the process in a strong store. Rules act on the role at the next input.
     #[doc(hidden)]
     pub fn note_role(&mut self, store: &StoreName, role: Role) {
         self.setup.roles.insert(store.clone(), role);
     }
 
-    /// The condition of a write of this store's rules, if they react as the leader of a strong store.
+    /// Returns the precondition for a write of this store's rules, if they react as the leader of a strong store.
     #[doc(hidden)]
     #[must_use]
     pub fn rules_fence(&self) -> Option<Extra> {
@@ -126,13 +126,13 @@ impl Store {
         }
     }
 
-    /// Whether some rules may not have been shown the backlog yet.
+    /// Whether some rules may not have received the backlog yet.
     fn keeps_backlog(&self) -> bool {
         self.serving.readers.awaits_readers || self.kind.rules().is_some() && !self.is_complete()
     }
 
-    /// Says whether other stores of the process are still opening. Until they are open, this store keeps the revisions that
-    /// their rules may have missed.
+    /// Sets whether other stores of the process are still opening. Until they are open, this store keeps the revisions
+    /// that their rules may have missed.
     #[doc(hidden)]
     pub fn await_readers(&mut self, awaits: bool) {
         self.serving.readers.awaits_readers = awaits;
@@ -142,7 +142,7 @@ impl Store {
         }
     }
 
-    /// Notifies the rules of other stores of a step, or of the end of a catch-up, that has made no revision.
+    /// Notifies the rules of other stores when a step, or the end of a catch-up, has produced no revision.
     pub(super) fn show_without_revision(&mut self, out: &mut Outputs) {
         let readers = &self.serving.readers;
         if readers.catch_up.goes_on && !self.lacks_history()
@@ -155,7 +155,8 @@ impl Store {
     /// Whether the published tree lacks history that a neighbour is delivering.
     fn lacks_history(&self) -> bool {
         let (replica, rules) = (self.kind.replica(), self.kind.rules());
-        // The revision after the last one of the history may end its matches.
+        // The catch-up ends only when the first revision after the old history is published, because that revision may
+        // end matches that began in the old history.
         let is_unpublished = self.state.published.revision
             <= self.serving.readers.catch_up.revision
             && self.state.published.revision < self.state.head.revision;
@@ -165,7 +166,7 @@ impl Store {
                 || rules.is_some_and(Ruled::is_catching_up))
     }
 
-    /// How far the revisions of this store are old history.
+    /// Returns the revisions of this store that are old history from a catch-up.
     #[doc(hidden)]
     #[must_use]
     pub const fn catch_up(&self) -> CatchUp {
@@ -180,7 +181,7 @@ impl Store {
         }
     }
 
-    /// Names the functions of the process with their options.
+    /// Registers the functions of the process with their options.
     #[doc(hidden)]
     pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         self.setup.functions = Some(functions.clone());

@@ -13,15 +13,22 @@ use crate::machine::Store;
 use crate::state::Phase;
 
 impl Store {
-    /// Which processes decide what is written to the store.
+    /// Which processes order the writes of the store.
     #[must_use]
     pub fn authority(&self) -> Authority {
         self.kind.name().authority()
     }
 
-    /// A hash of the tree that a replica shows, and of the events that it has reduced. Replicas with the same events have
-    /// the same hash. `None`: the store is not replicated. `O(feeds)`, and some microseconds for each bag node that has
-    /// changed since the last call.
+    /// Whether rules produce the tree.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_rules(&self) -> bool {
+        self.kind.rules().is_some()
+    }
+
+    /// Returns a hash of a replica's visible tree, and of the events that the replica has applied. Replicas with the
+    /// same events have the same hash. `None`: the store is not replicated. `O(feeds)`, and some microseconds for each
+    /// bag node that has changed since the last call.
     pub fn state_hash(&mut self) -> Option<[u8; 32]> {
         match &mut self.kind {
             Kind::Replicated(replicated) => Some(replicated.replica.state_hash()),
@@ -29,7 +36,8 @@ impl Store {
         }
     }
 
-    /// The status of a replica without rows, and with zeros for the state hash. `None`: the store is not an open replica.
+    /// Returns the status of a replica without rows, and with zeros for the state hash. `None`: the store is not an
+    /// open replica.
     #[doc(hidden)]
     pub fn replica_totals(&mut self) -> Option<FeedsStatus> {
         match &mut self.kind {
@@ -40,15 +48,15 @@ impl Store {
         }
     }
 
-    /// An attribute of the root in the newest tree, which readers may not see yet. `None`: there is no such attribute, or
-    /// the store is not open.
+    /// Returns an attribute of the root in the newest tree, which readers may not see yet. `None`: there is no such
+    /// attribute, or the store is not open.
     #[must_use]
     pub fn newest_root_attribute(&self, name: &str) -> Option<Value> {
         let root = self.is_open().then(|| self.state.head.bag.root())?;
         root.attributes().get(name).cloned()
     }
 
-    /// The phases of the store and of its forwards. `O(forwards)`.
+    /// Returns the phases of the store and of its forwards. `O(forwards)`.
     #[doc(hidden)]
     #[must_use]
     pub fn phases(&self) -> StoreReport {
@@ -68,7 +76,7 @@ impl Store {
         }
     }
 
-    /// The problems of all parts of the store.
+    /// Returns the problems of all parts of the store.
     #[doc(hidden)]
     pub fn problems(&mut self, now: Time) -> Vec<Problem> {
         let (state, forwards) = (&self.state, &self.serving.forwards);
@@ -91,7 +99,7 @@ impl Store {
         problems.into_iter().map(in_store).collect()
     }
 
-    /// The status of the store, for `dhlrs status`.
+    /// Returns the status of the store, for `dhlrs status`.
     #[must_use]
     pub fn status(&self) -> StoreStatus {
         let (state, serving) = (&self.state, &self.serving);

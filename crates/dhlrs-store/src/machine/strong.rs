@@ -1,10 +1,11 @@
-//! A strong store between its callers and its Raft group: it leads or follows, and holds reads until they are confirmed.
+//! Connects a strong store to its callers and its Raft group. The store leads or follows, and holds reads until they
+//! are confirmed.
 
 use dhlrs_bag::{Bag, Restore, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_path::NodeName;
 use dhlrs_resolver::Resolvers;
-use dhlrs_wire::{AnyRequest, ReadTree, Refusal, RefusalKind};
+use dhlrs_wire::{AnyRequest, PartPhase, ReadTree, Refusal, RefusalKind};
 
 use crate::config::Config;
 use crate::durable::entry::unpack;
@@ -15,7 +16,7 @@ use crate::kinds::Kind;
 use crate::kinds::image::ImageReader;
 use crate::kinds::native::Native;
 use crate::kinds::strong::confirming::Held;
-use crate::kinds::strong::map_keys::MapKeys;
+use crate::kinds::strong::timed_nodes::TimedNodes;
 use crate::kinds::strong::{STRONG_TICKET_BYTES_MAX, Strong};
 use crate::machine::Store;
 use crate::planted::StrongFault;
@@ -25,17 +26,18 @@ use crate::request::{Caller, RequestId};
 use crate::serving::deriving::derive_again;
 use crate::serving::forward::{Duty, Forwards};
 use crate::state::Phase;
+use crate::state::deadlines::Counting;
 use crate::state::head::Head;
 use crate::write::apply::is_of_overlays;
 use crate::write::commit::Committer;
 
 impl Store {
-    /// Creates a store that the members of a cluster hold together. Its log is their Raft group, so it needs a driver of the
-    /// extended port, such as `dhlrs-cluster`. It is open at once, empty, and follows.
+    /// Creates a store that the members of a cluster replicate. Its log is their Raft group, so it needs a driver of
+    /// the extended port, such as `dhlrs-cluster`. The store opens immediately, as an empty follower.
     ///
     /// # Errors
     ///
-    /// Those of [`new`](Self::new).
+    /// The errors of [`new`](Self::new).
     pub fn strong(config: Config, resolvers: Resolvers) -> Result<Self, StoreError> {
         let node = config.node.clone();
         Self::strong_as(config, resolvers, node)
@@ -45,7 +47,7 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// Those of [`new`](Self::new).
+    /// The errors of [`new`](Self::new).
     #[doc(hidden)]
     pub fn strong_as(
         mut config: Config,
@@ -57,6 +59,7 @@ impl Store {
         store.kind = Kind::Strong(Native::new(|| Box::new(Strong::new()))?);
         let (state, serving) = (&mut store.state, &mut store.serving);
         (state.phase, state.was_open) = (Phase::Open, true);
+        state.head.deadlines.counting = Counting::DateUnlessHeld;
         state.tickets.bytes_max = STRONG_TICKET_BYTES_MAX;
         serving.forwards = Forwards::new(&state.config, cluster, Duty::StandsBy);
         serving.reads.number_from(state.random());
@@ -65,14 +68,15 @@ impl Store {
         Ok(store)
     }
 
-    /// Whether the store leads or follows. `None`: it is not strong.
+    /// Whether the store leads or follows. `None`: the store is not a strong store.
     #[doc(hidden)]
     #[must_use]
     pub fn role(&self) -> Option<&Role> {
         self.kind.strong().map(|strong| &strong.role)
     }
 
-    /// The lead under which this process leads. `None`: it does not lead, or the store has no committed incarnation yet.
+    /// Returns the leadership term under which this process leads. `None`: it does not lead, or the store has no
+    /// committed incarnation yet.
     #[doc(hidden)]
     #[must_use]
     pub fn lead(&self) -> Option<u64> {
@@ -82,7 +86,7 @@ impl Store {
         }
     }
 
-    /// `None`: the store is not strong.
+    /// Returns information about the Raft group, or `None` if the store is not a strong store.
     #[doc(hidden)]
     #[must_use]
     pub fn group(&self) -> Option<GroupFacts> {
@@ -117,7 +121,12 @@ impl Store {
                 self.serving.forwards.hold_image(image);
             }
             StrongInput::State(state) => strong.state = state,
-            StrongInput::Report(report) => strong.report = Some(*report),
+            StrongInput::Report(report) => {
+                if report.phase == PartPhase::Running {
+                    self.state.head.deadlines.counting = Counting::TimeToLive;
+                }
+                strong.report = Some(*report);
+            }
             StrongInput::Group(facts) => {
                 strong.group = facts;
                 self.update_outlets(out);
@@ -125,8 +134,8 @@ impl Store {
         }
     }
 
-    /// Returns a request if it can be handled now. A strong store holds reads and new watches back, and refuses what it
-    /// cannot do.
+    /// Returns a request if it can be handled now. A strong store holds reads and new watches back, and refuses unsupported
+    /// requests.
     pub(super) fn unless_held(
         &mut self,
         now: Time,
@@ -143,7 +152,7 @@ impl Store {
                 return self.judges(id, out).then_some(request);
             }
             AnyRequest::Checkpoint => {
-                let message = "a strong store writes its checkpoints by itself";
+                let message = "a strong store writes its checkpoints automatically";
                 let result = Err(Refusal::new(RefusalKind::Invalid, message));
                 out.push(Output::Answer { id, result });
                 return None;
@@ -167,7 +176,7 @@ impl Store {
         None
     }
 
-    /// Whether this process judges writes. If not, the request is refused.
+    /// Whether this process validates writes. If not, the request is refused.
     pub(super) fn judges(&self, id: RequestId, out: &mut Outputs) -> bool {
         let follows = matches!(self.role(), Some(Role::Follows(_)));
         if follows {
@@ -207,7 +216,7 @@ impl Store {
 
     fn begin_lead(&mut self, now: Time, lead: u64, out: &mut Outputs) {
         self.follow(now, Role::Leads(lead), out);
-        self.state.head.deadlines.begin_grace(now);
+        self.take_over_expiry(now);
         if self.state.head.incarnation.is_none() {
             let incarnation = self.state.new_incarnation();
             self.state.log_and_replay(Record::Incarnation(incarnation));
@@ -216,8 +225,8 @@ impl Store {
         self.update_outlets(out);
     }
 
-    /// Begins the cursors that all members can keep, and forgets those that none needs. While the members restart with new
-    /// options, some have them already.
+    /// Creates the cursors that all members can maintain, and removes those that no member needs. During a rolling
+    /// restart, only some members have the new options.
     fn update_outlets(&mut self, out: &mut Outputs) {
         let (Some(Role::Leads(_)), Some(group)) = (self.role(), self.group()) else {
             return;
@@ -231,7 +240,8 @@ impl Store {
         }
     }
 
-    /// Takes a new role. The tickets of the former one are answered and taken back, so that head is the committed state.
+    /// Switches to a new role. The commit groups of the previous role are answered and rolled back, so that head is the
+    /// committed state.
     fn follow(&mut self, now: Time, role: Role, out: &mut Outputs) {
         let (state, serving) = (&mut self.state, &mut self.serving);
         let Some(strong) = self.kind.strong_mut() else {
@@ -268,7 +278,7 @@ impl Store {
         }
     }
 
-    /// Lets resolved and derived values begin again, on a head without overlays.
+    /// Restarts the computation of resolved and derived values, on a head without overlays.
     fn show_overlays_anew(&mut self, now: Time, out: &mut Outputs) {
         self.resolving().forget_resolved(now, out);
         let (state, serving) = (&mut self.state, &mut self.serving);
@@ -281,11 +291,11 @@ impl Store {
         }
     }
 
-    /// Releases the ticket in flight, which is committed.
+    /// Releases the commit group in flight, which is committed.
     fn release_own(&mut self, now: Time, out: &mut Outputs) -> Result<(), StoreError> {
         let (Some(sealed), Some(strong)) = (self.state.tickets.committed(), self.kind.strong_mut())
         else {
-            let what = "a ticket is committed that was not proposed";
+            let what = "a commit group was committed without being proposed";
             return Err(StoreError::new(StoreErrorKind::Corrupt, what));
         };
         strong.note_committed(sealed.ticket.number);
@@ -302,7 +312,7 @@ impl Store {
         Ok(())
     }
 
-    /// Replays and publishes a ticket that another lead has proposed.
+    /// Replays and publishes a commit group that was proposed in another leadership term.
     fn replay(&mut self, now: Time, records: &[u8], out: &mut Outputs) -> Result<(), StoreError> {
         let records = unpack(records)?;
         self.stop_leading(now, out);
@@ -311,7 +321,7 @@ impl Store {
         for record in records {
             let next = state.head.next_revision();
             if let Some(found) = record.changes_to().filter(|found| *found != next) {
-                let what = format!("revision {found} stands in the place of revision {next}");
+                let what = format!("revision {found} was found instead of revision {next}");
                 return Err(StoreError::new(StoreErrorKind::Corrupt, what));
             }
             let (head, kind) = (&mut state.head, &mut Kind::Owned);
@@ -340,8 +350,9 @@ impl Store {
         for chunk in chunks {
             reader.push(&chunk)?;
         }
-        let head = std::mem::take(&mut reader.restored(None)?.head);
+        let mut head = std::mem::take(&mut reader.restored(None)?.head);
         self.stop_leading(now, out);
+        head.deadlines.continue_from(&self.state.head.deadlines);
         self.go_on(now, out);
         let (from, to) = (self.state.published.revision, head.revision);
         if to > from && !self.serving.triggers.is_empty() {
@@ -352,7 +363,7 @@ impl Store {
         }
         self.serving.forwards.begin_history(&head);
         if let Some(strong) = self.kind.strong_mut() {
-            strong.map_keys = MapKeys::of(&head.bag);
+            strong.timed_nodes = TimedNodes::of(now, &head.bag);
         }
         self.state.head = head;
         self.show_overlays_anew(now, out);
@@ -371,7 +382,7 @@ impl Store {
         let message = "this member has skipped revisions to catch up";
         let refusal = Refusal::new(RefusalKind::Overloaded, message);
         self.serving.watches.end_all(&refusal, out);
-        // The window cannot tell them what they have missed.
+        // The replay window does not contain the changes that the waiting mirrors missed.
         let questions = std::mem::take(&mut self.serving.questions.waiting);
         self.publish_head(now, out);
         self.serving.watches.begin_history(self.state.head.revision);
@@ -401,7 +412,7 @@ impl Store {
         });
     }
 
-    /// The committed state: head, without the tickets that a leader would take back.
+    /// Returns the committed state: head, without the commit groups that a leader would roll back.
     fn committed_image(&self) -> Image {
         let published = &self.state.published;
         let mut head = Head {
@@ -434,7 +445,8 @@ impl Store {
     }
 }
 
-/// A copy of a tree without its overlays. `O(nodes)`. `None`: the image of the tree is invalid, which cannot happen.
+/// Returns a copy of a tree without its overlays. `O(nodes)`. `None`: the image of the tree is invalid, which cannot
+/// happen.
 fn stored_part(tree: &Snapshot) -> Option<Bag> {
     let mut restore = Restore::new(tree.image_counters(), Bag::SEED);
     tree.image().try_for_each(|row| restore.push(row)).ok()?;

@@ -1,4 +1,5 @@
-//! Deferred syncs: an owned store acknowledges a write when the system has it, and syncs within a set time.
+//! Deferred syncs: an owned store acknowledges a write once the operating system has accepted it, and syncs within a
+//! configured time.
 
 use dhlrs_clock::Time;
 
@@ -15,13 +16,13 @@ impl Store {
         self.state.tickets.sync_within_ms = Some(within_ms);
     }
 
-    /// Notes that a power cut may have taken unsynced tickets from the log. Call it before the log is read.
+    /// Records that a power loss may have removed unsynced commit groups from the log. Call it before the log is read.
     #[doc(hidden)]
     pub const fn note_power_cut(&mut self) {
         self.state.follows_power_cut |= !self.state.was_open;
     }
 
-    /// Monotonic time in ms at which the next sync is due. `None`: none is waiting to begin.
+    /// Returns the monotonic time in ms at which the next sync is due. `None`: no sync is waiting to begin.
     pub(super) fn next_sync_ms(&self) -> Option<u64> {
         self.state.tickets.sync_due_ms().filter(|_| self.is_open())
     }
@@ -34,13 +35,13 @@ impl Store {
             return;
         }
         self.state.tickets.require_sync();
-        // Only a ticket with a record goes to the disk.
+        // Only a commit group with a record goes to the disk.
         if !self.state.tickets.has_records() {
             self.state.log(&Record::Materialised(Vec::new()));
         }
     }
 
-    /// Call it before a ticket is released.
+    /// Records how a commit group reaches the disk. Call it before the group is released.
     pub(super) fn note_durability(&mut self, now: Time, durability: Durability) {
         let (tickets, published) = (&mut self.state.tickets, &self.state.published);
         match durability {
@@ -57,18 +58,18 @@ impl Store {
         }
     }
 
-    /// Begins an incarnation that continues the last one, unless the log has it already. Readers may know revisions whose
-    /// numbers are now used again.
+    /// Begins a successor incarnation after a power cut, unless the log already contains it. A new incarnation is
+    /// needed because readers may have seen lost revisions whose numbers will now be reused.
     pub(super) fn begin_after_power_cut(&mut self, out: &mut Outputs) {
         let state = &mut self.state;
-        // Other kinds leave only dispensable records unsynced.
+        // Other store kinds leave records unsynced only if those records are safe to lose.
         if !matches!(self.kind, Kind::Owned) || state.begins == state.head.incarnation {
             return;
         }
         if state.begins.is_none() {
             self.serving.watches.begin_history(state.head.revision);
             out.push(Output::Warning(format!(
-                "a power cut may have taken writes that were not synced: the store begins a new incarnation after revision {}",
+                "a power cut may have lost writes that were not synced: the store begins a new incarnation after revision {}",
                 state.head.revision
             )));
         }

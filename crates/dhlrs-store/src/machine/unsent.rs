@@ -1,4 +1,4 @@
-//! The own changes of a replica that no peer has, for a driver that stores the acknowledgements.
+//! A replica's local changes that no peer has yet, for a driver that stores the acknowledgements.
 
 use std::collections::BTreeMap;
 
@@ -9,18 +9,41 @@ use crate::kinds::Kind;
 use crate::kinds::replicated::asked::event_row::path_of;
 use crate::kinds::replicated::replica::Feeds;
 use crate::machine::Store;
+use crate::machine::standing::CutOff;
 
 #[doc(hidden)]
 impl Store {
-    /// The last event of each own feed that a peer of this process has acknowledged.
-    pub fn confirmed_ends(&self) -> impl Iterator<Item = (FeedId, u64)> {
-        self.kind
-            .replica()
-            .into_iter()
-            .flat_map(|replica| replica.confirmed_ends())
+    /// Updates, for each of our feeds, the last event that the sole peer has. A position moves back if the peer has
+    /// lost events. After a fork, no position is valid.
+    pub fn update_confirmed(&self, confirmed: &mut BTreeMap<FeedId, u64>) {
+        let Some(replica) = self.kind.replica() else {
+            return;
+        };
+        if self.cut_off() == Some(CutOff::Forked) {
+            return confirmed.clear();
+        }
+        let Feeds::Gossiping(machine) = &replica.feeds else {
+            return;
+        };
+        if self
+            .neighbours
+            .keys()
+            .all(|link| self.events_apart(*link).is_none())
+        {
+            return;
+        }
+        for feed in replica.written.keys() {
+            let heard = machine.heard_upto(feed);
+            let end = confirmed.entry(*feed).or_default();
+            // Our signed batches beyond the feed's head wait until the peer reports its position, so they have not been
+            // compared yet.
+            if heard > *end || heard < machine.feeds().head(feed).seq {
+                *end = heard;
+            }
+        }
     }
 
-    /// The own events with content above these ends. Drafts are not among them.
+    /// Returns the local events with content that come after the `confirmed` positions. Drafts are excluded.
     pub fn unsent_events<'a>(
         &'a self,
         confirmed: &'a BTreeMap<FeedId, u64>,
@@ -39,7 +62,7 @@ impl Store {
         .map(|stored| stored.event)
     }
 
-    /// The path of the bag node that an event changes. For a share, it is that of the merged value.
+    /// Returns the path of the bag node that an event changes. For a share, this is the path of the merged value.
     #[must_use]
     pub fn changed_path(&self, event: &Event) -> Option<String> {
         let Payload::Tree(op) = &event.payload else {
@@ -51,16 +74,19 @@ impl Store {
         ))
     }
 
-    /// Whether the connected peers have the same events, all of them are on disk, and none is about to be written again.
+    /// Whether the connected peers have the same events as this replica, all events are on disk, and no event is about
+    /// to be reapplied.
     #[must_use]
     pub fn is_in_sync(&self) -> bool {
         let Kind::Replicated(replicated) = &self.kind else {
             return false;
         };
-        // Feeds of which this replica has nothing yet are not among the events apart.
+        // `events_apart` does not count feeds of which this replica has no events yet.
         matches!(&replicated.replica.feeds, Feeds::Gossiping(machine) if machine.is_whole())
             && self.state.tickets.is_idle()
             && !replicated.will_write_again()
+            && !replicated.is_returning()
+            && self.cut_off() != Some(CutOff::Forked)
             && self
                 .neighbours
                 .keys()

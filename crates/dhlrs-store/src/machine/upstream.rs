@@ -1,6 +1,7 @@
-//! The stores behind the answer to a mirror: their age, their mirrors, and whether they are current.
+//! The upstream stores that an answer to a mirror depends on: their age, their mirrors, and whether they are current.
 //!
-//! For a rule store, only those count from which the mirrored path follows. So two engines can mirror each other's types.
+//! For a rule store, only the stores from which the mirrored path is derived are considered. Two engines can therefore
+//! mirror each other's types.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,7 @@ use crate::port::provenance::{Basis, Currency, SourceBasis, Upstream};
 use crate::serving::questions::Question;
 
 impl Store {
-    /// The state of this store, for the rule stores that depend on it.
+    /// Returns the state of this store, for the rule stores that depend on it.
     #[doc(hidden)]
     #[must_use]
     pub fn as_upstream(&self, now: Time) -> Upstream {
@@ -31,13 +32,13 @@ impl Store {
         upstream
     }
 
-    /// Gives a rule store the state of all stores that it depends on. Call it before each question of a mirror.
+    /// Gives a rule store the state of all stores that it depends on. Call it before each poll from a mirror.
     #[doc(hidden)]
     pub fn note_upstream(&mut self, stores: BTreeMap<StoreName, Upstream>) {
         self.serving.questions.upstream = stores;
     }
 
-    /// The addresses of the mirrors that a path is in or follows from.
+    /// Returns the addresses of the mirrors that contain a path, or from which the path is derived.
     pub(super) fn mirrors_behind(&self, path: &Path<'_>) -> Vec<String> {
         if let Some(mirror) = self.kind.mirror() {
             let behind = mirror.upstream.iter().take(MIRRORS_MAX - 1).cloned();
@@ -50,7 +51,7 @@ impl Store {
         mirrors.into_iter().take(MIRRORS_MAX).cloned().collect()
     }
 
-    /// The time at which a path was last known to be up to date. `None`: it depends on no mirror.
+    /// Returns the time at which a path was last known to be up to date. `None`: the path depends on no mirror.
     pub(super) fn up_to_date_at(&self, path: &Path<'_>) -> Option<UpToDate> {
         match self.kind {
             Kind::Ruled(_) => self
@@ -61,7 +62,8 @@ impl Store {
         }
     }
 
-    /// The reason why the path of a question may lack bag nodes, as words after the store's address. `None`: there is none.
+    /// Returns why a polled path may lack bag nodes, as a phrase to append to the store's address. `None`: the path is
+    /// current.
     pub(super) fn why_not_current(&self, now: Time, question: &Question) -> Option<String> {
         let has_other_copy = question
             .since
@@ -75,11 +77,11 @@ impl Store {
                 "is new to the mirror, and has not caught up with another replica: connect it to one. If there is none, \
                  write to it, restart its node, and wait 30 s",
             ),
-            Currency::CutOff => Some("has no majority at this member"),
+            Currency::CutOff => Some("has no quorum at this member"),
         }
         };
         match &self.kind {
-            // A strong store has confirmed the question with its leader.
+            // A strong store has confirmed the poll with its leader.
             Kind::Owned | Kind::Mirror(_) | Kind::Strong(_) => None,
             Kind::Replicated(replicated) => doubt(
                 replicated.currency(&self.state, now),
@@ -113,7 +115,7 @@ impl Store {
         }
     }
 
-    /// The sources from which a path of a rule store follows.
+    /// Returns the sources from which a path of a rule store is derived.
     fn sources_of(&self, path: &Path<'_>) -> impl Iterator<Item = &SourceBasis> {
         let found = self
             .published_basis()

@@ -8,12 +8,12 @@ use crate::serving::watches::WATCHES_MAX;
 
 #[doc(hidden)]
 impl Store {
-    /// Allows so many watches beyond [`WATCHES_MAX`].
+    /// Allows this many watches in addition to [`WATCHES_MAX`].
     pub const fn allow_extra_watches(&mut self, watches: usize) {
         self.serving.watches.len_max = WATCHES_MAX.saturating_add(watches);
     }
 
-    /// The published revision, if the watch was sent all its changes up to there.
+    /// Returns the published revision, if the watch was sent all its changes up to that revision.
     #[must_use]
     pub fn watch_progress(&self, id: RequestId) -> Option<Revision> {
         (self.is_open() && self.serving.watches.is_current(id)).then(|| self.revision())

@@ -1,4 +1,4 @@
-//! Takes an intent through the steps of a write, whether a request, a trigger or the store's own rules have made it.
+//! Runs an intent through the steps of a write. The intent may come from a request, a trigger or the store's own rules.
 
 use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
@@ -34,11 +34,13 @@ impl Store {
             return;
         }
         match admit(&self.state.head, caller, intent, extras) {
-            // Without a session a refusal has no record, so no majority would confirm it.
+            // A strong store requires a session. Without a session, a refusal is not logged, so no quorum would confirm
+            // the refusal.
             Admission::Judge { session: None } if self.kind.strong().is_some() => {
                 self.state.tickets.answer(id, Err(unknown_session()));
             }
-            // A forward gives up a message whose counter is used, and repeats this one.
+            // A forward skips a refused message if its counter was consumed. This refusal consumes no counter, so the
+            // forward retries.
             Admission::Judge { .. }
                 if !intent.atomic
                     && !intent.cause.is_empty()
@@ -70,6 +72,7 @@ impl Store {
                 let warning = self.serving.forwards.replica_echo_warning(&intent.cause);
                 out.extend(warning.map(Output::Warning));
                 let result = self.execute(now, caller, intent, extras, session);
+                self.note_lock_write(now, (intent, extras), &result, out);
                 if requires_sync(intent, extras, &result) {
                     self.state.tickets.require_sync();
                 }
@@ -83,8 +86,8 @@ impl Store {
         }
     }
 
-    /// Judges an intent and commits the result. The caller releases the answer with the ticket.
-    fn execute(
+    /// Validates an intent and commits the result. The caller releases the answer with the commit group.
+    pub(super) fn execute(
         &mut self,
         now: Time,
         caller: &Caller,
@@ -120,7 +123,7 @@ impl Store {
         judged.result
     }
 
-    /// Decides on an intent. Unless it is refused, its changes are in the tree of head then.
+    /// Validates an intent and, unless it is refused, applies its changes to head's tree.
     fn judge(
         &mut self,
         now: Time,
@@ -153,7 +156,7 @@ impl Store {
         self.with_kind(|kind, cx| kind.order(cx, now, caller, (intent, extras), revision, room))
     }
 
-    /// Orders the writes of triggers while the gathering ticket has room.
+    /// Orders the writes of triggers while the open commit group has room.
     pub(super) fn execute_emitted(&mut self, now: Time, out: &mut Outputs) {
         while !self.state.tickets.is_full()
             && let Some(emitted) = self.state.emitted.pop()
@@ -176,7 +179,7 @@ impl Store {
             .note_durable(self.state.published.revision);
     }
 
-    /// Lets rules or a mirror write while the gathering ticket has room.
+    /// Lets rules or a mirror write while the open commit group has room.
     pub(super) fn follow_rules(&mut self, now: Time, out: &mut Outputs) {
         while let Some(concluded) = self.with_kind(|kind, cx| kind.conclude(cx, now, out)) {
             let is_history = self.kind.rules().is_some_and(Ruled::is_catching_up);
@@ -184,7 +187,7 @@ impl Store {
             if is_history {
                 self.serving.readers.catch_up.revision = self.state.head.revision;
             }
-            // Other rules need each state. Mirrors need only the published ones.
+            // Rules that read this store need every snapshot. Mirrors need only the published snapshots.
             if self.serving.readers.is_read(&self.state.config.name) {
                 self.note_whole_state();
             }
@@ -215,7 +218,7 @@ impl Store {
                     counter: 0,
                 },
                 edits,
-                // A conclusion that no tree can hold does not keep out the others.
+                // A conclusion that cannot be stored in a tree must not block other conclusions.
                 atomic: false,
                 incarnation: None,
                 reason: reason.clone(),
@@ -233,7 +236,7 @@ impl Store {
             };
             if let Some(refusal) = refused {
                 let what = match self.kind {
-                    Kind::Mirror(_) => "a bag node of the original",
+                    Kind::Mirror(_) => "a bag node of the source",
                     Kind::Ruled(_) => "a conclusion of the rules",
                     _ => "the removal of an expired bag node",
                 };

@@ -4,16 +4,17 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-/// The changes to make once their ticket is in the log. The store does not need them, so they take no sync.
+/// The attribution changes to store once their commit group is in the log. The store does not depend on them, so they
+/// need no sync.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct AttributionBatch {
     pub spans: Vec<AttributedSpan>,
-    /// The stamp before which all own events are compacted. `None`: this batch does not tell.
+    /// The timestamp before which all our events are compacted. `None`: this batch does not specify it.
     pub compacted_before: Option<u64>,
 }
 
-/// Consecutive own events with one attribution.
+/// Consecutive local events that share one attribution.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct AttributedSpan {
@@ -22,13 +23,14 @@ pub struct AttributedSpan {
     pub stamps: RangeInclusive<u64>,
     /// The encoded attribution.
     pub note: Arc<[u8]>,
-    /// Whether its events directly follow those of the span before it, which has the same note.
+    /// Whether this span's events directly follow the events of the previous span, and both spans have the same
+    /// principal and reason.
     pub continues: bool,
 }
 
 /// The spans that the driver has kept. The store reads them only inside a [`Work`](crate::Work).
 #[doc(hidden)]
 pub trait AttributionSource: fmt::Debug + Send + Sync {
-    /// The note of each event, which is given by its feed and its stamp.
+    /// Looks up the encoded principal and reason of each event. An event is identified by its feed and its timestamp.
     fn find(&self, events: &[(u64, u64)]) -> Result<Vec<Option<Vec<u8>>>, String>;
 }

@@ -1,4 +1,4 @@
-//! A read of a replica whose cost grows with the store, and its result.
+//! A long read and its result. A long read is a replica read whose cost grows with the store's size.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use dhlrs_blob::Outline;
 use dhlrs_reducer::LentHashes;
 use dhlrs_wire::{Attribution, FeedsStatus, HistoryPage, ReadRow, Refusal};
 
-/// A computation that owns the snapshots which it reads, and frees them in its thread.
+/// A computation that owns its input snapshots, so that the snapshots are freed on the worker thread.
 pub(crate) struct LongRead(Box<dyn FnOnce() -> Result<Computed, Refusal> + Send + Sync>);
 
 #[derive(Debug)]
@@ -15,7 +15,7 @@ pub(crate) enum Computed {
     History(HistoryPage),
     Attributions(Vec<Attribution>),
     Pages(Vec<Vec<ReadRow>>),
-    /// The checkpoint of a Mark, and the requested piece. `None`: the outline was requested.
+    /// The checkpoint of a compaction point, and the requested chunk. `None`: the outline was requested.
     Checkpoint {
         mark: u64,
         piece: Option<u32>,

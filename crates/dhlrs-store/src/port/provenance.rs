@@ -1,4 +1,4 @@
-//! The facts from which the tree of a store follows, for the rules and mirrors that read it.
+//! Describes the inputs from which a store's tree is derived, for the rules and mirrors that read the store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,13 +9,15 @@ use dhlrs_rules::FactType;
 
 use crate::durable::standing::UpToDate;
 
-/// The part of a [`Source`](crate::Source) that its released type cannot hold.
+/// Additional data for a [`Source`](crate::Source). It is separate because fields cannot be added to that released
+/// type.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Provenance {
-    /// `None`: the store depends on no mirror.
+    /// When the store was last up to date. `None`: the store depends on no mirror.
     pub(crate) up_to_date: Option<UpToDate>,
-    /// The newest whole states of a rule store, the oldest first. `None`: each revision of the store is a whole state.
+    /// The newest complete snapshots of a rule store, the oldest first. `None`: each revision of the store is a
+    /// complete snapshot.
     pub(crate) states: Option<Vec<Arc<WholeState>>>,
 }
 
@@ -28,10 +30,10 @@ impl Provenance {
     }
 }
 
-/// The tree of a rule store after a step of its rules. A step can make several revisions, or none.
+/// The tree of a rule store after a step of its rules. A step can produce several revisions, or none.
 #[derive(Clone, Debug)]
 pub(crate) struct WholeState {
-    /// It grows with each state of the store in this process.
+    /// A sequence number that increases with each snapshot of the store in this process.
     pub(crate) number: u64,
     pub(crate) tree: Snapshot,
     pub(crate) revision: u64,
@@ -40,14 +42,14 @@ pub(crate) struct WholeState {
     pub(crate) basis: Basis,
 }
 
-/// All that the conclusions of a state follow from.
+/// All inputs from which the conclusions of a snapshot are derived.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Basis {
-    /// The stores that the rules read, also through other rule stores.
+    /// The stores that the rules read, directly or through other rule stores.
     pub(crate) sources: Vec<SourceBasis>,
-    /// The time at which a test with `now` changes next. `None`: no test does.
+    /// The next time at which a condition that uses `now` changes its result. `None`: no condition will change.
     pub(crate) until: Option<Timestamp>,
-    /// Whether the state was read from the log. It may then have ended before `until`.
+    /// Whether the snapshot was read from the log. If so, the snapshot may have been superseded before `until`.
     pub(crate) is_logged: bool,
     /// The age of the oldest source. `None`: no source has an age.
     pub(crate) up_to_date: Option<UpToDate>,
@@ -57,9 +59,9 @@ pub(crate) struct Basis {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SourceBasis {
     pub(crate) store: StoreName,
-    /// `None`: the store is a mirror that has never given a tree.
+    /// The source's revision. `None`: the source is a mirror that has never supplied a tree.
     pub(crate) revision: Option<u64>,
-    /// `None`: the store has no age.
+    /// When the source was last up to date. `None`: the source has no age.
     pub(crate) up_to_date: Option<UpToDate>,
 }
 
@@ -72,12 +74,12 @@ impl Basis {
 /// The dependencies of a rule store's bags, through all rule stores of the process.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Lineage {
-    /// For each bag at the top of the tree.
+    /// The dependencies of each top-level bag.
     pub(crate) bags: BTreeMap<Text, Dependencies>,
     pub(crate) whole: Dependencies,
-    /// The types of the conclusions, by name.
+    /// The types of the conclusions, keyed by name.
     pub(crate) concluded: BTreeMap<Text, FactType>,
-    /// The places of the facts that the store's own rules read.
+    /// The paths of the facts that the store's own rules read.
     pub(crate) places: Vec<(StoreName, Pattern)>,
 }
 
@@ -86,14 +88,17 @@ pub(crate) struct Lineage {
 pub(crate) struct Dependencies {
     /// The stores with the facts. None of them is a rule store.
     pub(crate) stores: BTreeSet<StoreName>,
+    /// The paths of the facts in `stores`.
+    pub(crate) places: BTreeSet<(StoreName, Pattern)>,
     /// A mirror under a `not`, and another store that the same rule reads. `None`: there is no such pair.
     pub(crate) unordered: Option<[StoreName; 2]>,
-    /// Whether a rule on the way is stopped.
+    /// Whether any rule in the dependency chain is stopped.
     pub(crate) is_frozen: bool,
 }
 
 impl Lineage {
-    /// The dependencies of the bag nodes at and below a path. `None`: the rules make none there.
+    /// Returns the dependencies of the bag nodes at and below a path. `None`: the rules produce no bag nodes at that
+    /// path.
     pub(crate) fn at(&self, path: &Path<'_>) -> Option<&Dependencies> {
         match path.steps().next() {
             Some(Step::Label(label)) => self.bags.get(&*label),
@@ -103,37 +108,38 @@ impl Lineage {
 }
 
 impl Dependencies {
-    /// Returns whether anything was new.
+    /// Adds the dependencies in `other`. Returns whether any of them were new.
     pub(crate) fn add(&mut self, other: &Self) -> bool {
-        let size = |all: &Self| (all.stores.len(), all.unordered.is_some(), all.is_frozen);
+        let size = |all: &Self| (all.places.len(), all.unordered.is_some(), all.is_frozen);
         let before = size(self);
         self.stores.extend(other.stores.iter().cloned());
+        self.places.extend(other.places.iter().cloned());
         self.unordered = self.unordered.take().or_else(|| other.unordered.clone());
         self.is_frozen |= other.is_frozen;
         size(self) != before
     }
 }
 
-/// The state of a store, for the answers to mirrors that depend on it.
+/// A store's freshness, used when answering mirrors that depend on the store.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Upstream {
-    /// The addresses of this mirror, and of the mirrors that its original depends on. Empty: the store is no mirror.
+    /// The addresses of this mirror, and of the mirrors that its source depends on. Empty: the store is not a mirror.
     pub(crate) mirrors: Vec<String>,
     pub(crate) currency: Currency,
 }
 
-/// Whether a store has all that other copies of it may have shown.
+/// Whether a store contains all data that its other replicas may have served.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Currency {
     #[default]
     Current,
     /// A replica has caught up with a peer at this revision.
     FilledAt(u64),
-    /// A replica receives the history that it has lacked since its start.
+    /// A replica is receiving the history that it has lacked since its start.
     Refilling,
     /// A replica may lack history, and has caught up with no peer yet.
     Unproven,
-    /// A member of a cluster is not part of a working majority.
+    /// A member of a cluster is not part of a working quorum.
     CutOff,
 }

@@ -1,4 +1,4 @@
-//! The work on a store's spool. The driver runs it beside the store.
+//! Jobs on a store's spool. The driver runs them in the background.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ pub(crate) struct SpoolResult {
     /// The entries of each chunk. `None`: its file is missing or damaged.
     pub(crate) read: Vec<(Span, Option<Arc<[Entry]>>)>,
     pub(crate) room_bytes: Option<i64>,
-    /// Whether a chunk is not written, because of an error.
+    /// Whether an error prevented a chunk from being written.
     pub(crate) is_unwritable: bool,
     /// The last error. `None`: the whole job is done.
     pub(crate) failure: Option<String>,
@@ -45,7 +45,7 @@ impl SpoolJob {
         result
     }
 
-    /// Removals come first, because a chunk that was made again from the log can have the name of an obsolete one.
+    /// Removals come first, because a chunk that was rebuilt from the log can have the name of an obsolete chunk.
     fn change_files(&self, result: &mut SpoolResult) -> Result<(), String> {
         let names: Vec<String> = self.removals.iter().map(Span::file_name).collect();
         if !names.is_empty()

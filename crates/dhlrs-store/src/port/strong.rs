@@ -1,39 +1,39 @@
-//! The messages between a strong store and the Raft group that orders its tickets.
+//! The messages between a strong store and the Raft group that orders its commit groups.
 
 use bytes::Bytes;
 use dhlrs_path::NodeName;
 
 use crate::durable::image::Image;
 
-/// A message of the Raft group to a strong store.
+/// A message from the Raft group to a strong store.
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum StrongInput {
-    /// The store judges from now on. A store without an incarnation begins one.
+    /// The store validates writes from now on. If it has no incarnation, it starts one.
     Leads {
-        /// A random number that names this period of leading.
+        /// A random number that identifies this leadership term.
         lead: u64,
     },
-    /// The store stops judging, and takes back the tickets that are not committed.
+    /// The store stops validating writes, and rolls back its uncommitted commit groups.
     Follows {
-        /// The leader. `None`: none was heard in the last second.
+        /// The leader. `None`: no leader was heard from in the last second.
         leader: Option<NodeName>,
     },
-    /// A ticket is committed. It is answered with [`StrongOutput::Applied`] or [`StrongOutput::Failed`].
+    /// A commit group is committed. The store answers with [`StrongOutput::Applied`] or [`StrongOutput::Failed`].
     Committed {
-        /// The lead under which the ticket was proposed.
+        /// The leadership term under which the commit group was proposed.
         lead: u64,
         /// The records of [`StrongOutput::Propose`].
         records: Bytes,
     },
-    /// The store has all that was committed before the [`StrongOutput::Confirm`] with this number.
+    /// The store has applied everything that was committed before the [`StrongOutput::Confirm`] with this number.
     Confirmed {
-        /// The number of the question.
+        /// The sequence number of the confirmation request.
         number: u64,
     },
-    /// Asks for [`StrongOutput::Image`].
+    /// Requests a snapshot, which the store returns in [`StrongOutput::Image`].
     TakeImage,
-    /// Replaces the state. It is answered like [`Committed`](Self::Committed).
+    /// Replaces the store's state with an image. The store answers as for [`Committed`](Self::Committed).
     Install {
         /// The chunks of an image.
         chunks: Vec<Vec<u8>>,
@@ -46,19 +46,19 @@ pub enum StrongInput {
     Group(GroupFacts),
 }
 
-/// The facts about all members that a strong store decides by.
+/// Information about the group's members, on which a strong store bases its decisions.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroupFacts {
-    /// Whether each majority has a disk that is nearly full.
+    /// Whether every possible quorum includes a member whose disk is nearly full.
     pub lacks_room: bool,
-    /// Whether all members that can lead are known to have the forwards and topics of this one.
+    /// Whether all members that can lead are known to have the same forwards and topics as this member.
     pub has_equal_outlets: bool,
     /// Whether a member is known to run the release a7a8b6a, which leaves cursors out of its checkpoints.
     pub has_old_member: bool,
     /// Whether this process has never heard from some member, and so does not know its version.
     pub has_unheard_member: bool,
-    /// Time in ms without a leader after which the member sends its clients to others.
+    /// Time in ms without a leader after which the member redirects its clients to other members.
     pub leaderless_ms_max: u64,
 }
 
@@ -74,41 +74,41 @@ impl Default for GroupFacts {
     }
 }
 
-/// A message of a strong store to its Raft group.
+/// A message from a strong store to its Raft group.
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum StrongOutput {
-    /// A sealed ticket. At most one of each lead is in flight.
+    /// A sealed commit group. At most one group per leadership term is in flight.
     Propose {
-        /// The lead under which the ticket was judged.
+        /// The leadership term under which the commit group was validated.
         lead: u64,
         /// The encoded records.
         records: Bytes,
     },
-    /// Asks for [`StrongInput::Confirmed`]. At most one question is in flight.
+    /// Asks for [`StrongInput::Confirmed`]. At most one such request is in flight.
     Confirm {
-        /// The number of the question.
+        /// The sequence number of the confirmation request.
         number: u64,
     },
-    /// The tree of a committed ticket or an installed image is published.
+    /// The tree of a committed commit group or an installed image is published.
     Applied {
         /// Whether the committed state has an incarnation.
         has_incarnation: bool,
     },
     /// The committed state.
     Image(Box<Image>),
-    /// The store cannot go on, for this reason.
+    /// The store cannot continue, for this reason.
     Failed(String),
-    /// A client asks the member to give up its lead and its vote. `false` ends that.
+    /// A client asks the member to give up leadership and its vote. `false` cancels the drain.
     Drain(bool),
 }
 
-/// The part that a strong store has in its group.
+/// The role of a strong store in its Raft group.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It judges writes, under this lead.
+    /// The store validates writes, in this leadership term.
     Leads(u64),
-    /// It replays the tickets of this leader. `None`: it knows no leader.
+    /// The store replays the commit groups of this leader. `None`: no leader is known.
     Follows(Option<NodeName>),
 }

@@ -9,15 +9,16 @@ use crate::port::long_read::{Computed, LongRead};
 use crate::port::spool::{SpoolJob, SpoolResult};
 use crate::request::RequestId;
 
-/// A computation of up to many seconds. It does no IO, except through a spool or a source of attributions that the driver has supplied.
+/// A computation that may take many seconds. It does no IO, except through a spool or a source that the driver has
+/// supplied.
 #[derive(Debug)]
 pub struct Work(pub(crate) Task);
 
 #[derive(Debug)]
 pub(crate) enum Task {
-    /// Compute the checkpoint of the Mark.
+    /// Compute the checkpoint of the compaction point.
     Try(Box<NextMark>),
-    /// Free the history that only the trial of the Mark still holds.
+    /// Free the history that only the trial of the compaction point still holds.
     Free(Box<NextMark>),
     Search(Box<Job>),
     Spool(Box<SpoolJob>),
@@ -37,14 +38,14 @@ pub(crate) enum Done {
 }
 
 impl Work {
-    /// Whether it only answers a request, so that a driver which shuts down may drop it.
+    /// Whether this work only answers a request. If so, a driver may drop the work at shutdown.
     #[doc(hidden)]
     #[must_use]
     pub const fn is_read(&self) -> bool {
         matches!(self.0, Task::Search(_) | Task::Read(..))
     }
 
-    /// Computes. `None`: the store needs no answer.
+    /// Runs the computation. Returns `None` if the store needs no result.
     #[must_use]
     pub fn run(self) -> Option<Worked> {
         match self.0 {
@@ -63,7 +64,7 @@ impl Work {
     }
 }
 
-/// A search, with all that it needs.
+/// A search, with all data that it needs.
 pub(crate) struct Job {
     pub(crate) id: RequestId,
     pub(crate) search: Box<dyn FnOnce() -> Result<Outcome, Refusal> + Send + Sync>,
@@ -82,16 +83,16 @@ pub(crate) struct Outcome {
     pub(crate) after: Option<String>,
     pub(crate) notes: Vec<String>,
     pub(crate) extent: Extent,
-    /// A field whose index would have helped. `None`: there is none, or the search was fast.
+    /// A field whose index would have helped. `None`: there is no such field, or the search was fast.
     pub(crate) unindexed_field: Option<String>,
 }
 
-/// The end of a result among the matches.
+/// Where a search result ends within the sequence of all matches.
 #[derive(Debug)]
 pub(crate) enum Extent {
-    /// The first match behind the result, and its sort values.
+    /// The first match after the result, and its sort values.
     Before(Path<'static>, Vec<Value>),
-    /// No match lies behind the result, which has these labels.
+    /// No match follows the result. These are the result's labels.
     All(Vec<Label>),
 }
 

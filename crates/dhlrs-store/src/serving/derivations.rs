@@ -19,13 +19,14 @@ use crate::config::derived::{DeriveErrorKind, Derived};
 pub(crate) struct Derivations {
     list: BTreeMap<u64, Derivation>,
     by_path: BTreeMap<String, u64>,
-    // Invariant: each value is computed from earlier ones only. `Derivation::rank` is its index here.
+    // Invariant: each value is computed from only the values that precede it in this list. `Derivation::rank` is a
+    // value's index in this list.
     order: Vec<u64>,
     interests: Interests,
     // The derived value that each interest belongs to.
     owners: BTreeMap<u64, u64>,
     last_key: u64,
-    /// Warnings for a person that were not output yet.
+    /// Warnings that have not been output yet.
     complaints: Vec<String>,
 }
 
@@ -33,12 +34,13 @@ pub(crate) struct Derivations {
 struct Derivation {
     derived: Derived,
     rank: usize,
-    /// The derived values that are computed from this one.
+    /// The derived values that are computed from this value.
     readers: BTreeSet<u64>,
     interests: Vec<u64>,
-    /// The node that shows the value. `None`: the value is not shown.
+    /// The node that holds the value. `None`: the value is not in the tree.
     at: Option<NodeId>,
-    /// The error of the last computation, because of which the value is Null or not shown. `None`: there was no error.
+    /// The error of the last computation, which explains why the value is Null or missing from the tree. `None`: there
+    /// was no error.
     complaint: Option<DeriveError>,
 }
 
@@ -53,7 +55,7 @@ impl Derivations {
             .map(|derivation| derivation.derived.path())
     }
 
-    /// Whether a derived value shows at this path or above it.
+    /// Whether a derived value exists at this path or above it.
     pub(crate) fn covers(&self, path: &Path<'_>) -> bool {
         if self.by_path.is_empty() {
             return false;
@@ -73,7 +75,7 @@ impl Derivations {
     }
 
     /// Adds a definition and returns its key. The value is computed by [`show`](Self::show), or by the next
-    /// [`follow`](Self::follow) that it is due in.
+    /// [`follow`](Self::follow) that affects the value.
     pub(crate) fn define(&mut self, derived: Derived) -> Result<u64, DefinitionError> {
         let path = derived.path().clone();
         let is_below = |other: &Derivation| other.derived.path().starts_with(&path);
@@ -110,7 +112,7 @@ impl Derivations {
         for pattern in patterns.chain(Pattern::parse(path.as_str()).ok()) {
             self.last_key += 1;
             let interest = self.last_key;
-            // This cannot fail: a store has far fewer derived values than the index can take.
+            // This cannot fail: a store has far fewer derived values than the index can hold.
             let _ = self.interests.insert(interest, pattern, Kinds::ALL);
             self.owners.insert(interest, key);
             own.interests.push(interest);
@@ -148,8 +150,8 @@ impl Derivations {
         Some(derivation)
     }
 
-    /// A cycle from a definition through its readers back to itself, each path computed from the next. `None`: there is
-    /// none.
+    /// Finds a cycle, if any, from a definition through its readers back to itself. Each path in the cycle is computed
+    /// from the next path.
     fn cycle_through(&self, key: u64) -> Option<Vec<Path<'static>>> {
         let mut came_from = BTreeMap::new();
         let mut open = vec![key];
@@ -201,7 +203,7 @@ impl Derivations {
         }
     }
 
-    /// Computes and shows all values, in a tree that shows none of them yet.
+    /// Computes all derived values, and adds them to a tree that contains no derived values yet.
     pub(crate) fn show_all(&mut self, bag: &mut Bag) -> Vec<Change> {
         for derivation in self.list.values_mut() {
             derivation.at = None;
@@ -217,18 +219,19 @@ impl Derivations {
         self.compute(bag, Due::from([(rank, key)]))
     }
 
-    /// Computes the values that depend on these changes, which the tree has already. The resulting changes belong to the
-    /// same revision, after the given ones.
+    /// Computes the values that depend on these changes, which are already applied to the tree. The resulting changes
+    /// belong to the same revision, and follow the given changes.
     pub(crate) fn follow(&mut self, bag: &mut Bag, changes: &Changes) -> Vec<Change> {
         if self.list.is_empty() {
             return Vec::new();
         }
         let mut due = Due::new();
         self.mark(changes, &mut due);
-        // A value that could not be shown may have a place now.
+        // A value that could not be placed in the tree earlier may fit now.
         let homeless = self.list.iter().filter(|(_, one)| one.at.is_none());
         due.extend(homeless.map(|(key, one)| (one.rank, *key)));
-        // The node that shows a value may have been moved. At its new path there is no derived value, so it is hidden there.
+        // The node that holds a derived value may have been moved. No derived value is defined at the new path, so
+        // remove the overlay there.
         let mut list = Vec::new();
         for (_, key) in &due {
             let Some(one) = self.list.get(key) else {
@@ -247,12 +250,13 @@ impl Derivations {
         list
     }
 
-    /// Adds the definitions that the changes concern, by their inputs or by the path at which they show.
+    /// Adds to `due` each definition whose inputs or output path the changes affect.
     fn mark(&mut self, changes: &Changes, due: &mut Due) {
         for interest in self.interests.matching(changes) {
             self.mark_owner(interest.key, due);
         }
-        // A sort is told as a change of the bag alone, but values computed from its children may depend on their order.
+        // A sort is reported as a change of only the bag, but values computed from its children may depend on their
+        // order.
         for change in &changes.list {
             if change.kind == ChangeKind::Sort
                 && let Ok(inside) = Pattern::parse(&format!("{}.*.**", change.path))
@@ -294,7 +298,7 @@ impl Derivations {
 }
 
 impl Derivation {
-    /// Computes the value and shows it.
+    /// Computes the value and places it in the tree.
     fn put(&mut self, bag: &mut Bag, complaints: &mut Vec<String>) -> Vec<Change> {
         let computed = catch_unwind(AssertUnwindSafe(|| self.derived.compute(bag)));
         let computed = computed.unwrap_or_else(|payload| {
@@ -337,7 +341,7 @@ impl Derivation {
 }
 
 fn hide(bag: &mut Bag, path: &Path<'_>) -> Vec<Change> {
-    // This is the path of an existing node, so it cannot be refused.
+    // This is the path of an existing node, so the call cannot be refused.
     bag.set_overlay(path, None).unwrap_or_default()
 }
 

@@ -1,4 +1,4 @@
-//! Derived values in the store: when they are computed, and how subscribers are told of them.
+//! Derived values in the store: when they are computed, and how subscribers are notified of them.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::serving::derivations::Derivations;
 use crate::state::State;
 use crate::state::head::Head;
 
-/// The parts of a store that changes of overlays concern.
+/// The parts of a store that are affected when overlays change.
 #[derive(Debug)]
 pub(crate) struct Deriving<'a> {
     pub(crate) state: &'a mut State,
@@ -43,8 +43,8 @@ impl Deriving<'_> {
         true
     }
 
-    /// Notifies subscribers of changed overlays on head, and of the derived values that depend on them. The changes join the
-    /// next ticket, take no revision and leave no record.
+    /// Notifies subscribers of changed overlays on head, and of the derived values that depend on them. The changes
+    /// join the next commit group, create no revision and leave no record.
     pub(crate) fn overlays_changed(&mut self, list: Vec<Change>) {
         if list.is_empty() {
             return;
@@ -63,8 +63,8 @@ impl Deriving<'_> {
     }
 }
 
-/// Shows the derived values on a head that was read again after a fence. Returns the changes of overlays since the published
-/// tree. `None`: no overlay has changed.
+/// Recomputes the derived values on a head that was recovered after the store was fenced. Returns the changes of
+/// overlays since the published tree. `None`: no overlay has changed.
 pub(crate) fn derive_again(
     head: &mut Head,
     published: &Snapshot,
@@ -77,7 +77,7 @@ pub(crate) fn derive_again(
     overlay_batch(head, triggers, list)
 }
 
-/// The notification of changed overlays on head. `None`: the list is empty.
+/// Returns the notification of changed overlays on head. `None`: the list is empty.
 fn overlay_batch(head: &Head, triggers: &Triggers, list: Vec<Change>) -> Option<Batch> {
     if list.is_empty() {
         return None;
@@ -107,20 +107,20 @@ fn overlay_changes(revision: u64, list: Vec<Change>) -> Changes {
     }
 }
 
-/// The changes of derived values that differ from the published tree. This is for a head that was read again after a
-/// fence.
+/// Returns the changes of derived values that differ from the published tree. This is for a head that was recovered
+/// after the store was fenced.
 fn differences(published: &Snapshot, mut list: Vec<Change>) -> Vec<Change> {
     list.retain_mut(|change| {
         let before = published.node(&change.path);
         change.old = before.as_ref().map_or(Shown::Absent, shown);
-        // The change of a branch has only its size, so its content may differ even if the size does not.
+        // A change records only the size of a branch, so the content may differ even if the sizes are equal.
         change.old != change.new || change.new.is_branch()
     });
     list
 }
 
-/// The overlays that the published tree shows, and that a head does not which was read again after a fence: values that
-/// resolvers gave, and derived values that are no longer shown.
+/// Returns the overlays that were lost when the tree was rebuilt after a log failure. These are the resolved values in
+/// the published tree, and the derived values that are no longer visible.
 fn overlays_gone(published: &Snapshot, derivations: &Derivations, head: &Bag) -> Vec<Change> {
     let mut list = Vec::new();
     let mut walk = published.root().walk();
@@ -131,7 +131,7 @@ fn overlays_gone(published: &Snapshot, derivations: &Derivations, head: &Bag) ->
         }
         let path = node.path();
         if head.node(&path).is_some_and(|node| node.has_overlay()) {
-            // A derived branch is told as one change.
+            // A derived branch is reported as one change.
             if derivations.covers(&path) {
                 walk.skip_inside();
             }
@@ -151,8 +151,8 @@ fn overlays_gone(published: &Snapshot, derivations: &Derivations, head: &Bag) ->
     list
 }
 
-/// The present derived values, for a watch that begins with an earlier revision. The history that it reads has no
-/// changes of overlays.
+/// Returns the current derived values, for a watch that starts at an earlier revision. The history that such a watch
+/// reads contains no overlay changes.
 pub(crate) fn derived_now(tree: &Snapshot, derivations: &Derivations, revision: u64) -> Changes {
     let nodes = derivations.paths().filter_map(|path| tree.node(path));
     let nodes = nodes.filter(BagNode::has_overlay);

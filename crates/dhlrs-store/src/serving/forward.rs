@@ -1,9 +1,10 @@
 //! The outlets of a store: forwards to other stores, and publications to the topics of brokers. Each change below a pattern
 //! is sent exactly once, even if a process crashes.
 //!
-//! The messages for a revision follow from that revision alone. They wait in a backlog, which a start rebuilds from the spool
-//! up to the checkpoint, and from the log after it. So the same messages get the same counters in the same session, and the
-//! target ignores those that it had. The cursor is logged now and then, which only saves repetitions.
+//! The messages for a revision depend only on that revision. They wait in a backlog, which is rebuilt at start-up: from
+//! the spool up to the checkpoint, and from the log after the checkpoint. The same messages therefore get the same
+//! counters in the same session, and the target ignores duplicates. The cursor is logged periodically, only to reduce
+//! the number of duplicates.
 
 mod backlog;
 mod bulk;
@@ -56,7 +57,7 @@ const CURSOR_MS: u64 = 1_000;
 /// The time that a new neighbour gets to announce its stores, in ms.
 const ANNOUNCE_MS: u64 = 500;
 
-/// Derives an id of 16 bytes from a name. Each context gives another id.
+/// Derives an id of 16 bytes from a name. Each context produces a different id.
 pub(crate) fn named(context: &str, name: impl AsRef<[u8]>) -> [u8; 16] {
     let hash = blake3::derive_key(context, name.as_ref());
     let mut id = [0; 16];
@@ -69,11 +70,11 @@ pub(crate) fn named(context: &str, name: impl AsRef<[u8]>) -> [u8; 16] {
 pub(crate) struct Forwards {
     list: Vec<Running>,
     pub(crate) publishing: Vec<Publishing>,
-    /// The requests in flight, each with the place of its forward.
+    /// The requests in flight, each with the index of its forward.
     pub(crate) errands: BTreeMap<ErrandId, (usize, Errand)>,
     spooling: Spooling,
     pub(crate) setting: Setting,
-    /// The time of the store's present input.
+    /// The time of the store's current input.
     pub(crate) now: Time,
     /// Whether the backlogs know the checkpoint from which the log is read.
     has_history: bool,
@@ -86,14 +87,14 @@ pub(crate) struct Forwards {
     has_warned_of_replica: bool,
 }
 
-/// The facts about a store that all its forwards share.
+/// The store properties that all its forwards share.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Setting {
     duty: Duty,
-    /// Whether the store is a mirror, whose reasons name its original.
+    /// Whether the store is a mirror. The reason of a mirror's change identifies the mirror's source.
     pub(crate) is_mirror: bool,
-    /// Whether the tree is known to lack data that is on its way. No comparison begins then. `None`: no forward has
-    /// wanted a comparison before this input, so the store has not checked.
+    /// Whether the tree is known to lack data that is still being received. If so, no forward starts comparing the tree
+    /// with its target. `None`: the store has not checked, because no forward needed a comparison before this input.
     pub(crate) is_incomplete: Option<bool>,
     /// Whether the driver can show and repair gaps. If not, a forward stops at its first gap.
     reports_gaps: bool,
@@ -101,14 +102,14 @@ pub(crate) struct Setting {
     stops_when_full: bool,
 }
 
-/// The part of this process in the forwards and publications of a store.
+/// The role of this process in the forwards and publications of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Duty {
-    /// No other process has these cursors.
+    /// Only this process has the cursors, and it sends the changes.
     Alone,
-    /// It sends, as the leader of a strong store.
+    /// This process sends the changes, as the leader of a strong store.
     Leads,
-    /// It only keeps the backlogs behind the cursors of a strong store.
+    /// This process does not send. It only keeps the backlog entries that the strong store's cursors have not passed.
     StandsBy,
 }
 
@@ -121,7 +122,7 @@ pub(crate) enum Errand {
         first: u64,
         count: usize,
     },
-    /// The question for the target's revision, with the last one that was known before.
+    /// A request for the target's revision, with the previously known revision.
     Probe {
         seen: Option<Revision>,
     },
@@ -214,12 +215,13 @@ impl Forwards {
         forwards.chain(self.publishing.iter_mut().map(|own| &mut own.outlet))
     }
 
-    /// Adds a new revision to the backlog of each outlet that has begun and whose pattern it touches.
+    /// Adds a new revision to the backlog of each outlet that has begun and whose pattern the revision touches.
     pub(crate) fn take(&mut self, head: &Head, changes: &Arc<Changes>, trees: Option<&Trees>) {
         self.add(head, changes, trees, self.setting.duty != Duty::StandsBy);
     }
 
-    /// Like [`take`](Self::take), for a revision of the log at a start. Most of these were sent long ago.
+    /// Like [`take`](Self::take), for a revision replayed from the log at start-up. Most such revisions were sent long
+    /// ago.
     pub(crate) fn refill(&mut self, head: &Head, changes: &Arc<Changes>, trees: Option<&Trees>) {
         self.outlets_mut().for_each(|outlet| outlet.follow(head));
         self.add(head, changes, trees, false);
@@ -259,7 +261,7 @@ impl Forwards {
         }
     }
 
-    /// The last revision that no backlog needs from the log any more. `None`: all of the log may go.
+    /// Returns the last revision that no backlog needs from the log any more. `None`: the whole log may be pruned.
     pub(crate) fn slowest(&self) -> Option<u64> {
         let backlogs = self
             .outlets()
@@ -273,7 +275,8 @@ impl Forwards {
             .min()
     }
 
-    /// The cursors for a checkpoint of head, whose last changes are `untold`.
+    /// Returns the cursors for a checkpoint of head. `untold` contains head's latest changes, which subscribers have
+    /// not been notified of yet.
     pub(crate) fn cursors_for_image(&self, head: &Head, untold: &[Batch]) -> Cursors {
         let mut cursors = head.cursors();
         for running in &self.list {
@@ -281,7 +284,8 @@ impl Forwards {
                 cursor.needs_older = running.last_revision(untold);
             }
         }
-        // A spooled backlog is freed by the cursor that is read back, so that must never be ahead of the log.
+        // Skip publications that use the spool. After a restart, the checkpoint's cursor determines which spooled
+        // entries are freed, so that cursor must never be ahead of the log.
         let unspooled = self
             .publishing
             .iter()
@@ -295,7 +299,7 @@ impl Forwards {
         cursors
     }
 
-    /// Ends the chunks at the revision of a checkpoint, which is the last one that was taken.
+    /// Closes the current chunks at a checkpoint's revision, which is the last revision added to the backlogs.
     pub(crate) fn cut_at(&mut self, revision: u64) {
         for publishing in &mut self.publishing {
             publishing.mark_checkpoint(revision);
@@ -317,13 +321,14 @@ impl Forwards {
         }
     }
 
-    /// Notes the cursors in a ticket that is on its way to the disk.
+    /// Records the cursors in a commit group that is being written to disk.
     pub(crate) fn note_sealed(&mut self, ticket: u64, head: &Head) {
         self.outlets_mut()
             .for_each(|outlet| outlet.note_sealed(ticket, head));
     }
 
-    /// Notes a new link. If it leads to a target, that may have been restored meanwhile.
+    /// Records a new link. If the link leads to a forward's target, the target may have been restored while it was
+    /// disconnected.
     pub(crate) fn note_neighbour(&mut self, node: &NodeName) {
         for running in self
             .list

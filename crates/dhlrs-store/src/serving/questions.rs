@@ -1,4 +1,4 @@
-//! The store as an original: the questions of mirrors, and the rows that answer them.
+//! The store as a source: the long polls (*questions*) of mirrors, and the rows that answer them.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,14 +10,14 @@ use crate::port::provenance::Upstream;
 use crate::request::{Caller, RequestId};
 use crate::serving::forward::translate::{Region, regions, regions_of};
 
-/// The longest time in ms for which a question waits for a change.
+/// The longest time in ms for which a poll waits for a change.
 pub(crate) const QUESTION_HELD_MS_MAX: u64 = 2_000;
 
-/// The questions that wait for a change. They arrive in the order of their ids.
+/// The polls that wait for a change. They arrive in the order of their ids.
 #[derive(Debug, Default)]
 pub(crate) struct Questions {
     pub(crate) waiting: BTreeMap<RequestId, Question>,
-    /// The stores that the rules of this store depend on, as they were when the last question arrived.
+    /// The stores that the rules of this store depend on, as they were when the last poll arrived.
     pub(crate) upstream: BTreeMap<StoreName, Upstream>,
 }
 
@@ -26,18 +26,18 @@ pub(crate) struct Question {
     pub(crate) caller: Caller,
     pub(crate) path: Path<'static>,
     pub(crate) since: Option<Revision>,
-    /// Monotonic time in ms at which it arrived.
+    /// Monotonic time in ms at which the poll arrived.
     pub(crate) came_ms: u64,
 }
 
 impl Questions {
-    /// Monotonic time in ms at which the oldest question has waited enough. `None`: none waits.
+    /// Returns the monotonic time in ms at which the oldest poll's wait ends. `None`: no poll is waiting.
     pub(crate) fn next_deadline_ms(&self) -> Option<u64> {
         let (_, oldest) = self.waiting.first_key_value()?;
         Some(oldest.came_ms + QUESTION_HELD_MS_MAX)
     }
 
-    /// Takes the questions that these new revisions touch. The others have `revision` from now on.
+    /// Removes and returns the polls that these new revisions affect. The remaining polls advance to `revision`.
     pub(crate) fn touched_by<'a>(
         &mut self,
         changes: impl Iterator<Item = &'a Changes>,
@@ -63,7 +63,7 @@ impl Questions {
     }
 }
 
-/// The part of a region that lies at or below `path`. `None`: it has none.
+/// Returns the part of a region that lies at or below `path`. `None`: there is no such part.
 fn within<'a>(region: &Region<'a>, path: &'a Path<'static>) -> Option<Region<'a>> {
     match region.path.starts_with(path) {
         true => Some(*region),
@@ -77,9 +77,9 @@ fn within<'a>(region: &Region<'a>, path: &'a Path<'static>) -> Option<Region<'a>
 #[derive(Debug)]
 pub(crate) struct RegionRows {
     tree: Snapshot,
-    /// Each path, and whether all below it is part of the answer. A bag comes before the regions in it.
+    /// Each path, and whether all its descendants are part of the answer. A bag comes before the regions in it.
     regions: VecDeque<(Path<'static>, bool)>,
-    /// The place within the first region. `None`: its top was not sent yet.
+    /// The position within the first region. `None`: the region's top node has not been sent yet.
     position: Option<WalkPosition>,
 }
 
@@ -92,7 +92,7 @@ impl RegionRows {
         }
     }
 
-    /// The rows for the changes at and below `path`.
+    /// Returns the rows for the changes at and below `path`.
     pub(crate) fn changed<'a>(
         tree: Snapshot,
         path: &'a Path<'static>,
@@ -113,7 +113,7 @@ impl RegionRows {
         self.regions.is_empty()
     }
 
-    /// The rows of the next page. At least one is taken, whatever its size.
+    /// Returns the rows of the next page. The page contains at least one row, whatever its size.
     pub(crate) fn next_page(&mut self) -> Vec<ChangedRow> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         let mut takes = |row: ChangedRow| {

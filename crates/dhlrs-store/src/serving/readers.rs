@@ -1,4 +1,4 @@
-//! The rules of other stores as readers of this one: which revisions they are shown, and which are kept for them.
+//! Tracks the rule stores that read this store: which revisions they receive, and which revisions are kept for them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -9,9 +9,9 @@ use crate::durable::ticket::Batch;
 use crate::port::Revised;
 use crate::serving::whole_states::WholeStates;
 
-/// The most revisions of a source that rules process after a restart.
+/// The maximum number of revisions of a source that rules process after a restart.
 pub(crate) const BACKLOG_REVISIONS_MAX: usize = 16_384;
-/// The most bytes of changes in these revisions.
+/// The maximum size in bytes of the changes that are kept for rules to process after a restart.
 pub(crate) const BACKLOG_BYTES_MAX: usize = 16 << 20;
 
 /// The rule stores of the process that read this store.
@@ -19,16 +19,17 @@ pub(crate) const BACKLOG_BYTES_MAX: usize = 16 << 20;
 pub(crate) struct Readers {
     /// The stores of the process, each with the stores that its rules read.
     pub(crate) stores: BTreeMap<StoreName, BTreeSet<StoreName>>,
-    /// The mirrors among them.
+    /// The mirrors among `stores`.
     pub(crate) mirrors: BTreeSet<StoreName>,
     /// Whether the rules of other stores may ask for the changes of a revision.
     pub(crate) may_be_read: bool,
-    /// The newest revisions of the log that was read at the start, until the rules of other stores have been shown them.
+    /// The newest revisions that were read from the log at start-up. They are kept until the rules of other stores have
+    /// received them.
     pub(crate) backlog: Backlog,
     /// Whether other stores of the process are still opening. Their rules may read this store.
     pub(crate) awaits_readers: bool,
     pub(crate) catch_up: CatchUp,
-    /// Empty unless this store has rules.
+    /// This store's snapshots after complete rule steps. Empty unless this store has rules.
     pub(crate) states: WholeStates,
 }
 
@@ -39,24 +40,24 @@ pub(crate) struct Backlog {
     bytes: usize,
 }
 
-/// How far the revisions of a store are old history, which a replica has received while it caught up.
+/// The revisions of a store that are old history, which a replica received while catching up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct CatchUp {
-    /// The last revision after which more history was to come; 0 if there was none.
+    /// The last revision after which more history was to come; 0 if there was no such revision.
     pub(crate) revision: u64,
     /// Whether the published tree still lacks some of the history.
     pub(crate) goes_on: bool,
 }
 
 impl Readers {
-    /// Whether the rules of another store read this one, or may do so when they have opened.
+    /// Whether the rules of another store read this store, or may do so when they have opened.
     pub(crate) fn is_read(&self, name: &StoreName) -> bool {
         let mut reads = self.stores.values();
         self.awaits_readers && self.may_be_read || reads.any(|reads| reads.contains(name))
     }
 
-    /// The changes of these revisions, if the rules of another store read this one.
+    /// Returns the changes of these revisions, if the rules of another store read this store.
     pub(crate) fn revised(&self, name: &StoreName, batches: &[Batch]) -> Vec<Revised> {
         match self.is_read(name) {
             true => batches.iter().filter_map(revised).collect(),
@@ -74,7 +75,8 @@ impl Readers {
     }
 }
 
-/// These stores, and all that their rules read, also through other rule stores. `reads` has the sources of each store.
+/// Returns `stores` and every store that their rules read, directly or through other rule stores. `reads` maps each
+/// store to its sources.
 #[doc(hidden)]
 #[must_use]
 pub fn stores_behind(
@@ -90,7 +92,7 @@ pub fn stores_behind(
     reached
 }
 
-/// The estimated memory of a revision's changes.
+/// Returns the estimated memory of a revision's changes.
 pub(crate) fn revised_bytes(revised: &Revised) -> usize {
     revised.changes.list.iter().map(change_bytes).sum()
 }
@@ -105,7 +107,7 @@ fn revised(batch: &Batch) -> Option<Revised> {
 }
 
 impl Backlog {
-    /// Adds a revision, unless it is known.
+    /// Adds a revision, unless it is already in the backlog.
     pub(crate) fn push(&mut self, revised: Revised) {
         let number = |revised: &Revised| revised.changes.meta.revision;
         if self.revisions.back().map(number) >= Some(number(&revised)) {
@@ -120,7 +122,7 @@ impl Backlog {
         }
     }
 
-    /// The revision before the oldest one that is kept. 0: none is kept.
+    /// Returns the revision before the oldest one that is kept. 0: none is kept.
     pub(crate) fn beginning(&self) -> u64 {
         self.revisions
             .front()

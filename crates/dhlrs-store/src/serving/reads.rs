@@ -1,4 +1,4 @@
-//! Reads: pages of one published tree, which does not change while they are fetched.
+//! Reads: pages of one published tree, which does not change while the pages are fetched.
 
 use std::collections::BTreeMap;
 
@@ -16,26 +16,27 @@ use crate::request::Caller;
 use crate::serving::questions::RegionRows;
 use crate::serving::replaced::Replaced;
 
-/// The time after its last page at which a read ends, in ms. A page takes a radio 40 minutes.
+/// Idle time in ms since the last page after which a read expires. Over radio, one page takes 40 minutes.
 pub const READ_IDLE_MS: u64 = 3_600_000;
-/// Replaces [`READ_IDLE_MS`] for the answer to a mirror, which would begin again without end. Under a budget of airtime, a
-/// page takes days.
+/// Replaces [`READ_IDLE_MS`] for answers to a mirror, which would otherwise restart for ever. With an airtime budget,
+/// one page takes days.
 const CHANGES_IDLE_MS: u64 = 7 * 24 * READ_IDLE_MS;
-/// The most reads of one source that have further pages.
+/// The maximum number of unfinished paged reads per source process.
 pub const SOURCE_READS_MAX: usize = 16;
-/// The most reads of one neighbour that have further pages.
+/// The maximum number of unfinished paged reads per neighbour.
 pub const NEIGHBOUR_READS_MAX: usize = 64;
 
-/// The tree that a read takes its rows from: the published one, the answer of a resolver, or one that was made for the read.
+/// The tree that a read takes its rows from: the published tree, the answer of a resolver, or a tree that was built for
+/// the read.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     pub(crate) tree: Snapshot,
     pub(crate) revision: Revision,
     /// The path of the requested node in `tree`.
     pub(crate) path: Path<'static>,
-    /// The row for the requested node. `None`: it is taken from `tree`.
+    /// The row for the requested node. `None`: the row is taken from `tree`.
     pub(crate) top: Option<ReadRow>,
-    /// Whether the tree was made for this read, and shares no memory with the published one.
+    /// Whether the tree was built for this read, and shares no memory with the published tree.
     pub(crate) is_own: bool,
 }
 
@@ -64,7 +65,7 @@ struct Held {
 enum Rest {
     Read(Box<RestOfRead>),
     Regions(RegionRows),
-    /// The pages of a search or a long read, by their number.
+    /// The pages of a search or a long read, indexed by page number.
     Pages(Revision, Vec<Vec<ReadRow>>),
 }
 
@@ -81,7 +82,8 @@ impl Rest {
 struct RestOfRead {
     read: Read,
     source: Source,
-    /// The position where the last page started, which may be requested again. `None`: it is the first page.
+    /// The start position of the last page sent, kept because that page may be requested again. `None`: it was the
+    /// first page.
     began: Option<WalkPosition>,
     next: WalkPosition,
 }
@@ -96,22 +98,22 @@ impl Reads {
         }
     }
 
-    /// Numbers reads from a random start, so that no other member of a cluster knows their cursors.
+    /// Starts read ids at a random number, so that no other cluster member mistakes this member's cursors for its own.
     pub(crate) fn number_from(&mut self, random: u64) {
         self.last = random >> 1;
     }
 
-    /// Ends the oldest reads until the snapshots of the others are within their limit.
+    /// Ends the oldest reads until the snapshots of the remaining reads are within their limit.
     pub(crate) fn keep_within_limit(&mut self) {
         self.keep_within(self.bytes_max);
     }
 
-    /// Notes that the published tree is replaced by one that shares no memory with it.
+    /// Records that the published tree is replaced by a tree that shares no memory with it.
     pub(crate) fn note_new_tree(&mut self, tree: &Snapshot) {
         self.replaced.note_tree(tree_bytes(tree));
     }
 
-    /// Ends the oldest reads until the snapshots of the others pin at most `bytes_max`.
+    /// Ends the oldest reads until the snapshots of the remaining reads pin at most `bytes_max`.
     fn keep_within(&mut self, bytes_max: u64) {
         while !self.held.is_empty() && self.pinned_bytes() > bytes_max {
             self.end_oldest(|_| true);
@@ -137,7 +139,7 @@ impl Reads {
         self.held.values().map(|held| held.deadline_ms).min()
     }
 
-    /// Ends the oldest reads until one more of this caller is within every limit.
+    /// Ends the oldest reads until another read by this caller fits within every limit.
     fn make_room(&mut self, caller: &Caller, bytes_max: u64) {
         let of_source = |held: &Held| held.caller.source == caller.source;
         let of_neighbour = |held: &Held| held.caller.neighbour == caller.neighbour;
@@ -161,7 +163,7 @@ impl Reads {
         }
     }
 
-    /// Estimated bytes that the snapshots of reads keep alive beside the published tree.
+    /// Returns the estimated bytes that the snapshots of reads keep alive in addition to the published tree.
     fn pinned_bytes(&self) -> u64 {
         let held = self.held.values().rev();
         let own: u64 = held.clone().map(|held| held.own_bytes).sum();
@@ -177,7 +179,7 @@ fn tree_bytes(tree: &Snapshot) -> u64 {
 }
 
 impl Reads {
-    /// The first page of a read. If there are more pages, the read is kept for them.
+    /// Returns the first page of a read. If more pages follow, the read's state is kept.
     pub(crate) fn first_page(
         &mut self,
         now: Time,
@@ -212,7 +214,7 @@ impl Reads {
         }))
     }
 
-    /// The first of these pages. The others are kept.
+    /// Returns the first of `pages`, and keeps the remaining pages.
     pub(crate) fn first_of(
         &mut self,
         now: Time,
@@ -260,7 +262,7 @@ impl Reads {
         Ok(held)
     }
 
-    /// The cursor after this one. `None`: the last page was sent, and the answer is no longer kept.
+    /// Returns the cursor that follows `cursor`. `None`: the last page was sent, and the answer is no longer kept.
     fn after(&mut self, cursor: PageCursor, has_more: bool) -> Option<PageCursor> {
         if !has_more {
             self.held.remove(&cursor.read);
@@ -283,7 +285,7 @@ impl Reads {
                 .filter(|rows| !rows.is_empty())
                 .ok_or_else(expired)?
                 .clone();
-            // Only the last page may be asked for again.
+            // Only the most recently sent page may be requested again.
             pages[..number].fill(Vec::new());
             let has_more = number + 1 < pages.len();
             return Ok(AnyReply::Page(Box::new(Page {
@@ -313,7 +315,7 @@ impl Reads {
         })))
     }
 
-    /// The first page for a mirror. If there are more pages, the rows are kept for them.
+    /// Returns the first page for a mirror. If more pages follow, the remaining rows are kept.
     pub(crate) fn first_changes(
         &mut self,
         now: Time,
@@ -345,11 +347,11 @@ impl Reads {
 fn expired() -> Refusal {
     Refusal::new(
         RefusalKind::SnapshotExpired,
-        "the read was closed, because it was idle or newer reads needed its place: read again",
+        "the read was closed, because it was idle or newer reads needed its slot: read again",
     )
 }
 
-/// The pages of a read that have rows, for [`Reads::first_of`].
+/// Returns the non-empty pages of a read, for [`Reads::first_of`].
 pub(crate) fn all_pages(read: &Read, source: &Source) -> Vec<Vec<ReadRow>> {
     let next =
         |(_, from): &(_, Option<WalkPosition>)| Some(page(read, source, Some(from.as_ref()?)));
@@ -360,7 +362,8 @@ pub(crate) fn all_pages(read: &Read, source: &Source) -> Vec<Vec<ReadRow>> {
         .collect()
 }
 
-/// The rows of one page, which starts at `from`, and the position where the next page starts. `None`: this page is the last.
+/// Returns the rows of one page, which starts at `from`, and the position where the next page starts. `None`: this page
+/// is the last.
 fn page(
     read: &Read,
     source: &Source,
@@ -445,7 +448,7 @@ fn tree_page(
     (rows.list, Some(walk.pause()))
 }
 
-/// The node at a path in this view. Overlays hide stored nodes, except in [`View::Stored`].
+/// Returns the node at a path in this view. Overlays hide stored nodes, except in [`View::Stored`].
 pub(crate) fn seen<'a>(tree: &'a Snapshot, path: &Path<'_>, view: View) -> Option<BagNode<'a>> {
     match view {
         View::Stored => tree.stored_node(path),
@@ -484,7 +487,7 @@ impl Rows {
         self.bytes >= PAGE_BYTES_MAX
     }
 
-    /// Adds a row if it fits or is the first one. Returns it otherwise.
+    /// Adds a row if it fits or if the page is empty. Otherwise returns the row.
     fn push(&mut self, row: ReadRow) -> Option<ReadRow> {
         let bytes = row.encoded_bytes();
         if !self.list.is_empty() && self.bytes + bytes > PAGE_BYTES_MAX {

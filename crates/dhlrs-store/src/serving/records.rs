@@ -1,5 +1,5 @@
-//! Records of a revision: for each node that it changed, the path and the new value as JSON. They are for programs that do
-//! not know stores.
+//! Records of a revision: for each node that it changed, the path and the new value as JSON. The records are meant for
+//! external programs that know nothing about stores.
 
 mod content;
 
@@ -23,7 +23,7 @@ pub struct NodeRecord {
     pub body: Option<String>,
 }
 
-/// Selects the nodes that get records: those that match a pattern. If the pattern has a `**`, only scalars do.
+/// Selects the nodes that get records: those that match a pattern. If the pattern has a `**`, only scalars get records.
 #[derive(Clone, Debug)]
 pub struct Recorded {
     pattern: Pattern,
@@ -44,14 +44,16 @@ impl Recorded {
         }
     }
 
-    /// Writes a bag as a list if it is marked as one, or if its labels are `0`, `1`, `2` … and it holds more than scalars.
+    /// Writes a bag as a list if it is marked as a list, or if its labels are `0`, `1`, `2` … and it contains a
+    /// non-scalar item.
     #[must_use]
     pub const fn with_lists(mut self, has_lists: bool) -> Self {
         self.has_lists = has_lists;
         self
     }
 
-    /// One record for each matching node that a revision has changed, in the order in which the nodes were touched.
+    /// Returns one record for each matching node that a revision has changed, in the order in which the nodes were
+    /// touched.
     pub fn records<'a>(&'a self, revised: &'a Revised) -> impl Iterator<Item = NodeRecord> + 'a {
         let Revised {
             changes,
@@ -80,7 +82,7 @@ impl Recorded {
         })
     }
 
-    /// A record for each matching node of a tree, in the tree's order.
+    /// Returns a record for each matching node of a tree, in the tree's order.
     pub fn all<'a>(&'a self, tree: &'a Snapshot) -> impl Iterator<Item = NodeRecord> + 'a {
         self.paths(tree).filter_map(|path| {
             let body = Some(self.body(tree, &path)?);
@@ -88,7 +90,7 @@ impl Recorded {
         })
     }
 
-    /// The paths of the matching nodes in a tree, in its order.
+    /// Returns the paths of the matching nodes in a tree, in tree order.
     pub(crate) fn paths<'a>(
         &'a self,
         tree: &'a Snapshot,
@@ -107,7 +109,7 @@ impl Recorded {
         own.into_iter().chain(below)
     }
 
-    /// The value of a node as JSON. `None`: there is no such node, or it gets no records.
+    /// Returns the value of a node as JSON. `None`: there is no such node, or it gets no records.
     #[must_use]
     pub fn body(&self, tree: &Snapshot, path: &Path<'_>) -> Option<String> {
         if !self.pattern.matches_path(path) {
@@ -126,7 +128,8 @@ impl Recorded {
         }
     }
 
-    /// Finds the matching nodes at a touched path and around it. If `whole` is set, those below it are included.
+    /// Finds the matching nodes at a touched path and among its ancestors. If `whole` is set, matching descendants are
+    /// included.
     pub(crate) fn find(
         &self,
         path: &Path<'static>,
@@ -165,7 +168,7 @@ impl Recorded {
 #[derive(Default)]
 pub(crate) struct Paths {
     pub(crate) list: Vec<Path<'static>>,
-    /// All but the first one: most revisions touch one.
+    /// All paths except the first. Most revisions touch only one path.
     others: BTreeSet<Path<'static>>,
 }
 
@@ -183,7 +186,7 @@ impl Paths {
     }
 }
 
-/// A branch as one line of JSON.
+/// Returns a branch as one line of JSON.
 fn object(node: &BagNode<'_>) -> String {
     let mut text = String::from("{");
     let mut depth = 0;

@@ -1,7 +1,7 @@
 //! Reads that run resolvers: for the node at the path, and for every node on the way to it, within the deadline.
 //!
-//! A read that waits for a resolver is kept here. When the answer comes, the read starts again at the beginning of its path,
-//! with all answers that it has had so far.
+//! A read that waits for a resolver is parked in this module. When the answer comes, the read starts again at the
+//! beginning of its path, with all answers that it has received so far.
 
 pub(crate) mod bound;
 mod following;
@@ -28,17 +28,18 @@ use crate::serving::resolve::bound::Bound;
 use crate::serving::resolve::following::{Followed, Located, Standing, opened};
 use crate::state::State;
 
-/// The most reads that wait for a resolver.
+/// The maximum number of reads that wait for a resolver.
 const WAITING_READS_MAX: usize = 65_536;
-/// The most resolvers that one read may run. Each after the first is inside the answer of the one before.
+/// The maximum number of resolvers that one read may run. Each resolver after the first is nested in the previous
+/// resolver's answer.
 pub const NESTED_RESOLVERS_MAX: usize = 16;
 
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
     pub(crate) reads: BTreeMap<RequestId, WaitingRead>,
-    /// Answers of resolvers that the reads have not got yet, the oldest first.
+    /// Answers of resolvers that the reads have not received yet, the oldest first.
     pub(crate) answers: VecDeque<(RequestId, Result<Arc<Content>, ResolveError>)>,
-    /// Paths of bound nodes that are not stored, whose cached values are to be forgotten.
+    /// Paths of unstored, resolver-bound nodes whose cached values must be discarded.
     pub(crate) resets: Vec<Path<'static>>,
     /// Nodes whose refresh interval has passed.
     pub(crate) due: VecDeque<Slot>,
@@ -49,7 +50,7 @@ pub(crate) struct WaitingRead {
     caller: Caller,
     purpose: Purpose,
     pub(crate) deadline_ms: u64,
-    /// The answers that the read has had. So it asks no resolver twice.
+    /// The resolver results that the read has received, so that it calls no resolver twice.
     had: BTreeMap<Slot, Arc<Content>>,
     waits_for: Slot,
 }
@@ -135,7 +136,7 @@ impl Resolving<'_> {
             Ok(Located::Waits(waits_for)) => {
                 if self.waiting.reads.len() >= WAITING_READS_MAX {
                     self.leave_resolvers(now, id, out);
-                    let message = "too many reads wait for resolvers: try again";
+                    let message = "too many reads are waiting for resolvers: try again";
                     Err(Refusal::new(RefusalKind::Overloaded, message))
                 } else {
                     let purpose = Purpose::Read(read);
@@ -178,7 +179,7 @@ impl Resolving<'_> {
         }
     }
 
-    /// Follows a path. If the read asks for it, this resolves the nodes on the way and the one at the end.
+    /// Follows a path. If the read requests resolution, resolves every node along the path, including the last node.
     #[expect(clippy::too_many_arguments, reason = "the parts of a waiting read")]
     fn locate(
         &mut self,
@@ -236,8 +237,8 @@ impl Resolving<'_> {
         self.found(at, read.view)
     }
 
-    /// The cache slot of the resolver that provides the value at a path. A local binding takes precedence over the node's
-    /// own resolver. `None`: no resolver provides the value.
+    /// Returns the cache slot of the resolver that provides the value at a path. A local binding takes precedence over
+    /// the node's own resolver. `None`: no resolver provides the value.
     pub(crate) fn slot_of(&self, path: &Path<'_>, node: Option<&BagNode<'_>>) -> Option<Slot> {
         let place = node.map(BagNode::path);
         if self.derivations.covers(place.as_ref().unwrap_or(path)) {
@@ -255,7 +256,7 @@ impl Resolving<'_> {
         }
     }
 
-    /// The bindings of the configuration, without the nodes that were materialised.
+    /// Returns the bindings of the configuration, without the nodes that were materialised.
     pub(crate) fn bound(&self) -> Bound<'_> {
         Bound {
             bindings: &self.state.config.bindings,
@@ -288,7 +289,7 @@ impl Resolving<'_> {
             None => bound.source_of(&self.state.published.tree, slot, node.as_ref()),
         };
         let Some(source) = source else {
-            let error = ResolveError::new(ResolveErrorKind::Gone, "the resolver is gone");
+            let error = ResolveError::new(ResolveErrorKind::Gone, "the resolver no longer exists");
             return Resolution::Ready(Err(error));
         };
         let none = Attributes::new();

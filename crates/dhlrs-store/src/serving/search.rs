@@ -1,5 +1,5 @@
-//! Searches. One that an index makes short is answered at once. Each other one runs on a snapshot in another thread, so that
-//! the store goes on serving.
+//! Searches. A search that an index makes cheap is answered immediately. All other searches run on a snapshot in
+//! another thread, so that the store keeps serving requests.
 
 mod criteria;
 mod cursor;
@@ -33,19 +33,19 @@ use crate::request::{Caller, RequestId};
 use crate::serving::reads::Reads;
 use crate::state::State;
 
-/// The most searches of one store that run at once.
+/// The maximum number of searches per store that run at once.
 const RUNNING_MAX: usize = 2;
-/// The most searches of one store that wait for their turn. Each live query has a place besides.
+/// Maximum number of queued searches per store. Each live query may queue one more search.
 const WAITING_MAX: usize = 1_024;
 
 #[derive(Debug, Default)]
 pub(crate) struct Searches {
     pub(crate) indexes: Indexes,
     pub(crate) live: LiveQueries,
-    /// Whether the changes of the next published tree may not tell all its differences.
+    /// Whether the next published tree may differ from the current tree by more than its reported changes.
     expects_new_tree: bool,
     waiting: VecDeque<Asked>,
-    /// The searches of live queries wait apart, so that a write which outdates them all delays no other search.
+    /// Live queries have a separate queue, so that a write that invalidates all of them does not delay other searches.
     waiting_live: VecDeque<Asked>,
     running: BTreeMap<RequestId, (Asked, Revision)>,
 }
@@ -58,7 +58,7 @@ pub(crate) struct Asked {
     /// The monotonic time in ms at which the caller gives up.
     pub(crate) deadline_ms: u64,
     pub(crate) search: Arc<Search>,
-    /// The token of its live query. `None`: it has none.
+    /// The token of the search's live query, if any.
     pub(crate) token: Option<u64>,
 }
 
@@ -154,7 +154,7 @@ impl Searches {
         self.start(state, now, out);
     }
 
-    /// Begins the notices of a live query, if the store has fewer than `queries_max`.
+    /// Starts sending notices for a live query, if the store has fewer than `queries_max` live queries.
     pub(crate) fn watch(
         &mut self,
         state: &State,
@@ -166,7 +166,9 @@ impl Searches {
             return Err(state.unavailable());
         }
         if self.live.len() >= queries_max {
-            let message = format!("{queries_max} live queries of this store are open: end some");
+            let message = format!(
+                "limit reached: {queries_max} live queries of this store are open: close some"
+            );
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
         self.live.begin(id, live, &state.published.tree)?;
@@ -183,12 +185,12 @@ impl Searches {
         self.live.end(id);
     }
 
-    /// Head was built anew, and is published next.
+    /// Records that head was rebuilt, and will be published next.
     pub(crate) const fn expect_new_tree(&mut self) {
         self.expects_new_tree = true;
     }
 
-    /// Takes the revisions between two published trees.
+    /// Processes the revisions between two published trees.
     pub(crate) fn follow<'a>(
         &mut self,
         trees: TreePair<'_>,
@@ -224,7 +226,7 @@ impl Searches {
         }
     }
 
-    /// While both queues have searches, one of each runs.
+    /// Returns the next queued search. While both queues are non-empty, one search from each queue runs.
     fn next_waiting(&mut self) -> Option<Asked> {
         let mut queues = [&mut self.waiting, &mut self.waiting_live];
         if self
@@ -269,7 +271,7 @@ fn crowded(id: RequestId) -> Output {
         id,
         result: Err(Refusal::new(
             RefusalKind::Overloaded,
-            "too many queries wait for this store",
+            "too many queries are waiting for this store",
         )),
     }
 }

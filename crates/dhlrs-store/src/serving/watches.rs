@@ -1,7 +1,7 @@
-//! Watches: cursors into a window of the last changes, with credit.
+//! Watches: cursors into the replay window of recent changes, with flow-control credit.
 //!
-//! The index of patterns finds the watches that a new change concerns, so a change costs only what it matches. A watch
-//! without credit falls behind. When it gets credit, it reads the changes from the window.
+//! The index of patterns finds the watches that a new change concerns, so the cost of a change depends only on its matches. A
+//! watch without flow-control credit falls behind. When it gets credit, it reads the changes from the replay window.
 
 mod branches;
 
@@ -29,9 +29,9 @@ use crate::serving::replaced::Replaced;
 use crate::serving::watches::branches::Branches;
 use crate::state::State;
 
-/// The most watches of one store. `dhlrs serve` adds its limit of event streams.
+/// The maximum number of watches per store. `dhlrs serve` adds its limit of event streams to this number.
 pub const WATCHES_MAX: usize = 10_000;
-/// The trees that are kept for watches of places in branches may pin one part in so many of [`Limits::snapshot_bytes_max`].
+/// The trees that are kept for watches of paths inside branches may pin 1/N of [`Limits::snapshot_bytes_max`].
 const BRANCHES_SHARE: u64 = 4;
 
 #[derive(Debug)]
@@ -42,7 +42,7 @@ pub(crate) struct Watches {
     branch_bytes_max: u64,
     interests: Interests,
     seed: u64,
-    /// The most watches.
+    /// The maximum number of watches.
     pub(crate) len_max: usize,
     by_id: BTreeMap<RequestId, Watching>,
 }
@@ -54,11 +54,12 @@ struct Watching {
     /// Finds the changes that may have inserted or removed nodes that match a pattern. `None`: the watch is for a path or a
     /// node.
     finder: Option<Selector>,
-    /// Negative after a revision with more changes than there was credit for, because revisions are told as a whole.
+    /// The remaining flow-control credit. A revision is always sent whole, so a large revision can make the credit
+    /// negative.
     credit: i64,
-    /// Whether the window may have changes that the watch was not told of.
+    /// Whether the replay window may have changes that the watch was not notified of.
     behind: bool,
-    /// Changes that the watch is told of before those in the window. `None`: there are none.
+    /// Changes to send before the changes in the replay window, if any.
     first: Option<Changes>,
 }
 
@@ -90,23 +91,24 @@ impl Watches {
         self.by_id.get(&id).is_some_and(|watching| !watching.behind)
     }
 
-    /// The oldest revision that a watch can begin at.
+    /// Returns the oldest revision that a watch can begin at.
     pub(crate) fn oldest(&self) -> u64 {
         self.window.oldest()
     }
 
-    /// The published changes after a revision. `None`: some are no longer kept.
+    /// Returns the published changes after a revision. `None`: some of the changes are no longer kept.
     pub(crate) fn after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
         self.window.after(revision)
     }
 
-    /// Begins the history after this revision. Watches cannot start at an earlier one.
+    /// Begins the history after this revision. Watches cannot start at an earlier revision.
     pub(crate) fn begin_history(&mut self, revision: u64) {
         self.branches = Branches::default();
         self.window = Window::new(revision + 1, self.limits);
     }
 
-    /// Adds a revision of the log to the window. It was published before, so no watch is told of it.
+    /// Adds a revision of the log to the replay window. The revision was published before, so no watch is notified of
+    /// it.
     pub(crate) fn refill(
         &mut self,
         changes: Arc<Changes>,
@@ -115,7 +117,7 @@ impl Watches {
         replaced: (Replaced, Replaced),
     ) {
         let revision = changes.meta.revision;
-        // Revisions of a log rise, so the window takes each of them.
+        // Revision numbers in a log increase, so the replay window accepts each revision.
         let _ = self.window.push_with(changes, departed);
         self.keep(revision, inside, replaced);
     }
@@ -141,7 +143,7 @@ impl Watches {
         }
     }
 
-    /// Tells watches of a revision that has just been published.
+    /// Notifies watches of a revision that has just been published.
     pub(crate) fn take(
         &mut self,
         incarnation: Incarnation,
@@ -176,15 +178,15 @@ impl Watches {
                 watching.deliver(id, incarnation, &changes, told, out);
                 continue;
             }
-            // No revision since its last one concerned the watch, so it continues with this one.
+            // No revision since the watch's last delivery affected the watch, so it continues at this revision.
             watching.cursor = self.window.begin_at_last();
             watching.behind = true;
         }
         self.keep(changes.meta.revision, inside, replaced);
     }
 
-    /// Adds a watch. If it is bound to a node, `target` is the present place of the node, and `at` its place before the
-    /// first revision that the cursor reads.
+    /// Adds a watch. If the watch is bound to a node, `target` is the current location of the node, and `at` is the
+    /// node's location before the first revision that the cursor reads.
     fn begin(
         &mut self,
         id: RequestId,
@@ -199,14 +201,14 @@ impl Watches {
         } else {
             watch.kinds.0.iter().copied().collect()
         };
-        // A watch of a path gets the change of a branch around the path as a whole.
+        // If a branch that contains a watched path changes, the watch receives that change as a whole.
         let (found, is_pattern) = match (&target, &watch.selection) {
             (Target::Pattern(pattern), Selection::Pattern(_)) => {
                 (Target::Pattern(pattern.without_query()), true)
             }
             (other, _) => (other.clone(), false),
         };
-        // The index must see every change that moves a followed node. The kinds are tested later.
+        // The index must see every change that moves a followed node. Change kinds are filtered later.
         let interest = self.interests.insert(id.0, found.clone(), Kinds::ALL);
         if interest.is_err() {
             return false;
@@ -228,7 +230,7 @@ impl Watches {
         true
     }
 
-    /// Sends changes from the window as long as the watch has credit.
+    /// Sends changes from the replay window as long as the watch has credit.
     fn pump(
         &mut self,
         id: RequestId,
@@ -276,7 +278,7 @@ impl Watches {
                     if let Some(Ok(Some(place))) = place {
                         watching.selector.resume_at(place);
                     }
-                    // If only changes of overlays were lost, the watch is not told.
+                    // If only changes of overlays were lost, the watch is not notified.
                     if revisions > 0 {
                         let delivery = Delivery::Lagged {
                             revisions,
@@ -294,7 +296,7 @@ fn changes_at<'c>(changes: &'c Changes, places: &'c [usize]) -> impl Iterator<It
     places.iter().filter_map(|place| changes.list.get(*place))
 }
 
-/// The changes for a watch of a path or a node. The change of a branch is told as a whole.
+/// Returns the changes for a watch of a path or a node. The change of a branch is reported as a whole.
 fn selected<'c>(
     selector: &mut Selector,
     changes: &'c Changes,
@@ -305,8 +307,8 @@ fn selected<'c>(
     selected.map(Cow::Borrowed).collect()
 }
 
-/// The changes for a watch of a pattern. A change of a branch is told as those of the matching nodes in it. An error if the
-/// tree around the revision is no longer kept.
+/// Returns the changes for a watch of a pattern. A change of a branch is reported as changes of the matching nodes in
+/// it. Fails if the trees before and after the revision are no longer kept.
 fn told<'c>(
     selector: &mut Selector,
     changes: &'c Changes,
@@ -321,8 +323,8 @@ fn told<'c>(
 }
 
 impl Watching {
-    /// Sends one revision as a whole, in pieces that fit a message. If the changes inside a branch are no longer known, the
-    /// watch loses the revision.
+    /// Sends a complete revision, split into parts that each fit a message. If the changes inside a branch are no
+    /// longer known, the revision is lost for this watch.
     fn deliver(
         &mut self,
         id: RequestId,
@@ -426,7 +428,10 @@ impl Watches {
             return Err(state.unavailable());
         }
         if self.len() >= self.len_max {
-            let message = format!("{} watches of this store are open: end some", self.len_max);
+            let message = format!(
+                "limit reached: {} watches of this store are open: close some",
+                self.len_max
+            );
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
         let incarnation = state.head.incarnation();
@@ -458,7 +463,7 @@ impl Watches {
                         _ => Refusal::new(
                             RefusalKind::Invalid,
                             format!(
-                                "revision {} lies beyond the next one, {}",
+                                "revision {} is in the future: the next revision is {}",
                                 from.number,
                                 state.published.revision + 1
                             ),
@@ -472,8 +477,8 @@ impl Watches {
         };
         let (target, at) = self.watch_target(state, watch, &cursor)?;
         let node = at.as_ref().map(|place| place.id);
-        // These values are told with the revision before the requested one. If the watch is cut off after them, it requests
-        // the same revision again.
+        // The current derived values are labelled with the revision before the requested revision. Thus, if the watch
+        // is disconnected after receiving the values, it requests the same revision again.
         let first = watch.from.map(|_| {
             derived_now(
                 &state.published.tree,
@@ -483,15 +488,15 @@ impl Watches {
         });
         let first = first.filter(|first| !first.list.is_empty());
         if !self.begin(id, target, at, watch, cursor, first) {
-            let message = "no more watches can be opened: end some";
+            let message = "no more watches can be opened: close some";
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
         Ok(AnyReply::Watching { from, node })
     }
 
-    /// The target of a watch. A path without `#` steps is watched by its labels, so it need not exist. A path with `#` steps
-    /// binds to the node that it names now, or to the node of an earlier stream. That node may be gone; then the watch is
-    /// told of changes to the bags that were around it.
+    /// Returns the target of a watch. A path without `#` steps is watched by its labels, so it need not exist. A path
+    /// with `#` steps binds to the node that it currently refers to, or to the node of an earlier stream. That node may
+    /// be gone; then the watch is notified of changes to the node's former ancestors.
     fn watch_target(
         &self,
         state: &State,
@@ -508,7 +513,7 @@ impl Watches {
             let invalid = |message: String| Refusal::new(RefusalKind::Invalid, message);
             if is_bound {
                 let message = format!(
-                    "{path}: to watch an attribute, write the path in labels, without # steps"
+                    "{path}: to watch an attribute, write the path with labels only, without # steps"
                 );
                 return Err(invalid(message));
             }
@@ -536,8 +541,8 @@ impl Watches {
                 number: self.window.next_revision(),
             };
             let message = format!(
-                "{path} was removed, and its former place is no longer known: the oldest revision for this watch is \
-                 {oldest}"
+                "{path} was removed, and its former position is no longer known: the oldest revision for this watch \
+                 is {oldest}"
             );
             Refusal::new(RefusalKind::Compacted { oldest }, message)
         })?;

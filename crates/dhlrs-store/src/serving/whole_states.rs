@@ -1,4 +1,4 @@
-//! The whole states of a rule store, from its steps until its readers have been shown them.
+//! Snapshots of a rule store, each taken after a complete rule step and kept until readers have received it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,18 +12,19 @@ use crate::state::head::Head;
 
 #[derive(Debug, Default)]
 pub(crate) struct WholeStates {
-    /// The oldest first. The last ones may not be published yet.
+    /// The snapshots, oldest first. The newest snapshots may not be published yet.
     list: VecDeque<Arc<WholeState>>,
-    /// States from the log. They wait for the lineage of the first step.
+    /// Snapshots rebuilt from the log. They are kept here until the first rule step has computed their dependencies
+    /// (lineage).
     logged: VecDeque<WholeState>,
-    /// The number of the last state that was made.
+    /// The sequence number of the most recently created snapshot.
     made: u64,
-    /// The number of the last state that readers were shown.
+    /// The sequence number of the last snapshot that readers have received.
     shown: u64,
 }
 
 impl WholeStates {
-    /// Makes a state of head. Readers get it after [`push`](Self::push).
+    /// Creates a snapshot of the newest tree (head). Readers receive the snapshot after [`push`](Self::push).
     pub(crate) fn make(&mut self, head: &Head, time: Timestamp, basis: Basis) -> WholeState {
         self.made += 1;
         WholeState {
@@ -37,7 +38,7 @@ impl WholeStates {
 
     pub(crate) fn push(&mut self, state: Arc<WholeState>) {
         for mut logged in std::mem::take(&mut self.logged) {
-            // A source without a log, or from a backup, counts its revisions again.
+            // A source without a log, or restored from a backup, reuses revision numbers.
             let is_earlier = |then: &SourceBasis| {
                 state
                     .basis
@@ -55,8 +56,8 @@ impl WholeStates {
         self.list.push_back(state);
     }
 
-    /// Keeps a state of the log for rules that may have missed it. Head has all edits of the step with `progress`, and
-    /// none of the `next` one. States before `oldest_revision` are dropped.
+    /// Keeps a snapshot rebuilt from the log, for rules that may have missed it. `head` must include all edits of the
+    /// step `progress`, and no edit of the step `next`. Snapshots before `oldest_revision` are dropped.
     pub(crate) fn keep_logged(
         &mut self,
         head: &Head,
@@ -72,7 +73,7 @@ impl WholeStates {
         });
         let basis = Basis {
             sources: sources.collect(),
-            // Steps can share a ms, and a reader replays them 1 ms after its own last step.
+            // Several steps can fall in the same millisecond, and a reader replays them 1 ms after its own last step.
             until: Some(Timestamp::from_ms(next.wall_ms.saturating_add(2))),
             is_logged: true,
             ..Basis::default()
@@ -86,7 +87,7 @@ impl WholeStates {
             .drain(..too_old.max(self.logged.len().saturating_sub(BACKLOG_REVISIONS_MAX)));
     }
 
-    /// The states up to the published revision.
+    /// Returns the complete snapshots up to the published revision.
     pub(crate) fn published(
         &self,
         revision: u64,
@@ -100,7 +101,7 @@ impl WholeStates {
             .is_some_and(|state| state.number > self.shown)
     }
 
-    /// Notes that readers have the published states. Unless `keeps_all` is set, only the newest one stays.
+    /// Records that readers have the published snapshots. Unless `keeps_all` is set, only the newest snapshot is kept.
     pub(crate) fn note_shown(&mut self, revision: u64, keeps_all: bool) {
         if let Some(newest) = self.count_upto(revision).checked_sub(1) {
             self.shown = self.list[newest].number;
@@ -108,7 +109,7 @@ impl WholeStates {
         }
     }
 
-    /// Drops the states that may never reach the disk.
+    /// Drops the snapshots that may never reach the disk.
     pub(crate) fn drop_unpublished(&mut self, revision: u64) {
         self.list.truncate(self.count_upto(revision));
         self.logged.clear();

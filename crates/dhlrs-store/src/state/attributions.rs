@@ -11,22 +11,22 @@ use dhlrs_wire::{Attribution, HistoryCursor, Refusal, RefusalKind};
 use crate::port::attribution::{AttributedSpan, AttributionSource};
 use crate::port::long_read::{Computed, LongRead};
 
-/// The most spans that a store without a log keeps. A further one replaces the oldest.
+/// The maximum number of spans that a store without a log keeps. At the limit, a new span replaces the oldest.
 const MEMORY_SPANS_MAX: usize = 16_384;
-/// The most bytes of an encoded attribution or feed id. The longest name and reason fit.
+/// The maximum size in bytes of an encoded attribution or feed id. The longest name and reason fit.
 const ENCODED_BYTES_MAX: usize = 1_024;
 
 #[derive(Debug, Default)]
 pub(crate) struct Attributions {
-    /// `None`: the driver keeps none.
+    /// The attributions that the driver has stored. `None`: the driver stores no attributions.
     pub(crate) source: Option<Arc<dyn AttributionSource>>,
-    /// The spans of the gathering ticket. Without a log, they stay here.
+    /// The spans of the open commit group. Without a log, the spans remain in this queue.
     spans: VecDeque<AttributedSpan>,
     /// The newest span, with its caller and its last event.
     newest: Option<(Origin, EventDot, AttributedSpan)>,
 }
 
-/// The principal and the reason of a write. It has at least one of them.
+/// The principal and the reason of a write. At least one of the two is set.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
     pub(crate) principal: Option<Arc<Principal>>,
@@ -38,20 +38,21 @@ impl Attributions {
         std::mem::take(&mut self.spans).into()
     }
 
-    /// For a store without a log, whose spans no ticket takes.
+    /// Drops the oldest span if the limit is exceeded. A store without a log needs this, because no commit group
+    /// removes its spans.
     pub(crate) fn keep_within_limit(&mut self) {
         if self.spans.len() > MEMORY_SPANS_MAX {
             self.spans.pop_front();
         }
     }
 
-    /// Forgets the spans of tickets that were given up, so that no later span continues one.
+    /// Forgets the spans of commit groups that were abandoned, so that no later span continues a discarded span.
     pub(crate) fn give_up(&mut self) {
         self.spans.clear();
         self.newest = None;
     }
 
-    /// Notes the events of one write.
+    /// Records the events of one write.
     pub(crate) fn note(&mut self, origin: Origin, first: HistoryCursor, last: HistoryCursor) {
         let stamps = first.stamp.to_bits()..=last.stamp.to_bits();
         let span = match self.newest.take() {
@@ -89,7 +90,7 @@ impl Attributions {
         decoded(events.iter().map(|event| self.note_of(key_of(event))))
     }
 
-    /// The read of the spans that the driver has kept.
+    /// Returns a long read that looks up events in the spans that the driver has stored.
     pub(crate) fn find_in(
         source: Arc<dyn AttributionSource>,
         events: Vec<HistoryCursor>,
@@ -97,7 +98,7 @@ impl Attributions {
         LongRead::new(move || {
             let keys = Vec::from_iter(events.iter().map(key_of));
             let notes = source.find(&keys).map_err(|why| {
-                let message = format!("the store's folder `attributions` cannot be read: {why}");
+                let message = format!("the store's directory `attributions` cannot be read: {why}");
                 Refusal::new(RefusalKind::Unavailable, message)
             })?;
             Ok(Computed::Attributions(decoded(

@@ -1,31 +1,61 @@
-//! The deadlines of bag nodes. They stand beside the tree, so that no copy of a bag node has one, and a renewal is no change.
+//! The deadlines of bag nodes. They are stored outside the tree, so that a copy of a bag node has no deadline, and a renewal
+//! is not a change.
 //!
-//! A deadline becomes a monotonic time when this process learns of it. A later jump of the clock does not move it.
+//! A deadline is converted to monotonic time when this process learns of it, so later clock jumps do not move it. The
+//! stored wall-clock time (its *date*) is used at the next start, and is corrected when it no longer matches the
+//! monotonic time.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound::{self, Excluded, Unbounded};
 
 use dhlrs_bag::{NodeId, Tree};
 use dhlrs_clock::Time;
 
-use crate::durable::deadline::Deadline;
+use crate::durable::deadline::{Deadline, DeadlineChange, correction_header, split_header};
 use crate::state::schedule::Schedule;
 
-/// The time in ms after a start or a change of leader in which nothing older expires, so that holders can renew.
+/// Grace period in ms after a start or a change of leader. No pre-existing deadline expires during it, so that holders
+/// can renew.
 const GRACE_MS: u64 = 10_000;
+/// Minimum shift in ms between the wall clock and the monotonic clock that is treated as a jump.
+const JUMP_MS_MIN: u64 = 2_000;
+/// The error in ms up to which a stored expiry time is not corrected.
+const DATE_ERROR_MS_MAX: u64 = 1_000;
 
 /// The monotonic time in ms at which a deadline is due, and the deadline.
 type Entry = (u64, Deadline);
 
+/// The way in which a process turns a logged deadline into a monotonic time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Counting {
+    /// Use the stored expiry time. This applies when the process reads its own log.
+    #[default]
+    Date,
+    /// Used when a cluster member starts. The stored expiry time may come from another member's clock, so a lock or a
+    /// kept entry gets its full TTL.
+    DateUnlessHeld,
+    /// Use the full TTL. This applies while the process is running, when the deadline is new.
+    TimeToLive,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Deadlines {
+    pub(crate) counting: Counting,
     schedule: Schedule<Deadline>,
     /// The time of the input that is being handled.
     pub(crate) now: Time,
+    /// The wall clock minus the monotonic clock in ms, as of the start or the last jump.
+    clock_offset_ms: i64,
+    /// The size in ms of a clock jump that was not reported yet. Positive: forwards.
+    pub(crate) unreported_jump_ms: Option<i64>,
+    /// The position at which the check of the stored expiry times continues. `None`: no check is under way.
+    unchecked: Option<Bound<NodeId>>,
     /// Whether the store has ever had a deadline.
     pub(crate) was_used: bool,
-    /// The time at which this process began to judge writes.
+    /// The time at which this process began to validate writes.
     judges_since: Time,
-    /// The former entries that open tickets have replaced, the oldest first, each with the number of its ticket.
+    /// The entries that pending commit groups have replaced, oldest first. Each is paired with the sequence number of
+    /// its commit group.
     replaced: VecDeque<(u64, NodeId, Option<Entry>)>,
 }
 
@@ -34,20 +64,37 @@ impl Deadlines {
         self.schedule.get(id)
     }
 
-    /// The bag nodes with a deadline. Some may be gone.
+    /// Returns the bag nodes with a deadline. Some of them may already have been removed.
     pub(crate) fn ids(&self) -> impl ExactSizeIterator<Item = NodeId> {
         self.schedule.iter().map(|(id, _)| id)
     }
 
-    /// Applies a record of `ticket`; 0 if it is durable.
-    pub(crate) fn apply(
-        &mut self,
-        tree: &Tree,
-        record: Vec<(NodeId, Option<Deadline>)>,
-        ticket: u64,
-    ) {
-        for (id, deadline) in record {
-            self.set(id, deadline, ticket);
+    /// Records the time of an input. A clock jump starts a check of the stored expiry times.
+    pub(crate) fn note_time(&mut self, now: Time) {
+        self.now = now;
+        let offset_ms = now.wall_ms.wrapping_sub(now.monotonic_ms).cast_signed();
+        let jump_ms = offset_ms.saturating_sub(self.clock_offset_ms);
+        if self.ids().len() == 0 {
+            self.clock_offset_ms = offset_ms;
+        } else if jump_ms.unsigned_abs() >= JUMP_MS_MIN {
+            self.clock_offset_ms = offset_ms;
+            self.unreported_jump_ms = Some(jump_ms);
+            self.begin_date_check();
+        }
+    }
+
+    /// Applies a record from commit group `ticket`. `ticket` is 0 if the record is already durable.
+    pub(crate) fn apply(&mut self, tree: &Tree, record: Vec<DeadlineChange>, ticket: u64) {
+        let (corrected_at_ms, changes) = split_header(&record);
+        for &(id, deadline) in changes {
+            match corrected_at_ms.zip(deadline) {
+                Some((wall_ms, deadline)) if self.counting == Counting::TimeToLive => {
+                    let due_ms = self.now.plus_ms(deadline.left_ms(wall_ms)).monotonic_ms;
+                    let known_ms = self.get(id).map_or(0, |(known_ms, _)| known_ms);
+                    self.put(id, Some((due_ms.max(known_ms), deadline)), ticket);
+                }
+                _ => self.set(id, deadline, ticket),
+            }
             for stale in self.schedule.stale(tree) {
                 self.set(stale, None, ticket);
             }
@@ -55,14 +102,29 @@ impl Deadlines {
     }
 
     pub(crate) fn set(&mut self, id: NodeId, deadline: Option<Deadline>, ticket: u64) {
-        let entry = deadline.map(|deadline| {
-            (
-                self.now
-                    .plus_ms(deadline.left_ms(self.now.wall_ms))
-                    .monotonic_ms,
-                deadline,
-            )
-        });
+        self.put(id, deadline.map(|deadline| self.entry_of(deadline)), ticket);
+    }
+
+    /// Converts the deadlines of an installed image as `former` would. Deadlines that `former` also has keep their
+    /// monotonic time.
+    pub(crate) fn continue_from(&mut self, former: &Self) {
+        self.counting = former.counting;
+        for (id, deadline) in Vec::from_iter(self.schedule.iter()) {
+            let known = former.get(id).filter(|(_, known)| *known == deadline);
+            self.put(id, known.or(Some(self.entry_of(deadline))), 0);
+        }
+    }
+
+    fn entry_of(&self, deadline: Deadline) -> Entry {
+        let left_ms = match self.counting {
+            Counting::TimeToLive => deadline.ttl.ms,
+            Counting::DateUnlessHeld if deadline.ttl.is_held => deadline.ttl.ms,
+            Counting::Date | Counting::DateUnlessHeld => deadline.left_ms(self.now.wall_ms),
+        };
+        (self.now.plus_ms(left_ms).monotonic_ms, deadline)
+    }
+
+    fn put(&mut self, id: NodeId, entry: Option<Entry>, ticket: u64) {
         let former = self.schedule.set(id, entry);
         self.was_used = true;
         if ticket > 0 {
@@ -72,9 +134,42 @@ impl Deadlines {
 
     pub(crate) const fn begin_grace(&mut self, now: Time) {
         self.judges_since = now;
+        self.counting = Counting::TimeToLive;
+        self.unreported_jump_ms = None;
     }
 
-    /// Takes up to `count` due bag nodes out, for a removal in `ticket`.
+    pub(crate) const fn begin_date_check(&mut self) {
+        self.unchecked = Some(Unbounded);
+    }
+
+    /// Checks up to `count` more stored expiry times, and returns the record that corrects them. `None`: none of them
+    /// is wrong.
+    pub(crate) fn correct_dates(
+        &mut self,
+        count: usize,
+        only_to_later: bool,
+    ) -> Option<Vec<DeadlineChange>> {
+        let checked = Vec::from_iter(self.schedule.entries_from(self.unchecked?).take(count));
+        self.unchecked = checked.get(count - 1).map(|(id, _)| Excluded(*id));
+        let corrections = checked.into_iter().filter_map(|(id, (due_ms, deadline))| {
+            let left_ms = due_ms.checked_sub(self.now.monotonic_ms)?;
+            let wall_ms = self.now.plus_ms(left_ms).wall_ms;
+            let is_wrong = wall_ms.abs_diff(deadline.wall_ms) > DATE_ERROR_MS_MAX;
+            (is_wrong && (wall_ms > deadline.wall_ms || !only_to_later)).then_some((
+                id,
+                Some(Deadline {
+                    wall_ms,
+                    ..deadline
+                }),
+            ))
+        });
+        let mut corrections = corrections.peekable();
+        corrections.peek()?;
+        let header = correction_header(self.now.wall_ms);
+        Some(header.into_iter().chain(corrections).collect())
+    }
+
+    /// Removes and returns up to `count` due entries, whose bag nodes will be removed in commit group `ticket`.
     pub(crate) fn take_due(&mut self, count: usize, ticket: u64) -> Vec<NodeId> {
         let (now_ms, since_ms) = (self.now.monotonic_ms, self.judges_since.monotonic_ms);
         let mut due: Vec<NodeId> = self.schedule.due(now_ms).take(count).collect();
@@ -95,8 +190,11 @@ impl Deadlines {
         due
     }
 
+    /// Returns the monotonic time in ms of the next removal or check of stored expiry times. `None`: there is no
+    /// deadline.
     pub(crate) fn next_due_ms(&self) -> Option<u64> {
-        self.schedule.first_ms()
+        let first_ms = self.schedule.first_ms()?;
+        Some(self.unchecked.map_or(first_ms, |_| self.now.monotonic_ms))
     }
 
     pub(crate) fn note_released(&mut self, ticket: u64) {
@@ -107,19 +205,19 @@ impl Deadlines {
         {}
     }
 
-    /// Undoes the open tickets.
+    /// Rolls back the pending commit groups.
     pub(crate) fn take_back(&mut self) {
         while let Some((_, id, former)) = self.replaced.pop_back() {
             self.schedule.set(id, former);
         }
     }
 
-    /// The deadlines of head, for a checkpoint.
+    /// Returns the deadlines of head, for a checkpoint.
     pub(crate) fn image(&self) -> Option<Vec<(NodeId, Deadline)>> {
         self.was_used.then(|| self.schedule.iter().collect())
     }
 
-    /// The deadlines without the open tickets.
+    /// Returns the deadlines without the pending commit groups.
     pub(crate) fn released_image(&self) -> Option<Vec<(NodeId, Deadline)>> {
         let former: BTreeMap<_, _> = self
             .replaced

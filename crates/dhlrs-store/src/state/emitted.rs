@@ -1,7 +1,7 @@
-//! Writes of triggers, until they are on disk.
+//! Holds the writes of triggers until they are on disk.
 //!
-//! A trigger fires only once, so its writes must survive a failed sync. Once the log has been read again, the writes that it
-//! does not have are judged and ordered anew. They are lost only if the process ends.
+//! A trigger fires only once, so its writes must survive a failed sync. Once the log has been read again, the writes
+//! that are missing from the log are validated and ordered again. They are lost only if the process ends.
 
 use std::collections::VecDeque;
 
@@ -10,14 +10,16 @@ use dhlrs_wire::Intent;
 
 use crate::port::{Output, Outputs};
 
-/// The most bytes of encoded edits that may wait. Over the limit, further writes of triggers are dropped with a warning.
+/// The maximum number of bytes of encoded edits that may wait. Over the limit, further writes of triggers are dropped
+/// with a warning.
 const EMITTED_BYTES_MAX: usize = 256 << 20;
 
 #[derive(Debug, Default)]
 pub(crate) struct Emitted {
-    /// Writes that are not ordered yet, because the gathering ticket was full.
+    /// Writes that are not ordered yet, because the open commit group was full.
     waiting: VecDeque<Waiting>,
-    /// Writes that are ordered and not on disk yet. Each has the revision of head after it was judged.
+    /// Writes that are ordered and not on disk yet. Each write is paired with head's revision after the write was
+    /// validated.
     ordered: VecDeque<(u64, Waiting)>,
     bytes: usize,
 }
@@ -51,7 +53,7 @@ impl Emitted {
         self.waiting.pop_front()
     }
 
-    /// Notes that a popped write was judged. Head was at `revision` after it.
+    /// Records that a popped write was validated. Head was at `revision` after that write.
     pub(crate) fn note_ordered(&mut self, revision: u64, emitted: Waiting) {
         self.ordered.push_back((revision, emitted));
     }
@@ -66,8 +68,8 @@ impl Emitted {
         }
     }
 
-    /// Takes back the writes after `revision`, with which the log ends that was read again. They are ordered anew, before
-    /// those that were waiting.
+    /// Requeues the writes after `revision`, the last revision in the recovered log. They are ordered again, ahead of
+    /// the writes that were already waiting.
     pub(crate) fn take_back(&mut self, revision: u64) {
         self.note_durable(revision);
         while let Some((_, emitted)) = self.ordered.pop_back() {

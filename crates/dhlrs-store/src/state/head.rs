@@ -1,5 +1,5 @@
-//! Head: the newest tree, and everything else that the log decides in every store. Intents are judged against it, and
-//! readers do not see it.
+//! Head: the newest tree, and the other state that every kind of store rebuilds from its log. Intents are validated
+//! against head, and readers do not see it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,14 +20,14 @@ use crate::state::session::Sessions;
 pub(crate) struct Head {
     pub(crate) bag: Bag,
     pub(crate) revision: u64,
-    /// The present incarnation of the log. `None`: the log has no record yet.
+    /// The current incarnation of the log. `None`: the log has no record yet.
     pub(crate) incarnation: Option<Incarnation>,
     pub(crate) sessions: Sessions,
     pub(crate) keys: Keys,
     pub(crate) deadlines: Deadlines,
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
-    /// Nodes that no binding covers any more, together with everything in them. Removed nodes are dropped from the set with
+    /// Nodes that no binding covers any more, including their descendants. Removed nodes are dropped from the set with
     /// the next checkpoint.
     pub(crate) materialised: BTreeSet<NodeId>,
 }
@@ -44,12 +44,12 @@ impl Head {
         }
     }
 
-    /// Applies one record of the log that every kind of store has. Returns the changes that it made, and the nodes that
-    /// were lost by them.
+    /// Applies a log record of a type that all store kinds share. Returns the resulting changes, and the descendants
+    /// that they removed.
     ///
     /// # Errors
     ///
-    /// [`Corrupt`](StoreErrorKind::Corrupt) if the record belongs to one kind of store.
+    /// [`Corrupt`](StoreErrorKind::Corrupt) if the record is specific to one kind of store.
     pub(crate) fn replay(&mut self, record: Record) -> Result<Option<(Changes, Lost)>, StoreError> {
         match record {
             Record::Incarnation(incarnation) => {
@@ -155,7 +155,8 @@ impl Head {
         Ok(None)
     }
 
-    /// Notes the effects of a write beside its changes of the tree. Its answer is released with `ticket`; 0 if it is durable.
+    /// Records the effects of a write other than its tree changes. The write's answer is released with commit group
+    /// `ticket`, which is 0 if the write is already durable.
     pub(crate) fn note_write(
         &mut self,
         materialised: Vec<NodeId>,
@@ -173,7 +174,8 @@ impl Head {
         }
     }
 
-    /// Takes an image for a checkpoint. Its cursors are given, because they may be newer than the logged ones.
+    /// Takes a snapshot for a checkpoint. The caller passes the cursors, because they may be newer than the logged
+    /// cursors.
     pub(crate) fn image(
         &self,
         forwards: BTreeMap<ForwardId, ForwardCursor>,
@@ -198,7 +200,7 @@ impl Head {
         }
     }
 
-    /// The number of the next revision.
+    /// Returns the number of the next revision.
     pub(crate) fn next_revision(&self) -> u64 {
         self.revision + 1
     }

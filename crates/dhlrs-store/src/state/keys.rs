@@ -1,4 +1,4 @@
-//! The keys of recent writes, by which a repetition is known that comes without a session.
+//! The idempotency keys of recent writes. They identify retries that arrive without a session.
 //!
 //! Only the times in the records decide which keys are dropped. So the table is the same after a restart, and at each member.
 
@@ -11,13 +11,14 @@ use crate::durable::session::KeyedWrite;
 const KEY_MS_MAX: u64 = 3_600_000;
 /// The time in ms for which a key is always kept.
 const KEY_MS_MIN: u64 = 60_000;
-/// The most keys of one store.
+/// The maximum number of keys per store.
 const KEYS_MAX: usize = 1 << 18;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Keys {
     by_key: BTreeMap<[u8; 16], Arc<KeyedWrite>>,
-    /// The oldest first, each with the ticket that judged it here, or 0.
+    /// The keys, oldest first. Each key has the sequence number of the commit group in which this process validated the
+    /// write, or 0.
     by_age: VecDeque<(u64, Arc<KeyedWrite>)>,
 }
 
@@ -26,12 +27,12 @@ impl Keys {
         self.by_key.get(key).map(Arc::as_ref)
     }
 
-    /// Whether the store has never taken a key. The newest one always stays.
+    /// Whether the store has never recorded a key. The newest key is never evicted.
     pub(crate) fn is_empty(&self) -> bool {
         self.by_age.is_empty()
     }
 
-    /// Whether a further key would push out one that is too young.
+    /// Whether adding a key would evict a key that is younger than `KEY_MS_MIN`.
     pub(crate) fn is_full(&self, wall_ms: u64) -> bool {
         let is_young =
             |(_, oldest): &(u64, Arc<KeyedWrite>)| oldest.wall_ms.abs_diff(wall_ms) < KEY_MS_MIN;
@@ -39,7 +40,7 @@ impl Keys {
     }
 
     pub(crate) fn insert(&mut self, write: KeyedWrite, ticket: u64) {
-        // Two at a time empty the table too, and a jump of the clock costs only the oldest.
+        // Evicting two keys per insertion still drains the table, and a clock jump evicts only the oldest keys.
         for _ in 0..2 {
             let is_full = self.by_age.len() >= KEYS_MAX;
             let oldest = self.by_age.pop_front_if(|(_, old)| {
@@ -50,21 +51,21 @@ impl Keys {
         self.restore(write, ticket);
     }
 
-    /// Adds a key, and drops none.
+    /// Adds a key without evicting other keys.
     pub(crate) fn restore(&mut self, write: KeyedWrite, ticket: u64) {
         let write = Arc::new(write);
         self.by_key.insert(write.key, Arc::clone(&write));
         self.by_age.push_back((ticket, write));
     }
 
-    /// Forgets the keys of this ticket and of later ones.
+    /// Forgets the keys of this commit group and of later groups.
     pub(crate) fn take_back(&mut self, ticket: u64) {
         while let newest @ Some(_) = self.by_age.pop_back_if(|(judged, _)| *judged >= ticket) {
             self.forget(newest);
         }
     }
 
-    /// The keys of the tickets before this one, for a checkpoint.
+    /// Returns the keys of the commit groups before `ticket`, for a checkpoint.
     pub(crate) fn before(&self, ticket: u64) -> Vec<Arc<KeyedWrite>> {
         self.by_age
             .iter()

@@ -1,6 +1,6 @@
-//! Random names for sessions, incarnations and subscribers.
+//! Random ids for sessions, incarnations and subscribers.
 
-/// A source of random names, derived from the store's entropy and a counter.
+/// A source of random ids, derived from the store's entropy and a counter.
 #[derive(Debug)]
 pub(crate) struct Names {
     entropy: [u8; 32],
@@ -12,12 +12,13 @@ impl Names {
         Self { entropy, count: 0 }
     }
 
-    /// A number that no other store has, and no other life of the process. The ids of subscribers are derived from it.
+    /// Returns a number that is unique to this store and this run of the process. The ids of subscribers are derived
+    /// from it.
     pub(crate) fn space(&self) -> u64 {
         first_u64(blake3::keyed_hash(&self.entropy, b"subscribers").as_bytes())
     }
 
-    /// 64 random bits, which are unpredictable and differ at each call.
+    /// Returns 64 random bits, which are unpredictable and differ at each call.
     pub(crate) fn random(&mut self) -> u64 {
         first_u64(&self.next())
     }

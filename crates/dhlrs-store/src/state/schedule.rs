@@ -1,19 +1,19 @@
-//! Bag nodes in the order of a time. Each step costs `O(log entries)`.
+//! A schedule of bag nodes, ordered by due time. Each operation costs `O(log entries)`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Bound::{self, Excluded, Unbounded};
 
 use dhlrs_bag::{NodeId, Tree};
 
-/// Entries that one call of [`Schedule::stale`] examines. With a call for each new entry, the entries of removed bag nodes
-/// stay fewer than the others.
+/// Number of entries that one call of [`Schedule::stale`] examines. With one call per new entry, stale entries never
+/// outnumber live ones.
 const SWEPT_ENTRIES: usize = 3;
 
 #[derive(Debug)]
 pub(crate) struct Schedule<T> {
     by_node: BTreeMap<NodeId, (u64, T)>,
     by_time: BTreeSet<(u64, NodeId)>,
-    /// The entry that was examined last. `None`: the first one is next.
+    /// The entry that was examined last. `None`: the first entry is next.
     swept: Option<NodeId>,
 }
 
@@ -26,7 +26,16 @@ impl<T: Copy> Schedule<T> {
         self.by_node.iter().map(|(id, (_, item))| (*id, *item))
     }
 
-    /// Sets or removes an entry, and returns the former one.
+    /// Returns the entries from a bag node on, in the order of their ids.
+    pub(crate) fn entries_from(
+        &self,
+        start: Bound<NodeId>,
+    ) -> impl Iterator<Item = (NodeId, (u64, T))> {
+        let entries = self.by_node.range((start, Unbounded));
+        entries.map(|(id, entry)| (*id, *entry))
+    }
+
+    /// Sets or removes an entry, and returns the previous entry.
     pub(crate) fn set(&mut self, id: NodeId, entry: Option<(u64, T)>) -> Option<(u64, T)> {
         let former = match entry {
             Some(entry) => self.by_node.insert(id, entry),
@@ -50,7 +59,8 @@ impl<T: Copy> Schedule<T> {
             .map(|(_, id)| *id)
     }
 
-    /// Those of the next few entries whose bag nodes are gone. The removal of a branch does not name the bag nodes in it.
+    /// Checks the next few entries, and returns those whose bag nodes are gone. The removal of a branch does not list
+    /// the bag nodes in it.
     pub(crate) fn stale(&mut self, tree: &Tree) -> Vec<NodeId> {
         let next = self
             .by_node

@@ -1,7 +1,8 @@
 //! Request sessions: each write is applied once, in the order in which its source has numbered the writes.
 //!
-//! Log records open and close sessions, and the record of a write holds its counter and its answer. So the table is the same
-//! after a restart. If there are too many sessions, these records alone decide which one is dropped, never a clock.
+//! Log records open and close sessions, and the record of a write holds its counter and its answer. So the table is the
+//! same after a restart. If there are too many sessions, the session to evict depends only on these records, never on a
+//! clock.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -10,27 +11,27 @@ use dhlrs_path::NodeName;
 use crate::config::FORWARDS_MAX;
 use crate::durable::session::{Opener, Session, SessionId, SessionImage};
 
-/// The most answers kept for one session.
+/// The maximum number of answers kept for one session.
 pub const SESSION_ANSWERS_MAX: usize = 1_024;
-/// The most bytes of one kept answer. A longer answer is kept without its details.
+/// The maximum size in bytes of one kept answer. A longer answer is kept without its details.
 pub const ANSWER_BYTES_MAX: usize = 1_024;
-/// The most sessions of one source: its own, and those of its forwards to this store. If the session of a forward is
-/// dropped, the forward sends its unanswered messages twice.
+/// The maximum number of sessions per source: the source's own sessions, and the sessions of its forwards to this
+/// store. If the session of a forward is dropped, the forward sends its unanswered messages twice.
 pub const SOURCE_SESSIONS_MAX: usize = 4 + 2 * FORWARDS_MAX;
-/// The most sessions opened through one neighbour.
+/// The maximum number of sessions opened through one neighbour.
 pub const NEIGHBOUR_SESSIONS_MAX: usize = 1_024;
-/// The most sessions of one store.
+/// The maximum number of sessions per store.
 pub const STORE_SESSIONS_MAX: usize = 10_000;
-/// The most bytes of kept answers in all sessions together. Over the limit, the longest idle sessions lose their answers
-/// first.
+/// The maximum number of bytes of kept answers in all sessions together. Over the limit, the longest idle sessions lose
+/// their answers first.
 pub const STORE_ANSWER_BYTES_MAX: usize = 64 << 20;
 
-/// The decision on a counter that a request has.
+/// The result of checking a request's counter.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// It is the next counter: the request is to be judged.
+    /// The request has the next expected counter, and must be validated.
     Next,
-    /// The request was applied before. This is its answer, and the ticket that the answer is released with.
+    /// The request was applied before. This is its answer, and the commit group that the answer is released with.
     Kept { answer: Vec<u8>, ticket: u64 },
     /// The request was applied before, and its answer is no longer kept.
     Forgotten,
@@ -49,7 +50,7 @@ pub(crate) struct Sessions {
     by_neighbour: BTreeMap<[u8; 32], usize>,
     uses: u64,
     answer_bytes: usize,
-    /// The sessions that were open at a power cut, which may have taken acknowledged counters.
+    /// The sessions that were open during a power cut, which may have lost acknowledged counters.
     pub(crate) interrupted: BTreeSet<SessionId>,
 }
 
@@ -58,7 +59,7 @@ impl Sessions {
         self.by_id.len()
     }
 
-    /// Decides on `counter` in a session of `source`. `O(log n)`.
+    /// Checks `counter` in a session of `source`. `O(log n)`.
     pub(crate) fn judge(&self, session: &SessionId, source: &NodeName, counter: u64) -> Verdict {
         let Some(session) = self.of(session, source) else {
             return Verdict::Unknown;
@@ -90,7 +91,8 @@ impl Sessions {
         (session.opener.source == source.as_str()).then_some(session)
     }
 
-    /// Opens a session. If that exceeds a limit, the longest idle session under the limit is dropped.
+    /// Opens a session. If this exceeds a session limit, evicts the session under that limit that has been idle
+    /// longest.
     pub(crate) fn open(&mut self, id: SessionId, opener: Opener) {
         if self.by_id.contains_key(&id) {
             return;
@@ -128,7 +130,7 @@ impl Sessions {
         self.interrupted.extend(self.by_id.keys());
     }
 
-    /// Closes a session. Without effect if there is no such session.
+    /// Closes a session. Does nothing if there is no such session.
     pub(crate) fn close(&mut self, id: &SessionId) {
         let Some(session) = self.by_id.remove(id) else {
             return;
@@ -157,7 +159,7 @@ impl Sessions {
         }
     }
 
-    /// Notes the answer to `counter`, which was judged in `ticket`.
+    /// Records the answer to `counter`, which was validated in `ticket`.
     pub(crate) fn answered(&mut self, id: &SessionId, counter: u64, answer: Vec<u8>, ticket: u64) {
         let used = self.next_use();
         let Some(session) = self.by_id.get_mut(id) else {
@@ -180,7 +182,7 @@ impl Sessions {
         self.forget_answers_over_the_limit(id);
     }
 
-    /// Undoes [`answered`](Self::answered), if `counter` is the last one of its session.
+    /// Undoes [`answered`](Self::answered), if `counter` is the last counter of its session.
     pub(crate) fn take_back(&mut self, id: &SessionId, counter: u64) {
         let session = self.by_id.get_mut(id);
         let Some(session) = session.filter(|session| session.last_counter == counter) else {
@@ -192,7 +194,7 @@ impl Sessions {
         }
     }
 
-    /// Drops answers over the limit, those of the longest idle sessions first. The session in use keeps its answers.
+    /// Drops answers over the limit, starting with the longest idle sessions. The session in use keeps its answers.
     fn forget_answers_over_the_limit(&mut self, in_use: &SessionId) {
         if self.answer_bytes <= STORE_ANSWER_BYTES_MAX {
             return;
@@ -227,7 +229,7 @@ impl Sessions {
         self.uses
     }
 
-    /// Every session for a checkpoint, the longest idle first.
+    /// Returns every session for a checkpoint, the longest idle first.
     pub(crate) fn images(&self) -> impl Iterator<Item = SessionImage> + '_ {
         self.by_use.values().filter_map(|id| {
             let mut session = self.by_id.get(id)?.clone();

@@ -1,6 +1,7 @@
 //! Apply: turns the decision on an intent into its answer and its records.
 //!
-//! It cannot fail, because order has decided everything, and it changes nothing. The module `commit` takes the result.
+//! This step changes no state. It cannot fail, because the order step has made every decision. The module `commit`
+//! processes the result.
 
 use dhlrs_bag::{Change, ChangeKind, Changes, Meta, MsgId, NodeId, Op, Shown};
 use dhlrs_feed::{Epoch, Run};
@@ -18,47 +19,47 @@ use crate::write::intent::encode_answer;
 use crate::write::once::Keyed;
 use crate::write::order::Ordered;
 
-/// The decision on an intent that has changed something stored: ops, or the events of a replica.
+/// The effect of an accepted write that changed stored data: tree operations, or a replica's events.
 #[derive(Debug)]
 pub(crate) enum Decided {
     Ops(Vec<Op>),
     Events {
         now_ms: u64,
         wrote: Wrote,
-        /// The bags that the events replace by a difference.
+        /// The bags that the events replace by writing a diff.
         replaced: Vec<NodeId>,
     },
 }
 
-/// Own events that were written, with their records for the log.
+/// Local events that were written, with their records for the log.
 #[derive(Debug, Default)]
 pub(crate) struct Wrote {
     pub(crate) begins: Option<Epoch>,
     pub(crate) written: Vec<OwnWritten>,
-    /// Runs that had to be signed before these events. They are sent once they are on disk.
+    /// Event batches that had to be signed before these events. The batches are sent once they are on disk.
     pub(crate) runs: Vec<Run>,
 }
 
-/// An intent that was judged. Its changes are in the tree of head, and nothing else has happened yet.
+/// A validated write request. Its changes are in the newest tree (head), but are not logged or published yet.
 #[derive(Debug)]
 pub(crate) struct Judged {
     pub(crate) result: AnyAnswer,
-    /// One record of a change; or without a change, those of the materialised nodes and of the answer.
+    /// Either the record of a change or, if nothing changed, the records of the materialised nodes and the answer.
     pub(crate) records: [Option<Record>; 2],
     pub(crate) keyed: Option<KeyedWrite>,
     pub(crate) deadlines: Option<Record>,
     /// The changes for subscribers. `None`: the intent had no effect.
     pub(crate) changes: Option<(Changes, Lost)>,
-    /// Own runs of a replica that were signed for the events of the intent.
+    /// The event batches that this replica signed for the write.
     pub(crate) runs: Vec<Run>,
-    /// Paths of bound nodes that are not stored, whose cached values are to be forgotten.
+    /// Paths of unstored, resolver-bound nodes whose cached values must be discarded.
     pub(crate) resets: Vec<Path<'static>>,
 }
 
 impl Judged {
-    /// An intent that was refused. If it has a `session`, the session keeps the refusal.
+    /// Returns the result for an intent that was refused. If it has a `session`, the session keeps the refusal.
     pub(crate) fn refused(refusal: Refusal, session: Option<MsgId>) -> Self {
-        // The intent was not judged, and the caller will send it again with the same counter.
+        // The intent was not validated, and the caller will send it again with the same counter.
         let session = session.filter(|_| refusal.kind() != RefusalKind::Unavailable);
         Self::without_effect(Err(refusal), session)
     }
@@ -75,7 +76,8 @@ impl Judged {
         }
     }
 
-    /// An intent that was ordered as the next revision of `head`. If it has a `session`, the session keeps the answer.
+    /// Returns the result for an intent that was ordered as the next revision of `head`. If it has a `session`, the
+    /// session keeps the answer.
     pub(crate) fn accepted(
         head: &Head,
         caller: &Caller,
@@ -95,12 +97,13 @@ impl Judged {
             parts,
             ..
         } = ordered;
-        // Forwards of older versions take these warnings for refusals. Their batches have a cause, and get no warnings.
+        // Forwards of older versions mistake these warnings for refusals. Their batches are recognised by having a
+        // cause, and get no warnings.
         if intent.atomic || intent.cause.is_empty() {
             let room = FIRST_SKIPPED_MAX.saturating_sub(first_skipped.len());
             first_skipped.extend(replaced(&list, room));
         }
-        // Overlays exist in this process only, so an invalidation takes no revision and leaves no record.
+        // Overlays exist in this process only, so an invalidation creates no revision and leaves no record.
         let is_stored = !list.iter().all(is_of_overlays);
         let revision = Revision {
             incarnation: head.incarnation(),
@@ -205,7 +208,8 @@ pub(crate) fn is_of_overlays(change: &Change) -> bool {
     change.kind == ChangeKind::Resolve || change.invalidated
 }
 
-/// A warning for each bag that a value has replaced, with everything in it. Such a write is often a mistake.
+/// Returns a warning for each bag that was replaced by a value and thereby lost its content. Such a write is often a
+/// mistake.
 fn replaced(changes: &[Change], room: usize) -> Vec<Refusal> {
     let bags = changes.iter().filter_map(|change| match change.old {
         Shown::Branch { nodes: nodes @ 1.. } if matches!(change.new, Shown::Scalar(_)) => {
@@ -214,7 +218,7 @@ fn replaced(changes: &[Change], room: usize) -> Vec<Refusal> {
                 nodes.to_string() + if nodes == 1 { " node" } else { " nodes" },
             );
             let message = format!("{path} was a bag: the value replaced {nodes} in it");
-            // This mark lets `Written` tell the warning from a refusal.
+            // The unknown-outcome flag lets `Written` distinguish this warning from a refusal.
             Some(Refusal::new(RefusalKind::Exists, message).with_unknown_outcome())
         }
         _ => None,

@@ -1,8 +1,8 @@
-//! Commit: moves head by a record, and turns its changes into notifications.
+//! Commit: advances head by one record, and turns its changes into notifications.
 //!
-//! A record from elsewhere, such as the log, takes [`Committer::commit`]. A record that was judged here has its changes in
-//! the tree already, because each edit is judged on the result of the one before. It takes [`log_judged`] and
-//! [`Committer::notify`]. Both ways end with the same head and the same [`Batch`].
+//! A record from elsewhere, such as the log, goes through [`Committer::commit`]. A locally validated record goes
+//! through [`log_judged`] and [`Committer::notify`]: its changes are already in the tree, because each edit is
+//! validated against the result of the previous edit. Both paths produce the same head and the same [`Batch`].
 
 use std::sync::Arc;
 
@@ -19,13 +19,14 @@ use crate::serving::derivations::Derivations;
 use crate::state::State;
 use crate::state::head::Head;
 
-/// A kind of store, as far as it applies records.
+/// The interface through which a kind of store applies log records.
 pub(crate) trait Replay {
-    /// Applies one record. Returns the changes that it made, and the nodes that were lost by them.
+    /// Applies one record. Returns the changes that it made, and the descendants that those changes removed.
     ///
     /// # Errors
     ///
-    /// If the record cannot follow those before it, or if the configuration lacks something that it needs.
+    /// Fails if the record is inconsistent with the preceding records, or if the configuration lacks a setting that the
+    /// record needs.
     fn replay(
         &mut self,
         head: &mut Head,
@@ -34,13 +35,13 @@ pub(crate) trait Replay {
     ) -> Result<Option<(Changes, Lost)>, StoreError>;
 }
 
-/// The parts of a store that decide what the notification of a change holds.
+/// The parts of a store that determine the content of a change notification.
 #[derive(Debug)]
 pub(crate) struct Committer<'a> {
-    /// The derived values, which follow each change. `None`: head does not show them yet.
+    /// The derived values, which are updated after each change. `None`: head does not contain them yet.
     pub(crate) derivations: Option<&'a mut Derivations>,
     pub(crate) triggers: &'a Triggers,
-    /// Whether a forward, or the rules of another store, need the trees around each revision.
+    /// Whether a forward, or the rules of another store, need the trees before and after each revision.
     pub(crate) wants_trees: bool,
 }
 
@@ -53,12 +54,12 @@ impl<'a> Committer<'a> {
         }
     }
 
-    /// Applies a record that was judged elsewhere, or by an earlier process. Returns the notification of its changes.
-    /// `None`: the tree is as it was.
+    /// Applies a record that was validated elsewhere, or by an earlier process. Returns the notification of its
+    /// changes. `None`: the tree is unchanged.
     ///
     /// # Errors
     ///
-    /// Those of [`Replay::replay`].
+    /// The errors of [`Replay::replay`].
     pub(crate) fn commit(
         &mut self,
         head: &mut Head,
@@ -71,12 +72,13 @@ impl<'a> Committer<'a> {
         Ok(applied.map(|(changes, lost)| self.batch(head, changes, lost, before)))
     }
 
-    /// The tree of head, if the notification of the next change needs it.
+    /// Returns the tree of head, if the notification of the next change needs it.
     pub(crate) fn tree_before(&self, head: &Head) -> Option<Snapshot> {
         self.wants_trees.then(|| head.bag.snapshot())
     }
 
-    /// Adds changes that head has already to the gathering ticket. Subscribers are notified when it is on disk.
+    /// Takes changes that are already applied to head, and adds them to the open commit group. Subscribers are notified
+    /// when the group is on disk.
     pub(crate) fn notify(
         &mut self,
         state: &mut State,
@@ -90,7 +92,7 @@ impl<'a> Committer<'a> {
         }
     }
 
-    /// Lets the derived values follow the changes, and adds their changes.
+    /// Updates the derived values that depend on `changes`, and appends the resulting changes.
     fn batch(
         &mut self,
         head: &mut Head,
@@ -102,7 +104,7 @@ impl<'a> Committer<'a> {
             let followed = derivations.follow(&mut head.bag, &changes);
             changes.list.extend(followed);
         }
-        // The window keeps this list. Room for three more changes would take 1 KB a write.
+        // The replay window retains this list. Spare capacity for three more changes would cost 1 KB per write.
         changes.list.shrink_to_fit();
         let wants_tree = before.is_some() || self.triggers.wants_tree(&changes);
         let trees = wants_tree.then(|| Trees {
@@ -119,7 +121,8 @@ impl<'a> Committer<'a> {
     }
 }
 
-/// Logs the record of an intent that was judged here, and applies all of it but the changes of the tree.
+/// Logs the record of a locally validated intent, and applies the whole record except its tree changes, which are
+/// already in head.
 pub(crate) fn log_judged(state: &mut State, record: Record) {
     state.log(&record);
     let head = &mut state.head;

@@ -1,4 +1,4 @@
-//! The deadlines that a write sets and ends.
+//! The deadlines that a write sets and clears.
 
 use dhlrs_bag::{BagNode, Edit, NodeId, Precondition, Tree};
 use dhlrs_path::Path;
@@ -10,7 +10,7 @@ use crate::state::deadlines::Deadlines;
 use crate::state::head::Head;
 use crate::write::order::Edits;
 
-/// The reason why a cluster cannot keep the deadline of this write. The refusal uses no counter of a session.
+/// Returns why a cluster cannot store this write's deadline. The refusal consumes no session counter.
 pub(crate) fn obstacle(
     head: &Head,
     group: Option<GroupFacts>,
@@ -18,7 +18,7 @@ pub(crate) fn obstacle(
 ) -> Option<Refusal> {
     let group = group.filter(|_| Extra::ttls(extras).next().is_some())?;
     let is_first = !head.deadlines.was_used && head.keys.is_empty();
-    let message = "a member of the cluster may run a version without expiry: all members must be upgraded, and have been heard";
+    let message = "a member of the cluster may run a version without expiry: all members must be upgraded, and must have been in contact";
     (group.has_old_member || group.has_unheard_member && is_first)
         .then(|| Refusal::new(RefusalKind::Unsupported, message))
 }
@@ -35,11 +35,11 @@ impl<'a> Expiring<'a> {
     pub(crate) fn new(present: &'a Deadlines, edits: Edits<'a>) -> Result<Self, Refusal> {
         for (path, ttl) in Extra::ttls(edits.extras) {
             let why = if !edits.atomic {
-                "a batch sets no deadline: use a transaction"
+                "a batch cannot set a deadline: use a transaction"
             } else if path.query().is_some() {
                 "an attribute cannot expire, only its bag node"
             } else if ttl.is_some_and(|ttl| !(1..=Ttl::MS_MAX).contains(&ttl.ms)) {
-                "a time to live is between 1ms and 365d"
+                "a TTL must be between 1ms and 365d"
             } else {
                 continue;
             };
@@ -52,7 +52,8 @@ impl<'a> Expiring<'a> {
         })
     }
 
-    /// Notes an edit that is about to be applied. A new content ends the deadline, unless the writer has read the old one.
+    /// Records an edit that is about to be applied. Replacing the content clears the deadline, unless the writer has
+    /// read the old content.
     pub(crate) fn note(&mut self, tree: &Tree, edit: &Edit) {
         if let Edit::Set {
             path,
@@ -69,7 +70,7 @@ impl<'a> Expiring<'a> {
         }
     }
 
-    /// `tree` has all edits of the write.
+    /// Returns the deadlines that the write sets or clears. `tree` already includes all edits of the write.
     pub(crate) fn finish(
         &mut self,
         tree: &Tree,
@@ -93,7 +94,7 @@ impl<'a> Expiring<'a> {
                 return Err(Refusal::new(
                     RefusalKind::Invalid,
                     format!(
-                        "{path} lies in the lock or kept entry {}, and would end with it",
+                        "{path} is inside the lock or kept entry {}, and would expire with it",
                         bag.path()
                     ),
                 ));

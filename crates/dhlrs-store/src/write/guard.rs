@@ -1,4 +1,4 @@
-//! Conditions on revisions that hold for a write as a whole. They are judged on head, before the edits.
+//! Revision preconditions that apply to a whole write. They are checked against head, before the edits.
 
 use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition, Tree, marks};
 use dhlrs_path::{Path, Step};
@@ -13,12 +13,12 @@ use crate::write::apply::is_of_overlays;
 pub(crate) struct Guards<'a> {
     pub(crate) state: &'a State,
     pub(crate) watches: &'a Watches,
-    /// `None`: this process leads no strong store of this name.
+    /// The current leadership term. `None`: this process does not lead a strong store of this name.
     pub(crate) lead: Option<u64>,
 }
 
 impl Guards<'_> {
-    /// Refuses a write if one of its guards does not hold, or if it names a revision that this store has not had.
+    /// Refuses a write if one of its preconditions fails, or if it refers to a revision that this store has never had.
     pub(crate) fn check(&self, intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
         Extra::check_count(extras)?;
         let numbers = intent.edits.iter().map(|edit| match edit.precondition {
@@ -29,7 +29,7 @@ impl Guards<'_> {
         extras.iter().try_for_each(|extra| match extra {
             Extra::Unchanged { path, revision } => self.check_unchanged(path, *revision),
             Extra::Lead(lead) if self.lead != Some(*lead) => {
-                Err(failed("the store has another leader".to_owned()))
+                Err(failed("the store has a new leader".to_owned()))
             }
             Extra::Locked(holder)
                 if holder.is_root() || self.state.head.bag.stored_node(holder).is_none() =>
@@ -44,10 +44,10 @@ impl Guards<'_> {
             | Extra::Locked(_)
             | Extra::Lead(_)
             | Extra::Once(_) => Ok(()),
-            // `Unsupported` would tell the caller that the write has not used its counter.
+            // `Unsupported` would tell the caller that the write has not consumed its session counter.
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,
-                "this store does not know an option of the write",
+                "this store does not support an option of the write",
             )),
         })
     }
@@ -56,7 +56,7 @@ impl Guards<'_> {
         let (own, newest) = (self.state.head.incarnation(), self.state.head.revision);
         match incarnation {
             Some(asked) if asked != own => Err(failed(format!(
-                "the revision belongs to incarnation {asked}, the store is in incarnation {own}: read again"
+                "the revision belongs to incarnation {asked}, but the store is in incarnation {own}: read again"
             ))),
             _ if number > newest => Err(failed(format!(
                 "the store has not reached revision {number}, it is at {newest}: read again"
@@ -70,7 +70,7 @@ impl Guards<'_> {
         let placed = marks::by_numbers(&self.state.head.bag, path);
         let path = placed.as_ref().unwrap_or(path).without_query();
         let since = since.number;
-        // Like `#N`, such a number may have named another item.
+        // Like `#N`, a list item's number may have referred to another item at the earlier revision.
         let is_renumbered = |node: BagNode<'_>| {
             let mut lists = node
                 .ancestors()
@@ -104,7 +104,8 @@ impl Guards<'_> {
         )))
     }
 
-    /// The changes of all revisions after this one, up to head. `None`: some are no longer kept.
+    /// Returns the changes of all revisions after `revision`, up to head. `None`: some of the changes are no longer
+    /// kept.
     fn revisions_after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
         let published = self.watches.after(revision)?;
         let unpublished = self.state.tickets.untold().map(|batch| &*batch.changes);
@@ -116,11 +117,11 @@ fn failed(message: String) -> Refusal {
     Refusal::new(RefusalKind::PreconditionFailed, message)
 }
 
-/// Whether a step that is no label may have named another child at a revision. Costs as much as following the path.
+/// Whether a non-label step may have selected a different child at a revision. Costs as much as following the path.
 fn is_shifted(tree: &Tree, path: &Path<'_>, since: u64) -> bool {
     path.steps().enumerate().any(|(depth, step)| {
         let at = |depth| tree.stored_node(&path.head(depth));
-        // A step that searches takes the first match, so it depends on the children up to that one.
+        // A search step selects the first match, so it depends on all children up to that match.
         let searched = match step {
             Step::Label(_) | Step::Displaced { .. } | Step::Parent => return false,
             Step::Index(_) => 0,
@@ -137,8 +138,8 @@ fn is_shifted(tree: &Tree, path: &Path<'_>, since: u64) -> bool {
 
 /// Whether anything at or below `top` has changed after a revision.
 ///
-/// The revisions of the bag nodes tell it, and so do the `later` changes. Both are read in step until one of them ends, so the
-/// cost is that of the shorter.
+/// Either the revisions of the bag nodes or the `later` changes can answer this. Both are read in lockstep until one of
+/// them ends, so the cost is proportional to the shorter sequence.
 fn has_changed<'a>(
     top: BagNode<'_>,
     since: u64,
@@ -152,8 +153,8 @@ fn has_changed<'a>(
     let Some(later) = later else {
         return below.any(|is_newer| is_newer);
     };
-    // If a bag around `top` was moved, the path may have named another bag node before. The move has left its revision on
-    // that bag and on its parent, as other changes do, so only the changes can tell.
+    // If an ancestor of `top` was moved, the path may previously have referred to another bag node. A move updates the
+    // revisions of the moved bag and its parent like any other change, so only the list of changes can reveal the move.
     let around = top.ancestors();
     let maybe_moved = around.filter(|bag| is_newer(*bag) && bag.parent().is_some_and(is_newer));
     let maybe_moved: Vec<_> = maybe_moved.map(|bag| bag.id()).collect();

@@ -11,22 +11,22 @@ use crate::state::session::{ANSWER_BYTES_MAX, Verdict};
 
 use dhlrs_codec as codec;
 
-/// The name of a root attribute with the position in a topic of commands begins with this text.
+/// The name prefix of the root attributes that store the position in a topic of commands.
 #[doc(hidden)]
 pub const CONSUMED_PREFIX: &str = "consumed:";
 
-/// The decision on an intent before its edits are judged.
+/// The decision on an intent before its edits are validated.
 #[derive(Debug)]
 pub(crate) enum Admission {
-    /// The edits are to be judged. If there is a session, it keeps the answer.
+    /// The edits are to be validated. If there is a session, it keeps the answer.
     Judge { session: Option<MsgId> },
-    /// The intent was judged before. This is its answer, which is released with that ticket.
+    /// The intent was validated before. This is its answer, which is released with commit group `ticket`.
     Answered { ticket: u64, result: AnyAnswer },
-    /// The intent is refused without being judged, and uses no counter.
+    /// The intent is refused without being validated, and consumes no session counter.
     Refused(Refusal),
 }
 
-/// Checks the envelope alone. Costs `O(log sessions)`.
+/// Checks only the envelope. Costs `O(log sessions)`.
 pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Extra]) -> Admission {
     // A call within the process cannot arrive twice, so it needs no session.
     if caller.neighbour.is_none() {
@@ -36,7 +36,8 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Ext
         };
     }
     let MsgId { session, counter } = intent.msg_id;
-    // Only a forward is sure to have lost no counter. Another writer could wait for ever for the turn of its next one.
+    // After a power cut, only a forward is certain to have lost no session counter. Refuse the session of any other
+    // writer, which could otherwise wait for ever for its next counter to be accepted.
     if head.sessions.interrupted.contains(&session) && !is_forwarded(intent) {
         return Admission::Refused(unknown_session());
     }
@@ -57,7 +58,7 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Ext
         },
         Verdict::OutOfOrder { expected } => Admission::Refused(Refusal::new(
             RefusalKind::OutOfOrder { expected },
-            format!("write {counter} came before write {expected} of its session"),
+            format!("write {counter} arrived before write {expected} of its session"),
         )),
         Verdict::Unknown => Admission::Refused(unknown_session()),
     }
@@ -68,7 +69,7 @@ fn is_forwarded(intent: &Intent) -> bool {
     !intent.atomic && !intent.cause.is_empty()
 }
 
-/// Whether the answer waits for the sync even in a store that defers syncs. Forwards, rules and consumers never repeat an
+/// Whether the answer waits for the sync even in a store that defers syncs. Forwards, rules and consumers never retry an
 /// acknowledged write, and a lock must not get a second holder.
 pub(crate) fn requires_sync(intent: &Intent, extras: &[Extra], result: &AnyAnswer) -> bool {
     let is_held = Extra::ttls(extras).any(|(_, ttl)| ttl.is_some_and(|ttl| ttl.is_held));
@@ -80,7 +81,8 @@ pub(crate) fn requires_sync(intent: &Intent, extras: &[Extra], result: &AnyAnswe
     !intent.cause.is_empty() || is_consumed || is_held && result.is_ok()
 }
 
-/// The refusal for a session that was dropped, never existed, or belongs to another source. It does not tell which.
+/// Returns the refusal for a session that was dropped, never existed, or belongs to another source. The refusal does
+/// not reveal which case applies.
 pub(crate) fn unknown_session() -> Refusal {
     Refusal::new(
         RefusalKind::UnknownSession,
@@ -88,12 +90,13 @@ pub(crate) fn unknown_session() -> Refusal {
     )
 }
 
-/// Checks the limits of an intent's envelope. Like the refusal of an edit, a refusal here uses the counter.
+/// Checks the limits of an intent's envelope. Like the refusal of an edit, a refusal from this check consumes the
+/// session counter.
 pub(crate) fn check_envelope(intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
     let refuse = |kind, message: String| Err(Refusal::new(kind, message));
     if intent.edits.is_empty() && intent.emitted.is_empty() && !extras.iter().any(Extra::has_effect)
     {
-        let message = "an intent with neither edits nor events".to_owned();
+        let message = "an intent must contain edits or events".to_owned();
         return refuse(RefusalKind::Invalid, message);
     }
     intent.check_size()?;

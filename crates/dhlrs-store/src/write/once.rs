@@ -1,4 +1,5 @@
-//! Writes with a key: the first is applied, and each repetition gets its answer. A refused write leaves no key.
+//! Writes with an idempotency key. The first attempt is applied, and each retry receives the first attempt's answer.
+//! The key of a refused write is not stored.
 
 use dhlrs_bag::formats::value_to_json;
 use dhlrs_clock::Time;
@@ -10,7 +11,7 @@ use crate::durable::session::KeyedWrite;
 use crate::port::strong::GroupFacts;
 use crate::state::head::Head;
 
-/// A write that has a key.
+/// A write that has an idempotency key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Keyed<'a> {
     once: &'a Once,
@@ -30,7 +31,7 @@ impl<'a> Keyed<'a> {
         })
     }
 
-    /// The reason why a new key cannot be kept. Neither refusal uses the counter of a session.
+    /// Returns why a new key cannot be stored. Such a refusal consumes no session counter.
     pub(crate) fn obstacle(self, head: &Head, group: Option<GroupFacts>) -> Option<Refusal> {
         if head.keys.get(&self.once.key).is_some() {
             None
@@ -42,14 +43,15 @@ impl<'a> Keyed<'a> {
                 "a member of the cluster may run a version without idempotency keys",
             ))
         } else {
-            let message = "the store has its limit of idempotency keys, all from the last minute";
+            let message =
+                "the store has reached its limit of idempotency keys, all from the last minute";
             head.keys
                 .is_full(self.wall_ms)
                 .then(|| Refusal::new(RefusalKind::Unavailable, message))
         }
     }
 
-    /// `None`: the key is new.
+    /// Returns the answer for a key that was used before, or `None` if the key is new.
     pub(crate) fn repeated(self, head: &Head) -> Option<AnyAnswer> {
         let first = head.keys.get(&self.once.key)?;
         Some(match first.request == self.once.request {
@@ -64,7 +66,7 @@ impl<'a> Keyed<'a> {
         })
     }
 
-    /// The record of the key. `head` has the changes of the intent.
+    /// Returns the record of the key. `head` already includes the changes of the intent.
     pub(crate) fn applied(self, head: &Head, intent: &Intent, revision: Revision) -> KeyedWrite {
         let Once {
             key,

@@ -1,7 +1,7 @@
-//! Order: the second step. It judges edits against head, one intent at a time.
+//! Order: the second step. It validates edits against head, one intent at a time.
 //!
-//! The result leaves nothing to decide: paths and positions have become node ids. `dhlrs-bag` judges what a single edit may
-//! do, and its precondition. This module adds the order of several edits, their limits, and the texts of refusals.
+//! The result leaves nothing to decide: paths and positions have become node ids. `dhlrs-bag` validates each single edit and
+//! its precondition. This module adds the order of several edits, their limits, and the texts of refusals.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ use crate::durable::lost::{Lost, join};
 use crate::serving::resolve::bound::Bound;
 use crate::write::room::Room;
 
-/// The most bytes that one more id adds to an encoded list.
+/// The maximum number of bytes that one more id adds to an encoded list.
 const ID_BYTES_MAX: usize = 20;
 
 /// The result of ordering the edits of an intent.
@@ -28,21 +28,21 @@ pub(crate) struct Ordered {
     pub(crate) ops: Vec<Op>,
     pub(crate) changes: Vec<Change>,
     pub(crate) lost: Lost,
-    /// Bound nodes that the edits have materialised: no binding covers them any more.
+    /// Resolver-bound nodes that the edits have materialised: no binding covers them any more.
     pub(crate) materialised: Vec<NodeId>,
-    /// The most bytes that the ids of the materialised nodes take in the record.
+    /// The maximum number of bytes that the ids of the materialised nodes take in the record.
     pub(crate) materialised_bytes: usize,
-    /// Paths of bound nodes that are not stored, whose cached values are to be forgotten.
+    /// Paths of unstored, resolver-bound nodes whose cached values must be discarded.
     pub(crate) resets: Vec<Path<'static>>,
-    /// The deadlines that the intent sets or ends.
+    /// The deadlines that the intent sets or clears.
     pub(crate) deadlines: Vec<(NodeId, Option<Deadline>)>,
     pub(crate) skipped: u64,
     pub(crate) first_skipped: Vec<Refusal>,
-    /// The number of edits and adds of the intent.
+    /// The number of edits and counter additions of the intent.
     pub(crate) parts: usize,
 }
 
-/// The edits of an intent, and the adds that follow them.
+/// The edits of an intent, and the counter additions that follow them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Edits<'a> {
     pub(crate) edits: &'a [GuardedEdit],
@@ -63,7 +63,7 @@ impl<'a> Edits<'a> {
         self.edits.len() + Extra::adds(self.extras).count()
     }
 
-    /// Whether the writer has read a bag node, and guards it.
+    /// Whether the writer has read a bag node, and has a precondition on it.
     pub(crate) fn is_update_of(self, written: &Path<'_>) -> bool {
         let guards = |extra: &Extra| matches!(extra, Extra::Unchanged { path, .. } if written.starts_with(path));
         self.extras.iter().any(guards)
@@ -82,10 +82,10 @@ enum Part<'a> {
 }
 
 impl<'a> Part<'a> {
-    /// The edit to judge. For an add, it is the set of the sum.
+    /// Returns the edit to validate. An addition becomes a set operation that writes the sum.
     fn edit(self, bag: &Bag, atomic: bool) -> Result<Cow<'a, GuardedEdit>, Refusal> {
         let (path, amount) = match self {
-            // Forwards and imports write batches, and mean labels.
+            // Batches come from forwards and imports, whose path steps are literal labels.
             Self::Edit(edit) if !atomic => return Ok(Cow::Borrowed(edit)),
             Self::Edit(edit) => {
                 return Ok(
@@ -105,7 +105,7 @@ impl<'a> Part<'a> {
             Refusal::new(RefusalKind::Invalid, format!("cannot add to {name}: {why}"))
         };
         if path.query().is_some() {
-            return Err(refuse(&"an attribute is no counter"));
+            return Err(refuse(&"an attribute is not a counter"));
         }
         let present = bag.stored_node(path).map(|node| node.stored_value());
         let present = present.map(|value| value.ok_or_else(|| refuse(&"it is a bag")));
@@ -116,7 +116,7 @@ impl<'a> Part<'a> {
 }
 
 impl Ordered {
-    /// The ops of one edit, and whether parts of them may be applied alone.
+    /// Returns the ops of one edit, and whether they may be applied in separate parts.
     fn judge(
         &mut self,
         bag: &Bag,
@@ -125,7 +125,7 @@ impl Ordered {
         atomic: bool,
     ) -> Result<(Vec<Op>, bool), Refusal> {
         match &edit.edit {
-            // Each row of such a merge can be refused by itself.
+            // Each row of such a merge can be refused individually.
             Edit::Merge { path, branch } if !atomic && edit.precondition.is_none() => {
                 Ok((self.merge(bag, bound, edit, path, branch)?, true))
             }
@@ -136,15 +136,15 @@ impl Ordered {
             other => {
                 bound.check(bag, other)?;
                 let ops = bag.order(edit).map_err(|error| refusal(edit, &error))?;
-                // A part of a sort leaves the order of the children incomplete, and does no other harm. A sort that has
-                // other edits beside it stays whole.
+                // A partly applied sort leaves the children partly ordered, and does no other harm. A sort that is
+                // combined with other edits is never split.
                 Ok((ops, self.parts == 1 && matches!(other, Edit::Sort { .. })))
             }
         }
     }
 
-    /// Refuses the ops of an edit unless they fit the record. Some edits become far larger ops: a sort names every child, and
-    /// a path with missing bags becomes one op for each.
+    /// Refuses the ops of an edit unless they fit the record. Some edits become far larger ops: a sort lists every
+    /// child, and a path with missing bags becomes one op per missing bag.
     fn make_room(
         &mut self,
         room: &mut Room,
@@ -153,7 +153,7 @@ impl Ordered {
         edit: &Edit,
         ops: &[Op],
     ) -> Result<(), Refusal> {
-        // Where the ops are not logged, the limit still bounds the work of many edits.
+        // Even if the ops are not logged, the limit still bounds the work of many edits.
         if self.parts > 1 || (room.is_logged && ground.is_final()) {
             room.take(ops)?;
         }
@@ -170,7 +170,7 @@ impl Ordered {
         Ok(())
     }
 
-    /// Judges a merge whose rows may be refused one by one.
+    /// Validates a merge whose rows may be refused one by one.
     fn merge(
         &mut self,
         bag: &Bag,
@@ -203,21 +203,21 @@ impl Ordered {
 /// The position of an edit in its intent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stands<'a> {
-    /// The amount, if the edit sets the sum of an add.
+    /// The amount added, if the edit writes the result of an addition.
     pub(crate) adds: Option<&'a Value>,
-    /// Whether parts of the edit may be applied alone.
+    /// Whether parts of the edit may be applied separately.
     pub(crate) may_part: bool,
-    /// Whether no later edit is judged on the result of this one.
+    /// Whether no later edit is validated against this edit's result.
     pub(crate) is_last: bool,
 }
 
-/// The state that edits are judged on and applied to. In an owned store it is the tree itself, in a replicated one a fork of
-/// the tree.
+/// The state that edits are validated against and applied to: the tree itself in an owned store, and a fork of the tree
+/// in a replicated store.
 pub(crate) trait Ground {
-    /// The tree after the edits so far.
+    /// Returns the tree after the edits so far.
     fn bag(&self) -> &Bag;
 
-    /// Shows the edit whose ops are taken next.
+    /// Announces the edit whose ops are applied next.
     fn prepare(&mut self, _edit: &Edit, _ops: &[Op]) -> Result<(), Refusal> {
         Ok(())
     }
@@ -238,11 +238,11 @@ pub(crate) trait Ground {
     fn is_final(&self) -> bool;
 }
 
-/// Judges and applies edits one after the other, each on the result of those before it. All have the revision `revision`. If
-/// an atomic intent is refused, `ground` is as it was before.
+/// Validates and applies edits in order, each against the result of the previous edits. All edits get the revision
+/// `revision`. If an atomic intent is refused, `ground` is unchanged.
 ///
-/// Each edit is judged on the result of the one before, so judging and applying go together. The ids of materialised nodes
-/// join `own`, unless the intent is refused.
+/// Each edit depends on the result of the previous edit, so validation and application are interleaved. The ids of
+/// materialised nodes are added to `own`, unless the intent is refused.
 pub(crate) fn order(
     ground: &mut impl Ground,
     own: &mut BTreeSet<NodeId>,
@@ -318,7 +318,7 @@ pub(crate) fn order(
     Ok(ordered)
 }
 
-/// The refusal that the source of an edit gets for this error.
+/// Returns the refusal that the source of an edit gets for this error.
 pub(crate) fn refusal_of(error: &EditError) -> Refusal {
     Refusal::new(kind_of(error), error)
 }
@@ -340,12 +340,12 @@ fn kind_of(error: &EditError) -> RefusalKind {
     }
 }
 
-/// The refusal that the source of an edit gets for this error, with a hint about the precondition.
+/// Returns the refusal that the source of an edit gets for this error, with a hint about the precondition.
 fn refusal(edit: &GuardedEdit, error: &EditError) -> Refusal {
     let kind = kind_of(error);
     let hint = match (kind, &edit.precondition) {
         (RefusalKind::PreconditionFailed, Some(precondition)) => match precondition {
-            Precondition::Missing => ": the node is there".to_owned(),
+            Precondition::Missing => ": the node already exists".to_owned(),
             Precondition::Present => ": the node is missing".to_owned(),
             Precondition::Revision(revision) => {
                 format!(": the node has changed since revision {revision}, or is missing")

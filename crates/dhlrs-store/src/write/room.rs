@@ -1,4 +1,5 @@
-//! The size of a write. Each write is one record of the log, and must fit it before it changes head.
+//! The size of a write. Each write is one record of the log, and is checked against the record size limit before it
+//! changes head.
 
 use dhlrs_codec as codec;
 use dhlrs_wire::{Intent, Refusal, RefusalKind};
@@ -9,9 +10,9 @@ use crate::planted::WriteFault;
 use crate::request::Caller;
 use crate::state::session::ANSWER_BYTES_MAX;
 
-/// The tags and flags of a record.
+/// The size in bytes of a record's tags and flags.
 const FRAME_BYTES: usize = 4;
-/// The most bytes of a kept answer without messages: its session, counter and revision.
+/// The maximum size in bytes of a kept answer without messages: its session, counter and revision.
 const BARE_ANSWER_BYTES_MAX: usize = 56;
 
 /// The bytes that are left in the record of one write.
@@ -30,7 +31,7 @@ impl Room {
         }
     }
 
-    /// Takes the bytes of the [`Meta`](dhlrs_bag::Meta) of an intent, without building it.
+    /// Reserves room for the [`Meta`](dhlrs_bag::Meta) of an intent, without building it.
     pub(crate) fn take_meta(
         &mut self,
         revision: u64,
@@ -43,13 +44,13 @@ impl Room {
         self.take(&(revision, &intent.reason, origin, id, &intent.cause, stamp))
     }
 
-    /// Takes the bytes of the answer that a session keeps. A lone atomic edit that fills a record gets no messages.
+    /// Reserves room for the answer that a session keeps. A single atomic edit that fills a record gets no messages.
     pub(crate) fn take_answer(&mut self, is_lone_edit: bool) -> Result<(), Refusal> {
         let message_bytes = if is_lone_edit { 0 } else { ANSWER_BYTES_MAX };
         self.take_bytes(BARE_ANSWER_BYTES_MAX + message_bytes)
     }
 
-    /// Takes the encoded bytes of a part of the record. A refused part takes none.
+    /// Reserves room for an encoded part of the record. A refused part reserves nothing.
     pub(crate) fn take(&mut self, part: &(impl Serialize + ?Sized)) -> Result<(), Refusal> {
         self.take_bytes(codec::encoded_bytes(part, self.bytes).unwrap_or(usize::MAX))
     }

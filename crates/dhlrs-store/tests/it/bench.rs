@@ -18,7 +18,7 @@ use dhlrs_wire::{
 pub(crate) struct Bench {
     pub(crate) store: Store,
     pub(crate) now: Time,
-    /// What is on disk: the records of each ticket.
+    /// The simulated disk: the records of each commit group.
     pub(crate) disk: Vec<Vec<u8>>,
     /// The checkpoint, and how many records of `disk` it covers.
     pub(crate) image: Option<(Vec<Vec<u8>>, usize)>,
@@ -29,9 +29,9 @@ pub(crate) struct Bench {
     pub(crate) syncs: usize,
     /// Whether a restart continues the feed and the shares, as a copy in a browser does.
     pub(crate) continues: bool,
-    /// Outputs that nobody has looked at yet.
+    /// Outputs that the test has not examined yet.
     pub(crate) outputs: Vec<Output>,
-    /// Outputs of the extended port that nobody has looked at yet. `None`: inputs go to the plain port.
+    /// Outputs of the extended port that the test has not examined yet. `None`: inputs go to the plain port.
     pub(crate) extended: Option<Vec<ExtendedOutput>>,
     pub(crate) publications: Vec<Publication>,
     /// The functions of the process from its next start on.
@@ -305,7 +305,7 @@ impl Bench {
             .unwrap();
     }
 
-    /// A write that nobody waits for.
+    /// Writes without waiting for the answer.
     pub(crate) fn set_later(&mut self, at: &str, content: impl Into<Content>) {
         let intent = intent([0; 16], 0, vec![set(at, content)]);
         self.request_of(local(), Request::Write(Box::new(intent)));

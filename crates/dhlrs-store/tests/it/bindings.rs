@@ -62,7 +62,7 @@ pub(crate) fn resolve(bench: &mut Bench, at: &str, content: impl Into<Content>) 
     bench.answer(id).unwrap().unwrap();
 }
 
-/// What `get` answers without anybody being asked.
+/// The result of `get`, without calling a resolver.
 pub(crate) fn got(bench: &mut Bench, at: &str) -> Option<Value> {
     let id = bench.request_of(local(), read(at, 0, View::Resolve));
     let rows = page(bench.answer(id).expect("an answer at once").unwrap()).rows;
@@ -170,7 +170,7 @@ fn content_that_a_binding_would_hide_is_not_taken_where_no_node_is_yet() {
         let kind = refused(&mut bench, edit.clone());
         assert_eq!(kind, Some(RefusalKind::UnderOverlay), "{edit:?}");
     }
-    // What is no content: the node itself, its attributes, and that it goes.
+    // These edits do not touch the content: creating the node, setting its attributes, and moving or removing it.
     bench.set("p.new", Value::Null);
     bench.set("p.new?id", 1);
     bench.set("rates.eur?id", 1);

@@ -87,6 +87,33 @@ fn each_add_of_both_histories_counts_once() {
 }
 
 #[test]
+fn a_second_restore_from_before_the_return_loses_no_add() {
+    for (lost, new) in [(0, 2), (2, 1)] {
+        for root in [Root::None, Root::Idle, Root::Marking] {
+            let mut mesh = restored(root, None, 1, 1);
+            add(&mut mesh, 1_000, 2);
+            let backup = (
+                mesh.nodes[PHONE].disk.clone(),
+                mesh.nodes[PHONE].image.clone(),
+            );
+            add(&mut mesh, 10_000, lost);
+            mesh.meet(&[BASE, PHONE]);
+            add(&mut mesh, 100_000, 1);
+            mesh.meet(&[BASE, PHONE]);
+            (mesh.nodes[PHONE].disk, mesh.nodes[PHONE].image) = backup;
+            add(&mut mesh, 1_000_000, new);
+            (0..3).for_each(|_| mesh.meet(&[BASE, PHONE]));
+            let sum = 102_111 + 10_000 * lost + 1_000_000 * new;
+            assert_eq!(
+                mesh.nodes[BASE].shown("n"),
+                Some(sum.to_string()),
+                "{root:?}"
+            );
+        }
+    }
+}
+
+#[test]
 fn a_set_replaces_only_the_adds_that_it_has_seen() {
     each_case(|_, _, later, mut mesh| {
         add(&mut mesh, 1_000, 2);
@@ -147,6 +174,10 @@ fn an_add_counts_although_the_lost_history_went_on_after_an_eviction() {
 #[test]
 fn a_new_copy_is_in_sync_only_when_it_has_the_content() {
     for mut mesh in [Mesh::of(2), Mesh::with_root(2, None)] {
+        // The feed exceeds the window of a link, so it arrives in several rounds.
+        for page in 0..40 {
+            mesh.nodes[BASE].set(&format!("p{page}"), "x".repeat(20_000).as_str());
+        }
         mesh.nodes[BASE].set("plan", "go");
         mesh.link(BASE, PHONE);
         while mesh.deliver_once() {

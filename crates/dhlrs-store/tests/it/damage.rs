@@ -51,7 +51,7 @@ pub(crate) fn read(vfs: &MemoryVfs) -> Result<Vec<Vec<u8>>, StorageError> {
     Ok(records)
 }
 
-/// What the driver of a store does when its log is damaged.
+/// Repairs a damaged log in the same way as a store's driver.
 pub(crate) fn heal(vfs: &MemoryVfs, of: &Store, author: u8) -> Vec<Vec<u8>> {
     let replication = replicated(author, true).replication.unwrap();
     let mut salvage = Salvage::new(of.id(), replication);

@@ -1,4 +1,4 @@
-//! Whatever is derived from whatever, it is what a naive computation gives, for readers and watchers.
+//! For any dependency graph, readers and watchers see the derived values that a naive computation gives.
 
 use std::collections::BTreeMap;
 
@@ -66,8 +66,8 @@ fn reaches(graph: &BTreeMap<u8, Vec<u8>>, from: u8, to: u8) -> bool {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
 
-    /// Whatever the graph and the writes: after each write, every published tree, and every batch
-    /// that a watch is told of, is what a naive computation from the leaves gives.
+    /// For any graph and any writes, every published tree and every batch that a watch receives matches a naive computation
+    /// from the leaves.
     #[test]
     fn any_graph_is_what_a_naive_computation_gives(steps in prop::collection::vec(step(), 1..40)) {
         let mut bench = bench(true, Vec::new());

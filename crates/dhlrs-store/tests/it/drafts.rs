@@ -25,15 +25,15 @@ pub(crate) fn count(bench: &mut Bench) -> usize {
     list(bench).len()
 }
 
-fn apply(bench: &mut Bench, newer: bool) -> DraftsApplied {
+pub(crate) fn apply(bench: &mut Bench, newer: bool) -> DraftsApplied {
     match ask(bench, DraftsRequest::Apply { newer }) {
         Drafts::Applied(applied) => applied,
         other => panic!("{other:?}"),
     }
 }
 
-/// A machine was cloned while it ran, and both have written `b`. So has a third one, which knew of neither. Now everybody knows,
-/// and what the clones wrote are drafts.
+/// A running machine was cloned, and both clones wrote `b`. A third machine wrote `b` concurrently. All replicas now know of
+/// the fork, and the clones' writes are drafts.
 pub(crate) fn forked() -> Mesh {
     withdrawn(&[], vec![vec![set("b", 1)]], Some(set("b", 3)))
 }
@@ -148,7 +148,7 @@ fn a_restart_gives_back_what_was_written_again() {
     assert_eq!(mesh.nodes[0].shown("b").as_deref(), Some("1"));
 }
 
-/// The author is gone. Whoever had its writes can make them count again, until somebody else changes the same thing.
+/// The author is gone. Any replica that had its writes can apply them again, until another write changes the same data.
 #[test]
 fn what_others_wrote_is_a_draft_here_until_somebody_changes_the_same() {
     for is_changed in [false, true] {

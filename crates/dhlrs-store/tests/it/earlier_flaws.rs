@@ -1,4 +1,4 @@
-//! What logs of events that many replicate got wrong before this one, each a sentence that holds here.
+//! Known flaws of earlier replicated event logs. Each test states the property that rules one out.
 //!
 //! The others stand with what they are about: an author that loses its last events forks itself, `replicas`; one stamp
 //! from the future, a stranger under any name, events that come too early, forks in silence, `mesh_proofs` of
@@ -18,7 +18,7 @@ use crate::feeds::feeds;
 use crate::mesh::Mesh;
 use crate::stranger::{LINK, REALM, Stranger};
 
-/// What an announcement takes at most, whatever there is to announce.
+/// The maximum size of an announcement, regardless of how much there is to announce.
 const ANNOUNCEMENT_BYTES_MAX: usize = 256;
 
 fn first_segment() -> std::path::PathBuf {
@@ -45,7 +45,7 @@ fn a_last_record_that_was_cut_short_stops_no_start_and_sticks_to_no_other() {
         node.restart_as(crate::mesh::replicated(1, true), crate::bench::resolvers());
         assert_eq!(node.shown("a").as_deref(), Some("18"), "{length} bytes");
 
-        // What is written next does not continue the half of a record.
+        // The next write must not continue a half-written record.
         let mut log = Log::open(disk.clone(), DIR, [1; 16], LogOptions::default()).unwrap();
         log.append(&last).unwrap();
         log.sync().unwrap();
@@ -76,7 +76,7 @@ fn what_was_changed_on_disk_is_not_taken_for_what_was_written() {
     assert!(read(&disk).unwrap_err().is_damage());
 }
 
-/// What a replica says to a neighbour that it has just met, until it has an answer.
+/// The bytes that a replica sends to a new neighbour before it gets an answer.
 fn greeting_bytes(node: &mut Bench) -> usize {
     let mut mesh = Mesh::of(2);
     std::mem::swap(&mut mesh.nodes[0], node);

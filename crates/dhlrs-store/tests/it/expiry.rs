@@ -1,5 +1,7 @@
 //! Bag nodes with a time to live.
 
+mod members;
+
 use dhlrs_bag::{Edit, GuardedEdit, Timestamp, Value};
 use dhlrs_store::{
     ExtendedInput, ExtendedOutput, GroupFacts, Input, Output, RequestId, Store, StrongInput,
@@ -49,6 +51,32 @@ fn a_jump_of_the_clock_moves_no_deadline() {
         assert_eq!(after(&mut bench, 29_999), "a");
         assert_eq!(after(&mut bench, 1), "");
         assert_eq!(bench.store.next_wake_ms(), None);
+    }
+}
+
+#[test]
+fn a_start_after_a_jump_of_the_clock_keeps_the_remaining_time() {
+    for jump_ms in [-5_000_000, 5_000_000] {
+        let mut bench = with(&[]);
+        bench.now.wall_ms = 1 << 40;
+        // More dates than one tick checks.
+        for at in (0..2_500).map(|n| format!("n{n}")) {
+            write(&mut bench, vec![set(&at, 1)], ttl(&at, 80_000)).unwrap();
+        }
+        bench.pass_ms(29_000);
+        assert_eq!(
+            bench.store.next_wake_ms(),
+            Some(bench.now.monotonic_ms + 1_000)
+        );
+        let revision = bench.revision();
+        bench.now.wall_ms = bench.now.wall_ms.saturating_add_signed(jump_ms);
+        bench.pass_ms(1_000);
+        bench.pass_ms(0);
+        assert_eq!(bench.warnings().len(), 1);
+        bench.restart();
+        bench.pass_ms(49_999);
+        assert_eq!(bench.revision(), revision);
+        assert_eq!([1, 0, 0, 0, 0].map(|ms| after(&mut bench, ms))[4], "");
     }
 }
 

@@ -1,4 +1,4 @@
-//! After a failed sync nobody is told anything that the disk may not hold.
+//! After a failed sync, no caller or subscriber sees data that may not be on disk.
 
 use dhlrs_bag::{Content, Edit, ResolverRef, Value};
 use dhlrs_resolver::{Binding, Limits, Registry, ResolverOptions, Resolvers};
@@ -177,7 +177,7 @@ fn a_watch_is_told_which_resolved_values_show_no_longer() {
     bench.at_once = false;
     bench.set_later("lost", 1);
     fail(&mut bench);
-    // What was being shown when the disk failed had not been told either.
+    // The watch has not received the resolved values that were pending when the disk failed, either.
     assert!(told(&mut bench, watch).is_empty());
     assert_eq!(bench.shown("item.price").as_deref(), Some("7"));
     bench.at_once = true;

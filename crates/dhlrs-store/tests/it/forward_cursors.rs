@@ -1,4 +1,4 @@
-//! What a forward's cursor and the history that was kept say after failed syncs, checkpoints and restarts.
+//! The state of a forward's cursor and of the retained history after failed syncs, checkpoints and restarts.
 
 use dhlrs_bag::Edit;
 use dhlrs_store::{Config, Input, Output};
@@ -150,7 +150,7 @@ fn begun_by_the_newer_checkpoint(bench: &mut Bench) -> String {
 #[test]
 fn a_forward_does_not_go_on_over_a_hole_in_the_history() {
     let mut bench = Bench::of(narrow(), resolvers());
-    // Nobody answers. The last one is in the ticket of the checkpoint itself.
+    // The target does not answer. The last write is in the commit group of the checkpoint itself.
     for n in 1..=5 {
         bench.set("orders.o1", n);
     }
@@ -207,7 +207,7 @@ fn a_forward_goes_on_when_its_process_has_another_name() {
     bench.restart_as(config, resolvers());
     let after = sent(&mut bench);
     assert_eq!(lines(&after), lines(&before));
-    // Whoever has the like of it is another subscriber, as the cause of a change tells.
+    // Under the new name, the forward is a different subscriber, as the cause of the change shows.
     assert_ne!(after[0].1.cause, before[0].1.cause);
 }
 

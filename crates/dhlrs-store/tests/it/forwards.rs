@@ -1,4 +1,4 @@
-//! What a forward sends, in which session and under which counters.
+//! The messages that a forward sends, with their sessions and counters.
 
 use dhlrs_bag::{Edit, MsgId, SubscriberId};
 use dhlrs_store::{Config, ErrandId, Forward, Input, Output};
@@ -15,7 +15,7 @@ pub(crate) fn forwarding() -> Config {
     config
 }
 
-/// What the store asked of the target since the last look, in order.
+/// The store's requests to the target since the last call, in order.
 pub(crate) fn errands(bench: &mut Bench) -> Vec<(ErrandId, Request)> {
     let mut found = Vec::new();
     let mut rest = Vec::new();
@@ -151,7 +151,7 @@ fn a_forward_that_comes_back_begins_anew_and_not_in_a_log_with_a_hole() {
     answer_session(&mut bench, [5; 16]);
     let first = sent(&mut bench).remove(0);
     done(&mut bench, first.0);
-    // Nobody holds the log for a forward that is not configured, and nobody can say what it missed.
+    // The log is not retained for a forward that is not configured, so the changes that it missed are unknown.
     bench.restart_as(config(true), resolvers());
     let is_told = |output: &Output| matches!(output, Output::Warning(text) if text.contains("no longer configured"));
     assert!(bench.outputs.iter().any(is_told));

@@ -1,10 +1,10 @@
 //! Rules whose leader reacts. An owned store stands for the strong one, and the test decides when a member hears of it.
 
-use dhlrs_bag::GuardedEdit;
+use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_rules::Outcome;
 use dhlrs_store::{
-    Config, ErrandId, ExtendedInput, ExtendedOutput, Input, Output, Reacting, Role, Ruling, Source,
-    Store,
+    Config, ErrandId, ExtendedInput, ExtendedOutput, Input, Output, RESTORED_WITHOUT_REACTIONS,
+    Reacting, Role, Ruling, Source, Store,
 };
 use dhlrs_wire::Extra;
 
@@ -219,4 +219,37 @@ fn a_leader_whose_fence_was_overwritten_writes_it_again() {
     first.catch_up(&mut strong);
     assert_eq!(strong.shown("rules.desk.leader").unwrap(), "m1/p");
     assert!(first.calls.is_empty() && first.rules.rules_fence().is_some());
+}
+
+#[test]
+fn no_later_leader_reacts_to_a_restore_whose_records_were_not_committed() {
+    let (mut strong, mut first, mut second) = booking();
+    first.finish_calls(&mut strong);
+    strong.remove("open.o1");
+    first.catch_up(&mut strong);
+    second.see(&strong);
+
+    // The source keeps its revisions from here on.
+    strong.store.show_to_rules();
+    strong.store.await_readers(true);
+    let edit = Edit::set("open.o1.n".parse().unwrap(), 1);
+    let restore = dhlrs_wire::Intent {
+        reason: Some(RESTORED_WITHOUT_REACTIONS.to_owned()),
+        ..intent([0; 16], 0, vec![edit.into()])
+    };
+    strong.write_with(local(), restore, Vec::new());
+    strong.set("open.o2.n", 2);
+    second.handle(&strong, Input::Source(strong.store.source().unwrap()));
+    // A follower takes the answers of the leader, and starts its rules anew.
+    strong.pass_ms(2_000);
+    second.handle(&strong, Input::Tick);
+    second.lead(&mut strong, 2);
+    second.catch_up(&mut strong);
+    assert_eq!(second.finish_calls(&mut strong).len(), 1);
+    assert!(second.rules.published().get("Booked.o2.order").is_some());
+
+    let mut third = Member::new(3, &strong);
+    third.lead(&mut strong, 3);
+    third.catch_up(&mut strong);
+    assert_eq!(third.calls, []);
 }

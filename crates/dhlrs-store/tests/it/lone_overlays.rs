@@ -9,7 +9,7 @@ use crate::bench::{Bench, config, local, page, path, read};
 use crate::bindings::{branch, configured, got, materialise, resolve};
 use crate::resolvers::flights;
 
-/// What `p.*`, `rates.eur` and `rates.usd` are bound in, with a derived value that follows `b`.
+/// A store with resolvers bound to `p.*`, `rates.eur` and `rates.usd`, and a derived value that depends on `b`.
 fn bench(derived: &str) -> Bench {
     let (mut config, resolvers) = configured();
     let one = Derived::new(derived, ["b"], |inputs| {

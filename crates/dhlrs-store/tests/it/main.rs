@@ -1,4 +1,4 @@
-//! What a store promises, behaviour by behaviour, over a log that the test holds in its hands.
+//! The guarantees of a store, one module per behaviour, over a log that the test controls.
 
 #![expect(
     clippy::unwrap_used,
@@ -33,14 +33,18 @@ mod forwards;
 mod gaps;
 mod gateway;
 mod guards;
+mod kept_conflicts;
+mod kept_history;
 mod large_writes;
 mod leading_rules;
+mod locks;
 mod lone_overlays;
 mod long_reads;
 mod lost_branches;
 mod mark_trials;
 mod merge_watches;
 mod mesh;
+mod month;
 mod nested_resolvers;
 mod owned;
 mod past;
@@ -58,6 +62,7 @@ mod records;
 mod replica_images;
 mod replicas;
 mod resolvers;
+mod returns;
 mod rooted;
 mod rooted_adversity;
 mod rooted_restarts;
@@ -65,6 +70,7 @@ mod rooted_restores;
 mod saved_records;
 mod sessions;
 mod stalls;
+mod standing;
 mod stranger;
 mod topic_checkpoints;
 mod translation;

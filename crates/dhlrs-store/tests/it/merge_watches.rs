@@ -1,4 +1,4 @@
-//! What a watch of places is told of a merge adds up to the places that there are.
+//! The changes that a watch receives for a merge add up to the paths that exist in the tree.
 
 use std::collections::BTreeMap;
 

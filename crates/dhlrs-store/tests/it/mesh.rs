@@ -265,7 +265,7 @@ impl Mesh {
         }
     }
 
-    /// Lets arrive what each has to say now; whether anybody had.
+    /// Delivers the pending messages of each replica. Returns whether there were any.
     pub(crate) fn deliver_once(&mut self) -> bool {
         let mut moved = false;
         for from in 0..self.nodes.len() {

@@ -141,7 +141,7 @@ fn what_it_gives_is_cached_and_answered_and_the_branch_around_stays_whole() {
     assert_eq!(calls(&bench), 0);
     let around = bench.read("shop", 1, View::Resolve).unwrap();
     assert_eq!(around.rows[1].value, Some(Value::Null));
-    // What the bag around is reset with, it is reset with too.
+    // Invalidating the enclosing bag also invalidates the nested resolver.
     let path = path("shop");
     bench.write(vec![Edit::Invalidate { path }.into()]).unwrap();
     ask(&mut bench, "shop.tea");

@@ -1,4 +1,4 @@
-//! What only a replicated store does is refused by an owned one, and the refusal says how to get it.
+//! An owned store refuses operations that need a replicated store, and the refusal explains the remedy.
 
 use dhlrs_wire::{
     DraftsRequest, HistoryRequest, Intent, OtherEvent, Read, RefusalKind, Request, Selection, View,

@@ -1,4 +1,4 @@
-//! What happened to a node, and what the tree was.
+//! The history of a node, and past states of the tree.
 
 use dhlrs_bag::{Edit, Label};
 use dhlrs_clock::Stamp;
@@ -10,7 +10,12 @@ use dhlrs_wire::{
 use crate::bench::{Bench, local, page, path};
 use crate::mesh::Mesh;
 
-fn history(bench: &mut Bench, at: &str, before: Option<HistoryCursor>, limit: u16) -> HistoryPage {
+pub(crate) fn history(
+    bench: &mut Bench,
+    at: &str,
+    before: Option<HistoryCursor>,
+    limit: u16,
+) -> HistoryPage {
     let request = HistoryRequest {
         path: path(at),
         siblings: false,
@@ -26,7 +31,7 @@ fn history(bench: &mut Bench, at: &str, before: Option<HistoryCursor>, limit: u1
     }
 }
 
-fn all(bench: &mut Bench, at: &str) -> Vec<EventRow> {
+pub(crate) fn all(bench: &mut Bench, at: &str) -> Vec<EventRow> {
     let limit = HISTORY_ROWS_MAX.try_into().unwrap();
     history(bench, at, None, limit).rows
 }
@@ -45,7 +50,7 @@ fn told(rows: &[EventRow]) -> Vec<String> {
         .collect()
 }
 
-fn shown_at(bench: &mut Bench, at: &str, stamp: Stamp) -> Option<String> {
+pub(crate) fn shown_at(bench: &mut Bench, at: &str, stamp: Stamp) -> Option<String> {
     let read = Read {
         selection: Selection::Path(path(at)),
         depth: 0,
@@ -150,7 +155,7 @@ fn a_node_is_found_in_the_past_by_the_path_that_it_has_now() {
     let stamp = rows[1].stamp;
     assert_eq!(shown_at(bench, "a.b", stamp).as_deref(), Some("1"));
     assert_eq!(shown_at(bench, "c.b", stamp).as_deref(), Some("1"));
-    // What stood there then is meant, if anything did.
+    // The path refers to the node that had it at that time, if there was one.
     bench.set("a.b", 2);
     assert_eq!(shown_at(bench, "a.b", stamp).as_deref(), Some("1"));
     assert_eq!(shown_at(bench, "d", stamp), None);

@@ -191,7 +191,7 @@ fn a_clock_that_jumps_by_centuries_is_warned_of_and_ignored() {
     let [warning] = &node.warnings()[..] else {
         panic!("one warning");
     };
-    assert!(warning.contains("not believed: it is 300 years ahead"));
+    assert!(warning.contains("not trusted: it is 300 years ahead"));
     let latest = feeds(node).rows.iter().map(|row| row.stamp.wall_ms()).max();
     assert_eq!(latest, Some(year_ms(2045)));
 }
@@ -257,7 +257,7 @@ fn the_unsigned_end_of_an_older_log_counts_and_is_signed_in_another_feed() {
     }
 }
 
-/// What others have written since a hot copy was made stays, though the copy ends in writes without a signature.
+/// Writes that others made after a hot backup survive, even though the backup ends in unsigned writes.
 #[test]
 fn the_unsigned_end_of_an_old_copy_hides_nothing_newer() {
     let mut mesh = Mesh::of(2);

@@ -1,4 +1,4 @@
-//! Whatever dies or is lost, a topic ends with what the tree has, and gets each record once.
+//! Despite crashes and lost messages, a topic ends up matching the tree, and receives each record once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,7 +36,7 @@ struct Publisher {
     recorded: Recorded,
     /// Revision and number of each record; `None` for what a comparison has appended.
     topic: Vec<(Option<(u64, u64)>, NodeRecord)>,
-    /// What the program remembers.
+    /// The cursor that the program remembers.
     cursor: Option<TopicCursor>,
     comparisons: usize,
 }

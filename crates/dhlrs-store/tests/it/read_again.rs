@@ -1,4 +1,4 @@
-//! What a replica reads again of its disk is what it was, whatever happened.
+//! After any history, a replica that rereads its disk recovers the same state.
 
 use dhlrs_clock::Stamp;
 use dhlrs_process_testkit::Random;
@@ -117,7 +117,7 @@ fn a_forked_feed_ends_where_the_proof_says_also_where_its_author_has_forgotten_m
     }
 }
 
-/// What is not on disk yet is shown to nobody, in the past neither.
+/// Data that is not on disk yet is invisible, even to reads of the past.
 #[test]
 fn a_read_of_the_past_shows_nothing_that_is_not_on_disk() {
     let mut mesh = Mesh::of(1);

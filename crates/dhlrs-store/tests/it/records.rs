@@ -1,4 +1,4 @@
-//! What a revision is for programs that know nothing of stores.
+//! Revisions as topic records, for programs that know nothing of stores.
 
 use dhlrs_bag::{Edit, GuardedEdit, Value};
 use dhlrs_store::{Publication, Recorded, TopicCursor, Unpublished};
@@ -72,7 +72,7 @@ fn a_pattern_of_any_depth_tells_of_scalars() {
         r#"orders.o1.status "new""#,
         "orders.o1.price 5",
         "/",
-        // What came and went in between is nothing, and attributes are not told.
+        // Neither attributes nor nodes that were created and removed in between produce a record.
         "/",
         "/",
         "orders.o1.status -",

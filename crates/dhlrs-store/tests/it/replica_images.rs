@@ -188,7 +188,7 @@ fn drafts_outlive_a_damaged_log() {
     assert_eq!(drafts::count(&mut mesh.nodes[0]), before);
 }
 
-/// Nobody else has what stood behind the damage, and nothing of it was kept.
+/// No other replica has the writes after the damaged record, so they must be kept as drafts.
 #[test]
 fn alone_what_stands_behind_the_damage_becomes_drafts() {
     let mut mesh = Mesh::of(1);

@@ -50,8 +50,8 @@ fn assert_shown(mesh: &Mesh, path: &str, value: &str) {
     }
 }
 
-/// What has to stand before a write was not counted, so that it was more than was granted: after a restart the write was
-/// no part of its feed, and after the next one the log did not open.
+/// The events that must precede a write count against the grant. Otherwise the write would exceed the grant: after a restart
+/// it would not be part of its feed, and after a second restart the log would not open.
 #[test]
 fn a_write_that_names_many_others_is_weighed_with_them() {
     let mut mesh = star(40, 1_600);
@@ -67,8 +67,8 @@ fn a_write_that_names_many_others_is_weighed_with_them() {
     }
 }
 
-/// A backup from below a Mark is put back, and nobody is told so. What it writes before it meets anybody was dropped with
-/// what the Mark holds.
+/// A backup from before a compaction point is restored without notice. The writes that the replica makes before it meets a
+/// peer must not be dropped with the compacted events.
 #[test]
 fn what_was_written_with_a_backup_from_below_a_mark_is_written_again() {
     let mut mesh = Mesh::around_root(3);
@@ -95,8 +95,8 @@ fn what_was_written_with_a_backup_from_below_a_mark_is_written_again() {
     assert_eq!(drafts::count(&mut mesh.nodes[1]), 0);
 }
 
-/// The root lists what it has written in a Mark, and its disk dies before anybody has heard of that. Nobody could reduce
-/// the Mark, nor any record after it.
+/// If the root listed its own events in a compaction point and lost its disk before sending them, no replica could reduce
+/// that control record or any later one.
 #[test]
 fn the_root_lists_of_its_own_feed_what_others_have_too() {
     let mut mesh = Mesh::with_root(3, None);
@@ -117,7 +117,7 @@ fn the_root_lists_of_its_own_feed_what_others_have_too() {
     mesh.assert_equal();
 }
 
-/// Peers were told that the checkpoint is on its way, and nobody told them that it had not come.
+/// After a failed fetch, peers still assume that the checkpoint is in flight, so the new replica must ask again.
 #[test]
 fn a_newcomer_whose_first_fetch_fails_asks_again() {
     for neighbours in [1, 2] {
@@ -137,8 +137,8 @@ fn a_newcomer_whose_first_fetch_fails_asks_again() {
     }
 }
 
-/// Who had used all that was granted could not say that it had reduced a Mark in the feed that it got next. It asked for
-/// another one, and another one.
+/// An author that has used up its grant must still be able to acknowledge a compaction point in its next feed. Otherwise it
+/// would request new feeds endlessly.
 #[test]
 fn who_has_used_all_is_not_opened_again_and_again() {
     let mut mesh = star(15, 4_000);
@@ -162,7 +162,7 @@ fn who_has_used_all_is_not_opened_again_and_again() {
     mesh.assert_equal();
 }
 
-/// What a second grant had promised was given anew each time that the author asked for another feed.
+/// The allowance of a second grant must not be renewed each time the author requests another feed.
 #[test]
 fn a_grant_counts_once() {
     let mut mesh = Mesh::around_root(2);
@@ -271,8 +271,8 @@ fn drafts_from_before_a_mark_undo_nothing_that_came_after_them() {
     );
 }
 
-/// Two machines write with one key, the root has heard of one of them only, and a third replica of the other. What that
-/// wrote then is void once the feed has ended, and it is written again, once.
+/// Two machines write with one key. The root has seen only the first, and a third replica only the second. That replica's
+/// later writes become void when the feed ends, and are written again exactly once.
 #[test]
 fn what_leans_on_a_branch_that_is_lost_is_written_again() {
     let mut mesh = Mesh::with_root(3, Some(4));
@@ -317,8 +317,9 @@ fn what_leans_on_a_branch_that_is_lost_is_written_again() {
     }
 }
 
-/// A copy of machine 2 writes, and only replica 1 hears of that and builds on it. Meanwhile a Mark lists what machine 2 itself
-/// has written. If everybody else starts again then, nobody keeps anything below the Mark, and replica 1 begins there.
+/// A clone of machine 2 writes, and only replica 1 receives those writes and builds on them. Meanwhile a compaction point
+/// lists the writes of machine 2 itself. If all other replicas then restart, none keeps the history below the compaction
+/// point, and replica 1 joins there.
 pub(crate) fn met_a_copy(
     [before, copied, written]: [&[&str]; 3],
     begins_at_mark: bool,
@@ -357,8 +358,8 @@ pub(crate) fn met_a_copy(
     mesh
 }
 
-/// The lost branch ends above the Mark, where it does, and below it. Nobody else had heard of the copy, so the feed stayed open,
-/// and what was built on the lost branch waited for ever.
+/// The lost branch ends above, at or below the compaction point. No other replica knows of the clone, so the feed stays open.
+/// Writes that depend on the lost branch must not wait for ever.
 #[test]
 fn what_was_built_on_a_copied_machine_is_written_again() {
     let copied: [&[&str]; 3] = [&["b", "b", "b"], &["b"], &["b"]];
@@ -380,7 +381,7 @@ fn what_was_built_on_a_copied_machine_is_written_again() {
     }
 }
 
-/// Who had seen the lost branch only takes nothing away that was written on the other one.
+/// A removal whose author had seen only the lost branch removes nothing that was written on the other branch.
 #[test]
 fn a_remove_that_was_built_on_a_copied_machine_leaves_what_it_had_not_seen() {
     for begins_at_mark in [false, true] {
@@ -398,8 +399,8 @@ fn a_remove_that_was_built_on_a_copied_machine_leaves_what_it_had_not_seen() {
     }
 }
 
-/// Replica 1 lacks a control record below the Mark too, so that it hears of the Mark only when it begins there. What it had of
-/// the lost branch above that stayed in its tree until the next start.
+/// Replica 1 also lacks a control record below the compaction point, so it learns of that point only when it joins there. The
+/// later events of the lost branch must leave its tree without a restart.
 #[test]
 fn a_lost_branch_goes_also_where_it_goes_on_above_the_base() {
     let copied = ["b"; 6];

@@ -196,7 +196,7 @@ fn nobody_else_writes_in_a_session() {
     bench.ask(remote(), own.clone()).unwrap();
     assert_eq!(bench.shown("a").as_deref(), Some("1"));
     assert_eq!(bench.shown("theirs"), None);
-    // Nor does anybody else get to read the answer that is kept.
+    // Another caller cannot read the cached answer either.
     let refused = bench.ask(stranger(), own).unwrap_err();
     assert_eq!(refused.kind(), RefusalKind::UnknownSession);
 }

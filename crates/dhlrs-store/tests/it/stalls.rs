@@ -1,4 +1,4 @@
-//! While the disk stalls, what waits for it stays within its limits, whoever goes on asking.
+//! While the disk stalls, pending work stays within its limits, even if callers keep sending requests.
 
 use dhlrs_bag::Edit;
 use dhlrs_identity::PublicKey;
@@ -18,8 +18,8 @@ fn stalled() -> (Bench, [u8; 16]) {
     (bench, session)
 }
 
-/// Asks until the store has had enough; says how often that was. Nobody waits for the answers, so
-/// nothing that counts requests under way would stop it.
+/// Sends requests until the store refuses, and returns their number. It does not wait for answers, so a limit on in-flight
+/// requests would not stop it.
 #[track_caller]
 fn flood(
     bench: &mut Bench,
@@ -122,7 +122,7 @@ fn what_triggers_emit_waits_for_room_in_a_ticket() {
         assert!(bytes <= TICKET_BYTES_MAX + RECORD_BYTES_MAX, "{bytes}");
         tickets += 1;
         if tickets == 1 {
-            // Whoever asks meanwhile does not come in between.
+            // A request that arrives meanwhile does not jump the queue.
             let id = bench.request_of(remote(), Request::OpenSession);
             let refused = bench.answer(id).unwrap().unwrap_err();
             assert_eq!(refused.kind(), RefusalKind::Overloaded);
@@ -161,7 +161,7 @@ fn what_triggers_emitted_outlives_a_failed_sync_and_is_ordered_once() {
         let before = bench.revision().number;
         let (_, records) = bench.out.take().unwrap();
         assert!(records.len() > 1);
-        // What the failed sync left behind is found when the log is read again, or it is not.
+        // Recovery may or may not find the records of the failed sync.
         if is_on_disk {
             bench.disk.extend(records);
         }
@@ -191,7 +191,7 @@ fn what_a_trigger_emitted_that_changed_nothing_is_judged_anew_too() {
     bench.store.triggers_mut().on(go, emit).unwrap();
     bench.at_once = false;
     bench.set_later("go", 1);
-    // Somebody else's write makes the trigger's needless, and is lost with its ticket.
+    // Another caller's write makes the trigger's write redundant, and is then lost with its commit group.
     bench.set_later("a", 1);
     bench.sync();
     assert!(bench.out.take().is_some());

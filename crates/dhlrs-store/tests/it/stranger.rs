@@ -1,4 +1,4 @@
-//! Somebody who speaks the protocol of replicas, and loses what a test wants lost.
+//! A mock peer that speaks the replication protocol and drops the messages that a test selects.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,7 +12,7 @@ use dhlrs_store::{Gossip, Input, Neighbour, Output};
 
 use crate::bench::Bench;
 
-/// Somebody who speaks the protocol, and loses what the test wants lost.
+/// A mock peer that drops the messages that the test selects.
 pub(crate) struct Stranger {
     machine: AntiEntropy,
     runs: BTreeMap<(FeedId, u64), Vec<u8>>,
@@ -31,8 +31,8 @@ impl Stranger {
         Self::holding(bench, REALM, (0..feeds).map(|_| vec![Payload::Seen; runs]))
     }
 
-    /// It holds feeds of these payloads, each a run of its own. In another realm than [`REALM`] nobody takes its
-    /// signatures but itself.
+    /// Creates a peer with feeds of these payloads, one run per payload. In a realm other than [`REALM`], no other replica
+    /// accepts its signatures.
     pub(crate) fn holding(
         bench: &Bench,
         realm: [u8; 32],

@@ -1,4 +1,4 @@
-//! Checkpoints as they stand in a topic, to which anybody may write.
+//! Checkpoints stored in a topic that any client can write to.
 
 use dhlrs_store::TopicCheckpoint;
 
@@ -39,7 +39,7 @@ fn what_somebody_has_changed_is_refused() {
     for at in 0..records[0].len() {
         let mut changed = records[0].clone();
         changed[at] ^= 0x20;
-        // Who has signed the Mark is checked with the store's root, and the size with each piece.
+        // The signer of the compaction point is checked against the store's root key, and the size with each piece.
         if let Some(begun) = TopicCheckpoint::begin(&changed) {
             let original = TopicCheckpoint::begin(&records[0]).unwrap();
             let told = |read: &TopicCheckpoint| (read.mark().clone(), read.outline().clone());

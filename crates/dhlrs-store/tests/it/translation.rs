@@ -1,5 +1,5 @@
-//! What a forward sends gives, at the target, what the pattern shows of the tree here: whatever the
-//! transaction or the batch, and also if the store starts anew in between.
+//! A forward's messages reproduce the matching part of the tree at the target, for any transaction or batch, and across
+//! restarts.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What was withdrawn counts again, or is a draft; and what was taken away stays away.
+//! A withdrawn write takes effect again or becomes a draft, and removed data stays removed.
 
 use dhlrs_bag::Edit;
 use dhlrs_feed::Capability;

@@ -96,7 +96,7 @@ fn an_author_that_restarts_writes_again_or_has_a_draft() {
 #[test]
 fn what_was_removed_stays_away_after_a_restart() {
     for restarts in [false, true] {
-        // 0: C, 1: its clone, 2: B, 3: A, 4: somebody else
+        // 0: C, 1: its clone, 2: B, 3: A, 4: another replica
         let mut mesh = Mesh::with_clone(5);
         mesh.nodes[4].set("first", 1);
         meet(&mut mesh, 3, 4);
@@ -205,7 +205,7 @@ fn a_replaced_value_stays_away_when_both_feeds_end() {
     assert_eq!(mesh.nodes[2].shown("x").as_deref(), Some("2"));
 }
 
-/// The author is gone. Whoever had its emitted event keeps it as a draft.
+/// The author is gone. Any replica that had its emitted event keeps it as a draft.
 #[test]
 fn an_emitted_event_that_is_withdrawn_is_a_draft_elsewhere() {
     let mut mesh = Mesh::with_clone(3);
@@ -240,7 +240,7 @@ fn much_that_is_withdrawn_is_written_again() {
     }
 }
 
-/// Somebody else applies the drafts of a member that was evicted, and then the member returns.
+/// Another replica applies the drafts of a member that was evicted, and then the member returns.
 #[test]
 fn an_event_that_somebody_else_emitted_again_is_not_doubled() {
     let mut mesh = Mesh::around_root(3);

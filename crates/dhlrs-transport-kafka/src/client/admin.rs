@@ -19,7 +19,7 @@ pub(crate) struct Admin(Arc<Closing<AdminClient<DefaultClientContext>>>);
 impl Admin {
     pub(crate) fn new(properties: &Properties) -> Result<Self, Fault> {
         let mut config = config(properties, &[]);
-        // Nobody takes the events of this client.
+        // The events of this client are never polled.
         config.set_log_level(RDKafkaLogLevel::Emerg);
         Ok(Self(Closing::new(config.create()?)))
     }
@@ -43,7 +43,7 @@ impl Admin {
         }
     }
 
-    /// The settings of a topic by name.
+    /// Returns the settings of a topic, keyed by name.
     pub(crate) async fn settings(&self, topic: &str) -> Result<BTreeMap<String, String>, Fault> {
         let topic = ResourceSpecifier::Topic(topic);
         let found = within(self.0.get()?.describe_configs([&topic], &options())).await?;
@@ -58,7 +58,7 @@ impl Admin {
             .collect())
     }
 
-    /// Deletes the records before these offsets, by partition.
+    /// Deletes the records before the given offset in each listed partition.
     pub(crate) async fn delete(&self, topic: &str, before: &[(u32, u64)]) -> Result<(), Fault> {
         let mut list = TopicPartitionList::new();
         for (partition, offset) in before {
@@ -83,7 +83,7 @@ fn options() -> AdminOptions {
 }
 
 async fn within<T>(answer: impl Future<Output = KafkaResult<T>>) -> Result<T, Fault> {
-    // The library's own limit comes first, unless it has lost the request.
+    // This timeout is a fallback: the library's own timeout fires first, unless the library has lost the request.
     let limit = Duration::from_millis(2 * REQUEST_MS_MAX);
     match tokio::time::timeout(limit, answer).await {
         Ok(answer) => Ok(answer?),

@@ -1,4 +1,4 @@
-//! Reading, and everything that can be asked about a topic.
+//! Reads records, and queries a topic's metadata and offsets.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -20,16 +20,16 @@ use super::{
     connect_steps,
 };
 
-/// After this time without an event there is none left.
+/// If no event arrives within this many ms, the event queue is considered drained.
 const EVENTS_MS: u64 = 5;
 
-/// How a consumer works here, whatever the user's properties say.
+/// Consumer settings that override the user's properties.
 const OWN: &[(&str, &str)] = &[
     ("enable.auto.commit", "false"),
     ("enable.partition.eof", "true"),
-    // A position that was deleted is a gap, which the reader has to hear of.
+    // A deleted position must be reported to the reader as a gap, instead of being skipped silently.
     ("auto.offset.reset", "error"),
-    // Only this log tells that the topic was made again.
+    // Only this log reveals that the topic was recreated.
     ("debug", "topic"),
 ];
 
@@ -37,7 +37,7 @@ const OWN: &[(&str, &str)] = &[
 pub(crate) struct Consumer {
     client: Arc<Closing<BaseConsumer<Events>>>,
     events: Events,
-    // Notified when something comes while nothing waits to be taken.
+    // Notified when an item arrives in the empty consumer queue.
     arrival: Arc<Notify>,
     topic: Arc<str>,
 }
@@ -47,13 +47,13 @@ pub(crate) struct Consumer {
 pub(crate) struct Layout {
     /// `HOST:PORT` of each broker that is up.
     pub(crate) brokers: Vec<String>,
-    /// `None`: there is no such topic.
+    /// The number of partitions; `None` if the topic does not exist.
     pub(crate) partitions: Option<u32>,
-    /// The least number of copies that a partition has.
+    /// The lowest replica count of any partition.
     pub(crate) copies: usize,
 }
 
-/// What a consumer receives.
+/// An item that a consumer receives.
 #[derive(Debug)]
 pub(crate) enum Incoming {
     Message(Place, Message),
@@ -143,7 +143,7 @@ impl Consumer {
         })
     }
 
-    /// Lets the library report its events. Nothing is assigned yet, so no record can come.
+    /// Polls the library for its events. No partition is assigned yet, so no record can arrive.
     async fn take_events(&self) -> Result<(), Fault> {
         let quiet = Duration::from_millis(EVENTS_MS);
         while let Ok(received) = timeout(quiet, self.receive()).await {
@@ -157,7 +157,7 @@ impl Consumer {
     async fn receive(&self) -> Result<KafkaResult<BorrowedMessage<'_>>, Fault> {
         let client = self.client.get()?;
         loop {
-            // An event gives nothing, like an empty queue, and something may wait behind it.
+            // Polling returns nothing both for an event and for an empty queue, but more items may follow an event.
             let mut is_empty = false;
             while !is_empty {
                 let events = self.events.count();
@@ -172,7 +172,7 @@ impl Consumer {
         }
     }
 
-    /// The offsets of the oldest record and behind the newest one.
+    /// Returns the offset of the oldest record, and the offset after the newest record.
     pub(crate) async fn bounds(&self, partition: u32) -> Result<(u64, u64), Fault> {
         let (partition, limit) = (signed(partition)?, Duration::from_millis(REQUEST_MS_MAX));
         let start = Instant::now();
@@ -195,7 +195,8 @@ impl Consumer {
         }
     }
 
-    /// The offset of the first record at this Unix time in ms or later. `None`: there is none.
+    /// Returns the offset of the first record at this Unix time in ms or later. Returns `None` if there is no such
+    /// record.
     pub(crate) async fn offset_at(
         &self,
         partition: u32,
@@ -221,7 +222,7 @@ impl Consumer {
         .await
     }
 
-    /// Reads from these offsets, by partition.
+    /// Starts reading each listed partition at the given offset.
     pub(crate) fn assign(&self, offsets: &[(u32, u64)]) -> Result<(), Fault> {
         let mut list = TopicPartitionList::new();
         for (partition, offset) in offsets {
@@ -231,17 +232,17 @@ impl Consumer {
         Ok(self.client.get()?.assign(&list)?)
     }
 
-    /// What has come already. `None`: nothing.
+    /// Returns the next item that has already arrived, if any.
     pub(crate) async fn ready(&self) -> Option<Result<Incoming, Fault>> {
         let quiet = Duration::from_millis(EVENTS_MS);
         timeout(quiet, self.next()).await.ok()
     }
 
-    /// Waits for what comes next. Dropping the future loses nothing.
+    /// Waits for the next item. Dropping the future loses nothing.
     pub(crate) async fn next(&self) -> Result<Incoming, Fault> {
         loop {
             let received = self.receive().await?;
-            // What was fetched over the next connection comes after the event.
+            // Check for a lost connection first. That event always precedes any records fetched after reconnecting.
             if self.events.is_lost() {
                 return Err(self.events.failure().unwrap_or_else(Fault::lost));
             }
@@ -252,14 +253,14 @@ impl Consumer {
                 }
                 Err(error) => error,
             };
-            // Nobody joins the group, so its coordinator does not matter.
+            // No consumer joins the group, so its coordinator does not matter.
             if error.rdkafka_error_code() == Some(RDKafkaErrorCode::GroupAuthorizationFailed) {
                 continue;
             }
             let fault = Fault::from(error);
             match fault.kind {
                 FaultKind::OutOfRange => return Ok(Incoming::Deleted),
-                // Of one broker among several; `Events` knows when it matters.
+                // The error may concern only one broker among several. `Events` decides whether the error matters.
                 FaultKind::Unreachable => {}
                 _ => return Err(fault),
             }
@@ -300,7 +301,7 @@ fn content(message: &BorrowedMessage<'_>) -> Message {
     let mut headers = Vec::new();
     if let Some(found) = message.headers() {
         for index in 0..found.count() {
-            // rdkafka panics at a name that is not UTF-8, which any writer can send.
+            // rdkafka panics on a header name that is not UTF-8, which any writer can send.
             let header = catch_unwind(AssertUnwindSafe(|| found.try_get(index)));
             if let Ok(Some(header)) = header {
                 let value = header.value.unwrap_or_default().to_vec();

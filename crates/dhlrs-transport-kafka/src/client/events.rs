@@ -1,4 +1,4 @@
-//! What librdkafka tells beside the answers to requests.
+//! Events that librdkafka reports outside the responses to requests.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,21 +11,22 @@ use tokio::sync::watch;
 
 use super::{Fault, FaultKind};
 
-/// A broker that is shutting down hangs up like one that expects TLS or a login, but not so often.
+/// The number of consecutive disconnects after which the broker is assumed to require TLS or a login. A broker that is
+/// shutting down also disconnects, but fewer times.
 const HANG_UPS_MIN: u32 = 3;
 
-/// The id of a topic of which a client has not heard yet.
+/// The placeholder id of a topic whose real id the client does not know yet.
 const NO_TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAAAA";
 
-/// The events of one client. librdkafka connects again by itself; this notices when it has to, since
-/// the broker may have been rolled back meanwhile.
+/// Tracks the events of one client. librdkafka reconnects automatically. This type detects the lost connection, because
+/// the broker may have been rolled back in the meantime.
 #[derive(Clone)]
 pub(super) struct Events(Arc<Shared>);
 
 struct Shared {
-    // Why no connection came about, and how many times in a row.
+    // The reason why connecting failed, and the number of consecutive such failures.
     reason: Mutex<Option<(Fault, u32)>>,
-    // Events so far.
+    // The number of events so far.
     count: AtomicU64,
     // Whether every known broker is down.
     is_down: watch::Sender<bool>,
@@ -43,12 +44,12 @@ impl Events {
         }))
     }
 
-    /// Events so far.
+    /// Returns the number of events so far.
     pub(super) fn count(&self) -> u64 {
         self.0.count.load(Ordering::Relaxed)
     }
 
-    /// Why no broker can be reached. `None` while there is hope.
+    /// Returns the reason why no broker is reachable; `None` while connecting may still succeed.
     pub(super) fn failure(&self) -> Option<Fault> {
         if !*self.0.is_down.borrow() {
             return None;
@@ -62,7 +63,7 @@ impl Events {
         }
     }
 
-    /// Forgets the failures of the attempts to connect, because one has succeeded.
+    /// Clears the recorded connection failures after a successful connection.
     pub(super) fn connected(&self) {
         *self.reason() = None;
         self.0.is_down.send_replace(false);
@@ -104,14 +105,14 @@ impl Events {
 impl ClientContext for Events {
     fn log(&self, level: RDKafkaLogLevel, facility: &str, text: &str) {
         self.0.count.fetch_add(1, Ordering::Relaxed);
-        // The library would read on at its offsets, in another topic.
+        // The topic was recreated. The library would continue reading the new topic at the old offsets.
         if text.contains(" changed id from ") && !text.contains(NO_TOPIC_ID) {
             self.give_up();
         }
         if facility != "FAIL" || (level as i32) > (RDKafkaLogLevel::Info as i32) {
             return;
         }
-        // The library calls `error` for errors alone, and a connection that ends is none to it.
+        // The library does not treat a closed connection as an error, so it reports that event only in the log.
         if (level as i32) > (RDKafkaLogLevel::Error as i32) {
             self.note(FaultKind::Unreachable, text);
         }

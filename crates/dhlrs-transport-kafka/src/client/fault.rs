@@ -1,4 +1,4 @@
-//! What goes wrong in librdkafka, as a caller can act on it.
+//! Errors of librdkafka, classified so that a caller can act on them.
 
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
@@ -13,7 +13,7 @@ pub(crate) struct Fault {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FaultKind {
-    /// No broker answers, or not in time.
+    /// No broker responded in time.
     Unreachable,
     /// An open connection has ended.
     Lost,
@@ -21,15 +21,15 @@ pub(crate) enum FaultKind {
     Login,
     /// The broker's certificate is not trusted.
     Certificate,
-    /// Some other fault of TLS.
+    /// Any other TLS error.
     Tls,
-    /// The other side hangs up at the first request, as a listener with TLS does.
+    /// The broker disconnects at the first request, which suggests that it requires TLS.
     WantsTls,
     /// The other side does not speak TLS.
     HasNoTls,
-    /// The broker hangs up as soon as it is asked something, as one does that wants a login.
+    /// The broker disconnects as soon as it receives a request, which suggests that it requires a login.
     HungUp,
-    /// The user lacks a right.
+    /// The user lacks a required permission.
     Forbidden,
     /// There is no such topic.
     NoTopic,
@@ -37,9 +37,9 @@ pub(crate) enum FaultKind {
     TopicExists,
     /// A property is unknown or has a wrong value.
     BadProperty,
-    /// The broker takes no record of this size.
+    /// The record exceeds the broker's size limit.
     TooLarge,
-    /// The settings of the topic or the broker do not allow it.
+    /// The settings of the topic or the broker do not allow the operation.
     Refused,
     /// The topic has no such position.
     OutOfRange,
@@ -49,7 +49,7 @@ pub(crate) enum FaultKind {
 }
 
 impl FaultKind {
-    /// Whether the other side has ended the connection without a word.
+    /// Returns whether the broker closed the connection without an error response.
     pub(super) fn is_hang_up(self) -> bool {
         matches!(self, Self::WantsTls | Self::HasNoTls | Self::HungUp)
     }
@@ -61,7 +61,7 @@ impl Fault {
         Self { kind, text }
     }
 
-    /// From the words of the library: `[thrd:BROKER]: BROKER: TEXT (after 3ms in state STATE)`.
+    /// Builds a fault from a library message of the form `[thrd:BROKER]: BROKER: TEXT (after 3ms in state STATE)`.
     pub(super) fn of_connection(kind: FaultKind, text: &str) -> Self {
         let (text, state) = text.rsplit_once(" (after ").unwrap_or((text, ""));
         let text = match text.split_once("]: ") {
@@ -69,7 +69,7 @@ impl Fault {
             _ => text,
         };
         let text = text.replacen("/bootstrap: ", ": ", 1);
-        // Which of them it is depends on who was faster.
+        // The message depends on whether the disconnect was noticed while receiving or while sending.
         let mut hang_ups = ["Disconnected", "Send failed"].iter();
         let hung_up = hang_ups.any(|known| text.contains(known));
         let is_vague = kind == FaultKind::Unreachable;

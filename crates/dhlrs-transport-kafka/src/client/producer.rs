@@ -1,4 +1,4 @@
-//! Appending.
+//! The producer, which appends records to a topic.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::consumer::time_ms;
 use super::events::Events;
 use super::{Closing, Fault, FaultKind, Outgoing, Properties, ask, config, connect_steps};
 
-/// How a producer works here, whatever the user's properties say.
+/// Producer settings that override the user's properties.
 const OWN: &[(&str, &str)] = &[
     ("acks", "all"),
     ("enable.idempotence", "true"),
@@ -26,20 +26,20 @@ pub(crate) struct Producer {
     topic: Arc<str>,
 }
 
-/// A record as the client library takes it.
+/// A record in the client library's format.
 pub(crate) struct Prepared<'a>(FutureRecord<'a, [u8], [u8]>);
 
-/// Why a record is not in the queue.
+/// Why a record could not be queued.
 pub(crate) enum Refused<'a> {
     Full(Prepared<'a>),
     Failed(Fault),
 }
 
-/// The answer to one record, which may take a while.
+/// The pending acknowledgement of one record.
 pub(crate) struct Delivery(DeliveryFuture);
 
 impl Producer {
-    /// Connects. A batch has up to `batch_bytes_max`.
+    /// Connects to the broker. `batch_bytes_max` limits the size of each batch.
     pub(crate) async fn connect(
         properties: &Properties,
         topic: &Arc<str>,
@@ -76,7 +76,7 @@ impl Producer {
         Err(last)
     }
 
-    /// What [`send`](Self::send) takes.
+    /// Prepares a message for [`send`](Self::send).
     pub(crate) fn prepare<'a>(&'a self, message: &Outgoing<'a>) -> Prepared<'a> {
         let mut record: FutureRecord<'a, [u8], [u8]> = FutureRecord::to(&self.topic);
         record.key = message.key;
@@ -117,7 +117,7 @@ impl Producer {
         self.events.failure().unwrap_or_else(Fault::lost)
     }
 
-    /// Drops what is not sent yet, before the client library connects again and sends it.
+    /// Drops unsent records before the client library can reconnect and send them.
     pub(crate) fn give_up(&self) {
         self.events.give_up();
         if let Ok(client) = self.client.get() {
@@ -127,11 +127,11 @@ impl Producer {
 }
 
 impl Delivery {
-    /// Where the broker has put the record.
+    /// Waits for the acknowledgement, and returns the position at which the broker stored the record.
     pub(crate) async fn place(self) -> Result<Place, Fault> {
         let delivered = self.0.await.map_err(|_| Fault::lost())?;
         let delivery = delivered.map_err(|(error, _)| error)?;
-        // -1 if the broker has stored the record at an earlier attempt and forgot where.
+        // The offset is -1 if an earlier attempt stored the record, and the broker no longer knows its offset.
         let offset = u64::try_from(delivery.offset)
             .map_err(|_| Fault::from(RDKafkaErrorCode::DuplicateSequenceNumber))?;
         Ok(Place {

@@ -1,4 +1,4 @@
-//! What a person is told who connects to the wrong place, or in the wrong way.
+//! Error messages for a wrong address or wrong connection settings.
 
 use dhlrs_transport::{Credentials, Keeps, Transport, TransportError, TransportErrorKind};
 use dhlrs_transport_kafka::{KafkaBuilder, KafkaTransport};
@@ -35,7 +35,7 @@ fn login(broker: &Broker, password: &str) -> KafkaBuilder {
     KafkaTransport::builder().credentials(credentials)
 }
 
-/// An address of this test where nobody listens, and nobody else can while the socket lives.
+/// An address without a listener, reserved for this test while the socket lives.
 fn deaf() -> (TcpSocket, String) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -128,5 +128,5 @@ async fn a_topic_that_cannot_be() {
     let letter = format!("{server}/a$b");
     tells(&topic(&letter).await, BadUrl, "letters, digits");
     let other = format!("{server}/a").replace("kafka://", "nats://");
-    tells(&topic(&other).await, BadUrl, "serves kafka://");
+    tells(&topic(&other).await, BadUrl, "supports kafka://");
 }

@@ -1,4 +1,4 @@
-//! What the suite does not ask of every broker.
+//! Guarantees that the conformance suite does not require of every broker.
 
 use std::collections::BTreeMap;
 

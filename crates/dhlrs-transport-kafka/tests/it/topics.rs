@@ -1,4 +1,4 @@
-//! The conformance suite. What stops the broker has one of its own.
+//! The conformance suite. Cases that stop the broker start their own.
 
 use std::sync::Arc;
 

@@ -129,7 +129,13 @@ async fn tls_on_one_side_only_names_the_other_scheme() {
     let url = server::url("nats+tls", &secure, "shop");
     let trusting = NatsTransport::builder().tls_ca(&ca).build().unwrap();
     trusting.topic(&url, Keeps::Replicas).await.unwrap();
-    fails(&NatsTransport::new(), &url, Denied, "name it with --tls-ca").await;
+    fails(
+        &NatsTransport::new(),
+        &url,
+        Denied,
+        "specify it with --tls-ca",
+    )
+    .await;
     let plain = server::url("nats", &secure, "shop");
     fails(&trusting, &plain, Denied, "write nats+tls://").await;
 
@@ -168,7 +174,7 @@ async fn the_rights_for_links_in_the_manual_are_enough() {
     for err in refusals.map(Option::unwrap) {
         assert_eq!(err.kind(), Denied, "{err}");
         assert!(
-            err.to_string().contains("the account lacks a right"),
+            err.to_string().contains("the account lacks a permission"),
             "{err}"
         );
     }

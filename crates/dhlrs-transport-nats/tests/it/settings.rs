@@ -1,4 +1,4 @@
-//! What a topic is to other programs, and which of their topics fit.
+//! How other programs see a topic, and which of their streams are compatible.
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ fn key(kind: KeyPairType, number: u8) -> KeyPair {
     KeyPair::new_from_raw(kind, [number; 32]).unwrap()
 }
 
-/// What `issuer` says about `subject`.
+/// The claims about `subject`, signed by `issuer`.
 fn signed(issuer: &KeyPair, subject: &KeyPair, claims: &str) -> String {
     let (iss, sub) = (issuer.public_key(), subject.public_key());
     let header = r#"{"typ":"JWT","alg":"ed25519-nkey"}"#;

@@ -69,7 +69,13 @@ async fn the_rights_in_the_manual_are_enough() {
     uses_all_rights(&*topic).await;
     let other = server::url("redis", &server, "other");
     let other_user = with(&other, &[("user", "dhlrs"), ("password", "PASSWORD")]);
-    fails(&other_user, &other, Denied, "the account lacks a right").await;
+    fails(
+        &other_user,
+        &other,
+        Denied,
+        "the account lacks a permission",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -128,7 +134,7 @@ async fn tls_on_one_side_only_names_the_other_scheme() {
         &RedisTransport::new(),
         &url,
         Denied,
-        "name it with --tls-ca",
+        "specify it with --tls-ca",
     )
     .await;
     let plain = server::url("redis", &secure, "shop");
@@ -148,11 +154,17 @@ async fn a_wrong_url_reads_how_a_right_one_does() {
         &redis,
         &url("nats://h/shop"),
         BadUrl,
-        "serves redis:// and redis+tls:// only",
+        "supports redis:// and redis+tls:// only",
     )
     .await;
     fails(&redis, &url("redis://h"), BadUrl, "write redis://h/TOPIC").await;
-    fails(&redis, &url("redis://h/{a}"), BadUrl, "no braces").await;
+    fails(
+        &redis,
+        &url("redis://h/{a}"),
+        BadUrl,
+        "must not contain braces",
+    )
+    .await;
     // Ours, so that no server can be there.
     let silent = tokio::net::TcpSocket::new_v4().unwrap();
     silent.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -205,7 +217,7 @@ async fn the_rights_for_links_in_the_manual_are_enough() {
     for err in refusals.map(Option::unwrap) {
         assert_eq!(err.kind(), Denied, "{err}");
         assert!(
-            err.to_string().contains("the account lacks a right"),
+            err.to_string().contains("the account lacks a permission"),
             "{err}"
         );
     }

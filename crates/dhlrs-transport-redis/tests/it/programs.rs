@@ -1,4 +1,4 @@
-//! What other programs see and write.
+//! Interoperability with other programs that read and write topics.
 
 use bytes::Bytes;
 use dhlrs_transport::{Keeps, ReadFrom, Reading, Record, Transport, TransportErrorKind};

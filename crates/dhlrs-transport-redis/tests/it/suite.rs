@@ -1,4 +1,4 @@
-//! What every topic promises.
+//! The conformance suite for topics.
 
 use std::sync::Arc;
 

@@ -14,18 +14,21 @@ use tokio::time::sleep;
 use tracing::warn;
 
 use super::interfaces;
+use super::keepalives::Keepalives;
 use super::switch::{Established, INBOX_BYTES_MAX, LINKS_MAX, Switch, lock};
 use super::{MeshIdentity, MeshLink, MeshSender, MeshService, RESOURCE_BYTES_MAX};
 use crate::mesh::Access;
 use crate::{Heard, Mesh, MeshAddress};
 
-/// Time in ms for which a stack runs after its last user, so that the packets that close its links leave.
+/// How long a stack keeps running after its last user is dropped, in ms, so that it can send the packets that close its
+/// links.
 const FLUSH_MS: u64 = 100;
 
-/// Time in ms between two looks whether an address has announced.
+/// The interval in ms between checks for an announce from an address.
 const ANNOUNCED_POLL_MS: u64 = 3_000;
 
-/// A running stack. It stops when this, its openers and all its links are dropped, or when its connection to `rnsd` ends.
+/// A running stack. It stops when this endpoint, its openers and all its links are dropped, or when its connection to
+/// `rnsd` ends.
 pub(crate) struct Endpoint {
     opener: LinkOpener,
     accepted: mpsc::Receiver<Established>,
@@ -43,9 +46,10 @@ pub(crate) struct LinkOpener {
     handle: PrnsNodeHandle,
     service: MeshService,
     identity: IdentityHash,
-    /// Only the stack owns it, so that all its queues end with the stack.
+    /// A weak reference: only the stack owns the switch, so all the switch's queues close when the stack stops.
     switch: Weak<Mutex<Switch>>,
     life: Arc<oneshot::Sender<()>>,
+    keepalives: Keepalives,
 }
 
 impl Endpoint {
@@ -58,7 +62,7 @@ impl Endpoint {
     ) -> Result<Self, TransportError> {
         let (opened, endpoint) = oneshot::channel();
         let (way_in, identity) = (mesh.clone(), identity.clone());
-        // The future of the stack is not `Send`, so it is made where it runs.
+        // The future of the stack is not `Send`, so it is created on the thread that runs it.
         let start = async move || {
             run(way_in, service, identity, opened).await;
             drop(guard);
@@ -107,7 +111,7 @@ impl Endpoint {
         }));
     }
 
-    /// `None`: the stack has stopped. Dropping the future loses no event.
+    /// Waits for the next event. Returns `None` if the stack has stopped. Dropping the future loses no event.
     pub(crate) async fn next_event(&mut self) -> Option<EndpointEvent> {
         tokio::select! {
             accepted = self.accepted.recv() => Some(EndpointEvent::Accepted(self.opener.link(accepted?))),
@@ -124,7 +128,7 @@ impl LinkOpener {
     /// Requests the path to an address. Without an answer, this takes 15 s.
     pub(crate) async fn finds_path(&self, address: MeshAddress) -> bool {
         let destination = DestinationHash::new(address.0);
-        // If an announce has come just before the request, the stack ignores the answer as a repetition.
+        // If an announce has come just before the request, the stack ignores the answer as a duplicate.
         let has_announced = async {
             while (self.handle.destination_identity_hash(destination).await).is_none() {
                 sleep(Duration::from_millis(ANNOUNCED_POLL_MS)).await;
@@ -147,7 +151,7 @@ impl LinkOpener {
         Some(link)
     }
 
-    /// Tells the peer of a link this endpoint's identity. The packet may be lost.
+    /// Sends this endpoint's identity to the peer of a link. The packet may be lost.
     pub(crate) async fn identify(&self, link: &MeshLink) {
         let _ = self.handle.identify(link.sender.id, self.identity).await;
     }
@@ -167,6 +171,9 @@ impl LinkOpener {
             rtt_ms: established.rtt_millis,
             inbox,
             _life: Arc::clone(&self.life),
+            _kept_alive: self
+                .keepalives
+                .keep(established.link_id, established.rtt_millis),
         }
     }
 }
@@ -198,7 +205,8 @@ async fn run(
         persistence: NoPersistence,
     });
     let stack = match &mesh.access {
-        // Peers ignore an announce that is older than the last one, and the radio's clock may run ahead of the system's.
+        // Peers ignore an announce that is older than the previous announce, and the radio's clock may run ahead of the
+        // system clock.
         Access::Radio(station) => stack.with_timeline_origin(InstantMillis(station.now_ms())),
         Access::Rnsd(_) => stack,
     };
@@ -211,7 +219,8 @@ async fn run(
         });
     let handle = stack.handle();
     let lives = async {
-        let lost = match interfaces::attach(&handle, &mesh).await {
+        let keepalives = Keepalives::default();
+        let lost = match interfaces::attach(&handle, &mesh, keepalives.clone()).await {
             Ok(lost) => lost,
             Err(error) => return drop(opened.send(Err(error))),
         };
@@ -222,6 +231,7 @@ async fn run(
             identity: IdentityHash::new(identity.hash()),
             switch: Arc::downgrade(&switch),
             life: Arc::new(life),
+            keepalives,
         };
         let _ = opened.send(Ok(Endpoint {
             opener,
@@ -247,7 +257,7 @@ fn destination(service: MeshService, identity: &MeshIdentity) -> PreConfiguredDe
         aspects: service.aspects,
         identity: identity.0.clone(),
         announce_app_data: b"",
-        // A proof would cost 115 bytes for each packet.
+        // A delivery proof would cost 115 bytes for each packet.
         proof: ProofStrategy::ProveNone,
         link_requests: LinkRequestPolicy::AcceptAll,
         ratchet: RatchetPolicy::NoRatchets,

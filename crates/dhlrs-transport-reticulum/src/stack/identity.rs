@@ -36,7 +36,7 @@ impl MeshService {
 
     pub(super) fn address_of(self, identity: &IdentityHash) -> MeshAddress {
         let destination = derive_single_destination_hash(identity, self.app, self.aspects);
-        // Only an invalid name fails, and the names are constants.
+        // This cannot fail, because the service names are valid constants.
         MeshAddress(destination.map_or([0; 16], |destination| *destination.as_bytes()))
     }
 }
@@ -46,7 +46,8 @@ impl MeshService {
 pub struct MeshIdentity(pub(super) Zeroizing<[u8; 64]>);
 
 impl MeshIdentity {
-    /// The identity that follows from 32 secret bytes. It reveals nothing of other keys of the same bytes.
+    /// Derives an identity from 32 secret bytes. The identity reveals nothing about other keys derived from the same
+    /// secret.
     #[must_use]
     pub fn derived(secret: &[u8; 32]) -> Self {
         let mut bytes = Zeroizing::new([0; 64]);
@@ -58,7 +59,7 @@ impl MeshIdentity {
     pub(crate) fn random() -> Result<Self, TransportError> {
         let mut bytes = Zeroizing::new([0; 64]);
         getrandom::fill(&mut *bytes).map_err(|cause| {
-            let detail = format!("the system gives no random bytes: {cause}");
+            let detail = format!("cannot get random bytes from the system: {cause}");
             TransportError::new(TransportErrorKind::Unavailable, detail)
         })?;
         Ok(Self(bytes))
@@ -82,7 +83,7 @@ impl MeshIdentity {
         MeshKey(self.material().public())
     }
 
-    /// The Ed25519 signature of a message.
+    /// Returns the Ed25519 signature of a message.
     #[must_use]
     pub fn sign(&self, message: &[u8]) -> [u8; 64] {
         self.material().sign(message).0

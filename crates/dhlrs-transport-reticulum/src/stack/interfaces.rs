@@ -1,4 +1,4 @@
-//! The interface of a stack: a TCP connection to `rnsd`, or an antenna of the radio in memory.
+//! The interface of a stack: a TCP connection to `rnsd`, or an antenna of the simulated radio.
 
 use std::future::pending;
 use std::io;
@@ -15,34 +15,39 @@ use personal_rns::tcp::{ReconnectLimit, TcpConnectionSettings};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
+use super::keepalives::Keepalives;
 use super::metered::Metered;
 use crate::mesh::{Access, Mesh};
 use crate::meter::Meter;
 use crate::radio::Antenna;
 
-/// Maximum time in ms for the TCP connection to `rnsd`.
+/// The timeout for connecting to `rnsd` over TCP, in ms.
 const CONNECT_MS_MAX: u64 = 5_000;
 
-/// Time in ms between two looks at a connection that is being made. The stack reports its state in no other way.
+/// The interval in ms for polling the state of a pending connection. The stack offers no notification.
 const CONNECTING_POLL_MS: u64 = 5;
 
-/// Time in ms between two looks at a connection that is up.
+/// The interval in ms for polling the state of an established connection.
 const CONNECTED_POLL_MS: u64 = 200;
 
 /// The rate in bit/s that a radio without delay declares. The stack derives its timeouts from it.
 const UNLIMITED_BIT_PER_S: u64 = 1_000_000;
 
-/// Gives the stack its interface, and waits until that can send. The returned future ends with the connection.
+/// Attaches the interface to the stack, and waits until the interface can send. The returned future completes when the
+/// connection ends.
 pub(super) async fn attach(
     handle: &PrnsNodeHandle,
     mesh: &Mesh,
+    keepalives: Keepalives,
 ) -> Result<impl Future<Output = ()> + use<>, TransportError> {
     let status = match &mesh.access {
         Access::Radio(station) => {
-            handle.add_interface(Metered(station.antenna(), mesh.meter.clone()));
+            handle.add_interface(Metered(station.antenna(), mesh.meter.clone(), keepalives));
             None
         }
-        Access::Rnsd(server) => Some(connect(handle, server, mesh.meter.clone()).await?),
+        Access::Rnsd(server) => {
+            Some(connect(handle, server, mesh.meter.clone(), keepalives).await?)
+        }
     };
     Ok(async move {
         let Some(status) = status else {
@@ -58,6 +63,7 @@ async fn connect(
     handle: &PrnsNodeHandle,
     server: &str,
     meter: Meter,
+    keepalives: Keepalives,
 ) -> Result<impl InterfaceStatus + use<>, TransportError> {
     let limit = Duration::from_millis(CONNECT_MS_MAX);
     let interface = TcpClientInterface::with_policy_and_connection_settings(
@@ -66,13 +72,13 @@ async fn connect(
         TcpWireFraming::Hdlc,
         TcpConnectionSettings {
             connect_timeout: limit,
-            // A new `rnsd` knows none of our links, so they end with the connection.
+            // Do not reconnect: a restarted `rnsd` knows none of our links, so the links must end with the connection.
             reconnect_limit: ReconnectLimit::Attempts(0),
             ..TcpConnectionSettings::STOCK
         },
     );
     let status = interface.status();
-    handle.add_interface(Metered(interface, meter));
+    handle.add_interface(Metered(interface, meter, keepalives));
     let attempt = async {
         while status.connection() == ConnectionState::Initializing {
             sleep(Duration::from_millis(CONNECTING_POLL_MS)).await;
@@ -80,7 +86,7 @@ async fn connect(
         if status.connection() == ConnectionState::Connected {
             return Ok(());
         }
-        // The stack drops the cause. A second attempt finds it.
+        // The stack discards the cause of the failure. Connect again to obtain the error.
         TcpStream::connect(server).await?;
         Err(io::ErrorKind::ConnectionAborted.into())
     };

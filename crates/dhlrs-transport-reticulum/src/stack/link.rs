@@ -11,6 +11,7 @@ use personal_rns::{PrnsCommand, PrnsNodeHandle};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use super::MeshKey;
+use super::keepalives::KeptAlive;
 
 /// Maximum size in bytes of a message that travels as one packet.
 pub const PACKET_BYTES_MAX: usize = 431;
@@ -18,19 +19,20 @@ pub const PACKET_BYTES_MAX: usize = 431;
 /// Maximum size in bytes of a message that travels as a resource.
 pub const RESOURCE_BYTES_MAX: usize = 1 << 20;
 
-/// A message, and its share of the endpoint's memory.
+/// A received message, and the permit that accounts for its memory.
 pub(super) type Arrived = (Vec<u8>, OwnedSemaphorePermit);
 
-/// An encrypted Reticulum link. It may lose messages, and notices a lost peer. Dropping it closes it.
+/// An encrypted Reticulum link. It may lose messages, and notices a lost peer. The link is closed on drop.
 pub struct MeshLink {
     pub(super) sender: MeshSender,
     pub(super) rtt_ms: u64,
     pub(super) inbox: mpsc::Receiver<Arrived>,
     /// Keeps the endpoint running.
     pub(super) _life: Arc<oneshot::Sender<()>>,
+    pub(super) _kept_alive: KeptAlive,
 }
 
-/// Sends over a [`MeshLink`], for as long as that lives.
+/// Sends over a [`MeshLink`], while the link is open.
 #[derive(Clone)]
 pub struct MeshSender {
     pub(super) handle: PrnsNodeHandle,
@@ -38,7 +40,7 @@ pub struct MeshSender {
 }
 
 impl MeshLink {
-    /// Waits for the next packet or resource. `None`: the link has ended. Dropping the future loses none.
+    /// Waits for the next packet or resource. `None`: the link has ended. Dropping the future loses no message.
     pub async fn recv(&mut self) -> Option<Vec<u8>> {
         self.inbox.recv().await.map(|(bytes, _)| bytes)
     }
@@ -49,7 +51,8 @@ impl MeshLink {
         &self.sender
     }
 
-    /// The keys of the identity with this hash. `None`: the endpoint has heard no announce of it.
+    /// Returns the keys of the identity with this hash. `None`: the endpoint has received no announce from that
+    /// identity.
     pub async fn key_of(&self, hash: [u8; 16]) -> Option<MeshKey> {
         let query = DestinationIdentityQuery::Identity(IdentityHash::new(hash));
         let known = self.sender.handle.destination_identity(query).await?;
@@ -73,7 +76,7 @@ impl MeshSender {
         (self.handle.send_resource(self.id, bytes, message).await).is_ok()
     }
 
-    /// `false`: the message does not fit.
+    /// Sends a message as one packet. Returns `false` if the message does not fit.
     pub(crate) fn send_packet(&self, message: &[u8]) -> bool {
         let payload = SendToLinkPayload::from_slice(message).ok();
         let Some(payload) = payload.filter(|_| message.len() <= PACKET_BYTES_MAX) else {

@@ -15,10 +15,11 @@ use super::MeshService;
 use super::link::Arrived;
 use crate::{Heard, MeshAddress};
 
-/// Maximum number of links of one endpoint. It closes further ones.
+/// Maximum number of links of one endpoint. Further links are closed.
 pub(super) const LINKS_MAX: usize = 64;
 
-/// Maximum number of messages that wait for the reader of one link. Further ones are dropped, as a radio may drop them.
+/// Maximum number of messages that wait for the reader of one link. Further messages are dropped, as a radio may drop
+/// them.
 const INBOX_MESSAGES_MAX: usize = 256;
 
 /// Maximum total size in bytes of the messages that wait in one endpoint.
@@ -36,13 +37,13 @@ pub(super) struct Switch {
     links: HashMap<LinkId, Link>,
     /// One permit for each byte of [`INBOX_BYTES_MAX`].
     room: Arc<Semaphore>,
-    /// Whether the limit of links was logged since the last link that had room.
+    /// Whether the link limit warning has been logged since a link was last accepted.
     has_warned: bool,
 }
 
 struct Link {
     inbox: mpsc::Sender<Arrived>,
-    /// `None`: the peer has opened the link, and has not identified itself.
+    /// The peer's address. `None` if the peer opened the link, and has not identified itself.
     peer: Option<MeshAddress>,
 }
 
@@ -67,7 +68,7 @@ impl Switch {
         }
     }
 
-    /// Begins to establish a link. It gets its inbox before the stack takes its first packet.
+    /// Starts establishing a link. The link's inbox is created before the stack processes the link's first packet.
     pub(super) fn establish(
         &mut self,
         handle: &PrnsNodeHandle,
@@ -134,7 +135,8 @@ impl Switch {
 
     pub(super) fn hear(&mut self, announce: &AnnounceObservation<'_>) {
         let address = MeshAddress(*announce.destination.as_bytes());
-        // `rnsd` answers the request for a path from its table, so the answer proves no life.
+        // `rnsd` answers path requests from its routing table, so a path response does not prove that the peer is
+        // alive.
         if announce.is_path_response
             || address != self.service.address_of(&announce.announced_identity)
         {
@@ -150,7 +152,7 @@ impl Switch {
         let _ = self.heard.try_send(heard);
     }
 
-    /// `None`: there is no room for the link.
+    /// Registers a link. Returns `None` if the link limit has been reached.
     fn open(&mut self, link: LinkEstablished, peer: Option<MeshAddress>) -> Option<Established> {
         // The stack does not report the links that this side closes.
         self.links.retain(|_, link| !link.inbox.is_closed());

@@ -158,3 +158,35 @@ async fn urls_need_a_port_and_an_address() {
     let error = transport.listen(&foreign).await.err().unwrap().to_string();
     assert!(error.contains(&transport.address().to_string()), "{error}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_keepalive_or_echo_closes_no_link() {
+    let (radio, air) = Radio::builder().bit_per_s(1_200).build();
+    air.carry(async {
+        let stations = [radio.station(), radio.station()];
+        let on =
+            |side: u8| ReticulumTransport::new(&[side; 32]).on(stations[usize::from(side)].clone());
+        let listener = on(0).listen(&url("rns://radio")).await.unwrap();
+        let near = on(1).connect(listener.url()).await.unwrap();
+        let far = listener.accept().await.unwrap();
+        let frame = Bytes::from_static(b"level");
+        // The side that has sent the last data decides which request Reticulum would echo.
+        for (from, to) in [(&near, &far), (&far, &near)] {
+            for (sender, lost) in [(0, 1), (0, 2), (1, 1), (1, 2)] {
+                drop(from.send(frame.clone()).await.unwrap());
+                assert!(to.recv().await.unwrap() == Received::Frame(frame.clone()));
+                sleep(Duration::from_secs(10)).await;
+                let before = stations[sender].sent_bytes();
+                while stations[sender].sent_bytes() < before + 20 * lost {
+                    sleep(Duration::from_millis(100)).await;
+                }
+                stations[1 - sender].set_in_range(false);
+                sleep(Duration::from_secs(1)).await;
+                stations[1 - sender].set_in_range(true);
+                let ended = tokio::time::timeout(Duration::from_secs(1_800), to.recv()).await;
+                assert!(ended.is_err(), "packet {lost} of side {sender}");
+            }
+        }
+    })
+    .await;
+}

@@ -1,4 +1,4 @@
-//! Futures that are dropped half-way.
+//! Cases for futures that are dropped before they complete.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub async fn dropped_sends_lose_nothing_and_send_nothing(pair: Pair) {
     let bytes = volume(&*near, 32 << 10) as usize;
     let mut accepted = Vec::new();
     let mut dropped = 0;
-    // With nobody receiving, the channel fills up and most are dropped while they wait.
+    // Without a receiver, the channel fills up, and most sends are cancelled while they wait.
     for number in 0..FRAMES {
         tokio::select! {
             biased;
@@ -56,7 +56,7 @@ pub async fn dropped_receives_lose_nothing(pair: Pair) {
     let large = volume(&*near, 200 << 10) as usize;
     let sender = tokio::spawn(async move {
         for number in 0..FRAMES {
-            // Of sizes that arrive in pieces.
+            // Some frames are large enough to arrive in pieces.
             let bytes = if number % 50 == 0 { large } else { 700 };
             let _receipt = near.send(numbered(number, bytes)).await.unwrap();
             if number % 7 == 0 {

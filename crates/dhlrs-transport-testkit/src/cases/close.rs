@@ -1,4 +1,4 @@
-//! The end of a channel.
+//! Cases for closing a channel.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,8 +39,8 @@ pub async fn a_clean_close_delivers_what_was_accepted(pair: Pair) {
     }
 }
 
-/// A socket that is closed with bytes unread resets the connection, and the reset destroys what
-/// the peer has not read yet.
+/// A socket that is closed with bytes unread resets the connection, and the reset destroys data that the peer has not
+/// read yet.
 pub async fn a_clean_close_delivers_while_the_peer_talks(pair: Pair) {
     const FRAMES: u64 = 100;
     let site = pair.listen().await;
@@ -85,7 +85,7 @@ pub async fn both_ends_may_close_at_once(pair: Pair) {
             receipts.push(far.send(numbered(number, 1_000)).await.unwrap());
         }
         let outcomes = tokio::join!(near.close(DRAIN), far.close(DRAIN));
-        // Who closes drops what arrives, so neither need succeed; neither may run out of time.
+        // A closing end drops incoming frames, so either close may fail, but neither may time out.
         for outcome in [outcomes.0, outcomes.1] {
             if let Err(err) = outcome {
                 assert_eq!(err.kind(), TransportErrorKind::Closed, "{err}");
@@ -111,7 +111,7 @@ pub async fn a_closed_channel_is_closed(pair: Pair) {
         assert_eq!(kind, TransportErrorKind::Closed);
         let kind = channel.recv().await.unwrap_err().kind();
         assert_eq!(kind, TransportErrorKind::Closed);
-        // What it answers is its own affair; it must answer.
+        // Any result is acceptable, but the call must return.
         let _ = channel.close(DRAIN).await;
     }
 }
@@ -133,7 +133,7 @@ pub async fn closing_gives_up_on_a_peer_that_takes_nothing(pair: Pair) {
         accepted += 1;
     }
     match near.close(Duration::from_millis(100)).await {
-        // It is all in the other end's hands.
+        // All frames have reached the other end.
         Ok(()) => {
             for number in 0..accepted {
                 assert_eq!(next_number(&*far).await, number);
@@ -191,7 +191,7 @@ pub async fn a_loss_settles_every_receipt(pair: Pair) {
     drop(far);
     while near.recv().await.is_ok() {}
     for receipt in receipts {
-        // Either is right; to wait for ever is not.
+        // The receipt may succeed or fail, but must not hang.
         let _ = receipt.await;
     }
 }

@@ -1,4 +1,4 @@
-//! What a frame may be.
+//! Cases for the size and content of frames.
 
 use bytes::Bytes;
 use dhlrs_transport::TransportErrorKind;

@@ -1,4 +1,4 @@
-//! Beginning, ending, beginning again.
+//! Cases for opening, closing and reopening channels and listeners.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub async fn dropping_everything_leaves_no_task(pair: Pair) {
     let mut channels = Vec::new();
     for _ in 0..5 {
         let (near, far) = site.connect().await;
-        // One is full and waits, one was closed, one had its peer go.
+        // One channel is full and blocked, one was closed, and one has lost its peer.
         let send = async {
             for number in 0..2_000 {
                 let _receipt = near.send(numbered(number, 64 << 10)).await.unwrap();
@@ -41,8 +41,8 @@ pub async fn dropping_everything_leaves_no_task(pair: Pair) {
     no_task_is_left(before).await;
 }
 
-/// The peer lives on and takes nothing, so that whatever still writes to it would never end. This
-/// side has a runtime of its own, which shows what is left.
+/// The peer stays alive but reads nothing, so a task that still writes to the peer would never end. This side has its
+/// own runtime, to detect leaked tasks.
 pub async fn dropping_a_blocked_channel_leaves_no_task(pair: Pair) {
     let site = pair.listen().await;
     let near = Arc::clone(&site.pair.near);
@@ -66,7 +66,7 @@ pub async fn dropping_a_blocked_channel_leaves_no_task(pair: Pair) {
     drop(far);
 }
 
-// A task that was aborted ends at its next turn.
+// Waits until the task count is back to `before`. An aborted task ends only when it is next scheduled.
 pub(crate) async fn no_task_is_left(before: usize) {
     let alive = || Handle::current().metrics().num_alive_tasks();
     for _ in 0..1_000 {
@@ -108,7 +108,7 @@ pub async fn an_address_is_taken_once_and_then_free_again(pair: Pair) {
 
     let pair = site.pair;
     drop((site.listener, near, far));
-    // The listener's task has a turn left before the address is free.
+    // The listener's task must be scheduled once more before the address is released.
     for _ in 0..1_000 {
         if let Ok(listener) = pair.far.listen(&url).await {
             Site { pair, listener }.connect().await;
@@ -132,7 +132,7 @@ pub async fn nobody_there_is_unavailable(pair: Pair) {
                 return;
             }
             Err(err) => panic!("Unavailable was due, not {err}"),
-            // The listener's task has a turn left before the address is free.
+            // The listener's task must be scheduled once more before the address is released.
             Ok(_) => sleep(Duration::from_millis(5)).await,
         }
     }

@@ -66,7 +66,7 @@ pub async fn order_is_kept_for_each_of_four_tasks(pair: Pair) {
     sources.join_all().await;
 }
 
-/// Until the buffers are full, frames go without the queue, and then through it.
+/// Frames bypass the queue until the buffers are full, and then go through the queue.
 pub async fn frames_without_and_with_the_queue_keep_their_order(pair: Pair) {
     const FRAMES: u64 = 2_000;
     let (_site, (near, far)) = pair.connected().await;
@@ -102,7 +102,7 @@ pub async fn frames_without_and_with_the_queue_keep_their_order(pair: Pair) {
     writer.await.unwrap();
 }
 
-/// More than any buffer on the way holds, so that two ends that only send would block each other.
+/// Sends more data than the buffers can hold, so two ends that only sent would block each other.
 pub async fn both_directions_flow_at_once(pair: Pair) {
     const FRAMES: u64 = 512;
     let (_site, (near, far)) = pair.connected().await;

@@ -1,4 +1,4 @@
-//! Slow receivers, receipts, memory.
+//! Cases for slow receivers, receipts and memory use.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use crate::run::{is_lossless, messages, volume};
 
 const FRAME_BYTES: usize = 64 << 10;
 
-/// More bytes than any bounded queue and the operating system hold for one channel.
+/// Enough frames to exceed a channel's queues and the operating system's buffers.
 const FRAMES: u64 = (128 << 20) / FRAME_BYTES as u64;
 
-/// How far the memory of the process may move meanwhile, other tests' work included.
+/// The maximum growth of the process's memory during the case, including allocations by other tests.
 const GROWTH_BYTES_MAX: u64 = 64 << 20;
 
 pub async fn a_slow_receiver_holds_back_or_loss_is_reported(pair: Pair) {
@@ -37,7 +37,7 @@ pub async fn a_slow_receiver_holds_back_or_loss_is_reported(pair: Pair) {
         for number in 0..held {
             assert_eq!(next_number(&*far).await, number);
         }
-        // Those that waited come now.
+        // The frames that were blocked can now be received.
         enough.store(true, Ordering::Relaxed);
         let receiver = tokio::spawn(async move { numbers_to_the_end(&*far).await });
         let (near, receipts) = sender.await.unwrap();
@@ -63,7 +63,7 @@ pub async fn a_slow_receiver_holds_back_or_loss_is_reported(pair: Pair) {
         safe.is_subset(&received),
         "a receipt promised what did not arrive"
     );
-    // Each run of missing frames needs a gap at its place.
+    // Each run of missing frames must be reported as a gap at its position.
     let missing: BTreeSet<u64> = (0..FRAMES)
         .filter(|number| !received.contains(number))
         .collect();
@@ -94,8 +94,8 @@ fn send_many(
     })
 }
 
-// Waits until nothing more is taken. If a slow machine makes it look so too early, the case sees
-// less, and is still right.
+// Waits until the channel stops accepting frames. On a slow machine this may return early; the case then covers less,
+// but is still valid.
 async fn settled(accepted: &AtomicU64) {
     let (mut last, mut quiet) = (u64::MAX, 0);
     while quiet < 5 {
@@ -106,7 +106,7 @@ async fn settled(accepted: &AtomicU64) {
     }
 }
 
-// What arrived, and after which frame each gap stood.
+// Returns the frames that arrived, and the frame that preceded each gap.
 async fn with_gaps(far: Box<dyn Channel>) -> (BTreeSet<u64>, BTreeSet<Option<u64>>) {
     let (mut received, mut gaps) = (BTreeSet::new(), BTreeSet::new());
     while let Ok(next) = far.recv().await {

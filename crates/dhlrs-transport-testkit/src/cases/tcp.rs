@@ -1,4 +1,4 @@
-//! Strangers at a TCP port.
+//! Cases for foreign protocols on a TCP port.
 
 use std::net::IpAddr;
 

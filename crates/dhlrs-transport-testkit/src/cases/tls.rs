@@ -1,4 +1,4 @@
-//! Whom to believe.
+//! Cases for certificate verification.
 
 use dhlrs_transport::TransportErrorKind;
 

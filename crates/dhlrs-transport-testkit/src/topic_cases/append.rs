@@ -1,4 +1,4 @@
-//! Appending, alone and against a rival.
+//! Cases for appending, with one writer and with competing writers.
 
 use dhlrs_transport::{Keeps, Position, ReadFrom, TransportErrorKind};
 

@@ -1,4 +1,4 @@
-//! What a record may hold.
+//! Cases for the content of records.
 
 use bytes::Bytes;
 use dhlrs_transport::{
@@ -9,7 +9,7 @@ use crate::TopicSite;
 use crate::frames::noise;
 use crate::site::all;
 
-/// Paths as a store spells them, and texts that no store would write.
+/// Test keys: canonical paths, and strings that no store would write.
 const KEYS: &[&str] = &[
     "orders.o1.status",
     r"v1\.5.a\=b.x\*y.\#3.50\~.a\/b.c\\d.q\?r\&s",
@@ -86,7 +86,7 @@ pub async fn records_come_back_as_they_were_appended(site: TopicSite) {
 pub async fn a_record_at_every_limit_passes(site: TopicSite) {
     let topic = site.open(Keeps::Replicas).await;
     let body = Some(Bytes::from(noise(1, topic.body_bytes_max())));
-    // Of the bytes that take the most room when they are escaped.
+    // Use the bytes that expand the most when escaped.
     let key = Some("é".repeat(KEY_BYTES_MAX / 2));
     let value = "é".repeat((HEADER_BYTES_MAX - 4) / 2);
     let headers = vec![("type".into(), value.into())];

@@ -42,7 +42,7 @@ pub async fn a_dropped_append_leaves_its_first_records(site: TopicSite) {
     let mut acknowledged = Vec::new();
     for first in (0..100 * BATCH).step_by(10) {
         let records = (first..first + BATCH).map(numbered).collect();
-        // The later ones get further before they are dropped.
+        // Each successive future runs longer before it is dropped.
         let patience = async {
             for _ in 0..first / 50 {
                 yield_now().await;

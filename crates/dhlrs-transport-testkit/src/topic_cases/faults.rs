@@ -1,4 +1,4 @@
-//! Brokers that stop, die, hang and forget.
+//! Cases for brokers that stop, crash, hang or lose data.
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ pub async fn a_reader_notices_a_restart_and_reads_on(site: TopicSite) {
     let topic = reopened(&site).await;
     append(&*topic, 10..20).await;
 
-    // What was on its way may still come, and nothing that was appended after the restart.
+    // Records that were in flight may still arrive, but none that were appended after the restart.
     let mut next = 5;
     let lost = loop {
         match records.next().await {
@@ -87,7 +87,7 @@ pub async fn what_a_killed_broker_has_lost_is_noticed(site: TopicSite) {
         let appended = async {
             let mut last = None;
             loop {
-                // A broker in memory answers without waiting, and the kill needs its turn.
+                // An in-memory broker never yields, so yield explicitly to let the kill run.
                 tokio::task::yield_now().await;
                 let records = (next..next + BATCH).map(numbered).collect();
                 next += BATCH;
@@ -164,7 +164,7 @@ pub async fn a_rolled_back_broker_is_noticed(site: TopicSite) {
     );
 }
 
-/// The topic after a restart. Opening it fails while the broker loads its data.
+/// Reopens the topic after a restart. This retries, because opening fails while the broker loads its data.
 async fn reopened(site: &TopicSite) -> Box<dyn Topic> {
     loop {
         match site.transport.topic(&site.url, Keeps::Replicas).await {
@@ -185,7 +185,7 @@ pub async fn a_topic_ends_with_its_connection(site: TopicSite) {
     broker.stop().await;
     broker.start().await;
     let err = topic.append(vec![numbered(2)], None).await.unwrap_err();
-    // The client may notice the loss by this call only.
+    // This call may be the first to notice the lost connection.
     assert!(matches!(err.kind(), Closed | Unacknowledged), "{err}");
     for _ in 0..3 {
         let err = topic.append(vec![numbered(3)], None).await.unwrap_err();

@@ -28,7 +28,7 @@ pub async fn latest_is_the_newest_record_of_each_key(site: TopicSite) {
     let without_key = record(None, Some(Bytes::from_static(b"no key")));
     match topic.append(vec![without_key], None).await {
         Ok(newer) => end.advance(&newer),
-        // Kafka cannot keep the last record of each key otherwise.
+        // Kafka rejects records without a key, because compaction requires keys.
         Err(err) => assert_eq!(err.kind(), TransportErrorKind::BadRecord, "{err}"),
     }
     let (found, position) = fold(&*topic).await;

@@ -1,4 +1,4 @@
-//! What is left of a topic after its end.
+//! Cases for the release of a topic's resources.
 
 use std::time::Duration;
 

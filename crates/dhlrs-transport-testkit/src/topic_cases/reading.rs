@@ -1,4 +1,4 @@
-//! Reading to the end, beyond it, and while records are deleted.
+//! Cases for reading to the end, waiting for new records, and reading while records are deleted.
 
 use dhlrs_transport::{Keeps, Look, ReadFrom, Reading};
 
@@ -55,7 +55,7 @@ pub async fn a_trimmed_topic_shows_its_gap(site: TopicSite) {
     let after_middle = all_numbers(&*topic, ReadFrom::After(middle)).await;
     assert!(after_middle.into_iter().eq(501..1_000));
 
-    // Some records may have been on their way to this reader before the others were deleted.
+    // The reader may have prefetched some records before the deletion.
     let mut next = 1;
     while next < 1_000 {
         match under_way.next().await.unwrap() {

@@ -1,4 +1,4 @@
-//! What a topic is for.
+//! Cases for the declared use of a topic.
 
 use dhlrs_transport::{Keeps, Record, TransportErrorKind};
 

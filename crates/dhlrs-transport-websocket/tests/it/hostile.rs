@@ -70,7 +70,7 @@ const PING: u8 = 0x89;
 const BINARY_BEGINS: u8 = 0x02;
 const GOES_ON: u8 = 0x00;
 
-/// What the node's owner learns, and what the peer is told: the code and the reason of the close.
+/// Returns the local error, and the close code and reason that the peer receives.
 async fn fails_after(bytes: &[u8]) -> (TransportError, u16, String) {
     let (channel, mut socket) = raw_peer().await;
     socket.write_all(&frame(BINARY, b"first")).await.unwrap();

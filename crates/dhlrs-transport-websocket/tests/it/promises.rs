@@ -1,4 +1,4 @@
-//! What a channel promises, pinned.
+//! Pins the guarantees that a channel declares.
 
 use dhlrs_link::ChannelProperties;
 use dhlrs_transport::Transport;

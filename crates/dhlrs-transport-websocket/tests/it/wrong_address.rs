@@ -1,4 +1,4 @@
-//! What a person is told who connects to the wrong place, or listens where it cannot be.
+//! Error messages for connecting to the wrong address, or listening on an unusable one.
 
 use dhlrs_transport::{Listener, Transport, TransportError, TransportErrorKind};
 use dhlrs_transport_testkit::TlsMaterial;
@@ -25,7 +25,7 @@ fn tells(err: &TransportError, kind: TransportErrorKind, message_has: &str) {
     );
 }
 
-/// Somebody who answers every connection with these bytes.
+/// Starts a server that answers every connection with these bytes.
 async fn answers(answer: &'static [u8]) -> u16 {
     let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = tcp.local_addr().unwrap().port();
@@ -153,7 +153,7 @@ async fn a_server_that_cannot_just_now_is_tried_again() {
 async fn something_else_altogether() {
     let port = answers(b"SSH-2.0-OpenSSH_9.9\r\n").await;
     let err = connect(&format!("ws://127.0.0.1:{port}")).await;
-    tells(&err, WrongProtocol, "no WebSocket answers");
+    tells(&err, WrongProtocol, "the WebSocket handshake failed");
 }
 
 #[tokio::test]
@@ -193,7 +193,7 @@ async fn a_url_that_cannot_be() {
     tells(
         &listen("ws://localhost:0/path").await,
         BadUrl,
-        "leave it out",
+        "must not have a path",
     );
     // Reserved for documentation; no machine has it.
     tells(

@@ -1,4 +1,4 @@
-//! A broker whose faults a test triggers.
+//! An in-memory broker with fault injection, for tests.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,14 +7,13 @@ use tokio::sync::watch;
 
 use super::log::Log;
 
-/// Records of one topic of a [`MemoryBroker`] at most; more are refused as `Unavailable`.
+/// The maximum number of records per topic of a [`MemoryBroker`]. Further appends fail with `Unavailable`.
 pub const MEMORY_TOPIC_RECORDS_MAX: usize = 1 << 20;
 
-/// A broker in memory, which [`MemoryBus::broker`](crate::MemoryBus::broker) gives. Clones are the
-/// same broker.
+/// An in-memory broker, which [`MemoryBus::broker`](crate::MemoryBus::broker) returns. Clones share the same broker.
 ///
-/// It does nothing by chance: its clock advances by 1 ms with each record, and every fault below is
-/// a call. On a topic that does not exist yet, faults have no effect.
+/// It is deterministic: its clock advances by 1 ms with each record, and faults are injected by method calls. On a
+/// topic that does not exist yet, faults have no effect.
 #[derive(Clone, Debug)]
 pub struct MemoryBroker {
     state: Arc<Mutex<State>>,
@@ -33,7 +32,7 @@ pub(super) struct State {
 }
 
 impl MemoryBroker {
-    /// Ends every connection, and refuses new ones until [`start`](Self::start).
+    /// Closes every connection, and refuses new connections until [`start`](Self::start).
     pub fn stop(&self) {
         self.change(|state| {
             state.stopped = true;
@@ -41,22 +40,22 @@ impl MemoryBroker {
         });
     }
 
-    /// Runs again, with all topics as they were.
+    /// Restarts a stopped broker. All topics keep their records.
     pub fn start(&self) {
         self.change(|state| state.stopped = false);
     }
 
-    /// Stores appended records but answers no call, until [`resume`](Self::resume).
+    /// Stalls the broker: it still stores appended records, but sends no responses until [`resume`](Self::resume).
     pub fn stall(&self) {
         self.change(|state| state.stalled = true);
     }
 
-    /// Answers again.
+    /// Makes a stalled broker respond again.
     pub fn resume(&self) {
         self.change(|state| state.stalled = false);
     }
 
-    /// Restarts without the newest `records` of a topic, although it had acknowledged them.
+    /// Restarts the broker and discards the newest `records` of a topic, even though they were acknowledged.
     pub fn roll_back(&self, topic: &str, records: usize) {
         self.change(|state| {
             state.restarts += 1;
@@ -66,7 +65,7 @@ impl MemoryBroker {
         });
     }
 
-    /// Deletes the oldest `records` of a topic, as a topic with a limit does.
+    /// Deletes the oldest `records` of a topic, to simulate a retention limit.
     pub fn trim(&self, topic: &str, records: usize) {
         self.change(|state| {
             if let Some(log) = state.topics.get_mut(topic) {
@@ -77,8 +76,7 @@ impl MemoryBroker {
         });
     }
 
-    /// Appends the newest `records` of a topic again, as a producer does whose acknowledgements were
-    /// lost.
+    /// Appends the newest `records` of a topic again, to simulate a producer that retries after lost acknowledgements.
     pub fn repeat(&self, topic: &str, records: usize) {
         self.change(|state| {
             let newest = state.topic(topic).newest(records);
@@ -86,7 +84,7 @@ impl MemoryBroker {
         });
     }
 
-    /// How many records a topic has.
+    /// Returns the number of records in a topic.
     pub fn records(&self, topic: &str) -> usize {
         self.state().topics.get(topic).map_or(0, Log::len)
     }

@@ -1,4 +1,4 @@
-//! Named endpoints and the lines between them.
+//! Named endpoints and the links between them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,13 +16,13 @@ use crate::{
     check_use,
 };
 
-/// The most channels that wait at a listener to be accepted. A further `connect` waits.
+/// The maximum number of channels in a listener's accept backlog. While the backlog is full, `connect` waits.
 pub const MEMORY_BACKLOG_MAX: usize = 64;
 
 const SCHEME: &str = "memory";
 
-/// A network in memory: named endpoints, each one a [`Transport`] for `memory://NAME`, and between
-/// any two of them a [`MemoryLink`] that a test can cut, stall and heal. Clones are the same bus.
+/// An in-memory network of named endpoints. Each endpoint is a [`Transport`] for `memory://NAME`. Any two endpoints are
+/// joined by a [`MemoryLink`] that a test can cut, stall and heal. Clones share the same bus.
 #[derive(Clone, Debug)]
 pub struct MemoryBus {
     state: Arc<Mutex<State>>,
@@ -32,12 +32,12 @@ pub struct MemoryBus {
 #[derive(Debug, Default)]
 struct State {
     listeners: BTreeMap<Box<str>, mpsc::Sender<MemoryChannel>>,
-    // Keyed by the two names in order: a line has no direction.
+    // Keyed by the two names in sorted order, because a link has no direction.
     links: BTreeMap<(Box<str>, Box<str>), MemoryLink>,
     brokers: BTreeMap<Box<str>, MemoryBroker>,
 }
 
-/// One name on a [`MemoryBus`]. It connects as that name, and listens there only.
+/// A named endpoint on a [`MemoryBus`]. It connects under its own name, and can listen only at that name.
 #[derive(Clone, Debug)]
 pub struct MemoryEndpoint {
     bus: MemoryBus,
@@ -45,12 +45,12 @@ pub struct MemoryEndpoint {
 }
 
 impl MemoryBus {
-    /// A bus with the default options.
+    /// Creates a bus with the default options.
     pub fn new() -> Self {
         Self::with_options(MemoryOptions::default())
     }
 
-    /// A bus whose channels behave as `options` say.
+    /// Creates a bus whose channels use `options`.
     pub fn with_options(options: MemoryOptions) -> Self {
         Self {
             state: Arc::default(),
@@ -58,7 +58,7 @@ impl MemoryBus {
         }
     }
 
-    /// The endpoint called `name`.
+    /// Returns the endpoint called `name`.
     ///
     /// # Errors
     ///
@@ -66,7 +66,7 @@ impl MemoryBus {
     pub fn endpoint(&self, name: &str) -> Result<MemoryEndpoint, TransportError> {
         let url: TransportUrl = format!("{SCHEME}://{name}").parse()?;
         if url.host() != name {
-            return Err(bad_url(&url, "an endpoint is a bare name"));
+            return Err(bad_url(&url, "an endpoint must be a bare name"));
         }
         Ok(MemoryEndpoint {
             bus: self.clone(),
@@ -74,7 +74,7 @@ impl MemoryBus {
         })
     }
 
-    /// The line between two endpoints, also before either exists.
+    /// Returns the link between two endpoints. The endpoints need not exist yet.
     pub fn link(&self, one: &str, other: &str) -> MemoryLink {
         let (low, high) = if one <= other {
             (one, other)
@@ -89,8 +89,8 @@ impl MemoryBus {
         link.clone()
     }
 
-    /// The broker called `name`, which keeps the topics `memory://NAME/TOPIC`. It runs from
-    /// its first use.
+    /// Returns the broker called `name`, which keeps the topics `memory://NAME/TOPIC`. The broker is started on first
+    /// use.
     pub fn broker(&self, name: &str) -> MemoryBroker {
         let mut state = self.state();
         state.brokers.entry(name.into()).or_default().clone()
@@ -119,7 +119,7 @@ impl Transport for MemoryEndpoint {
         let cuts = loop {
             let state = *watch.borrow_and_update();
             if state.cut {
-                return Err(unavailable("the line is cut"));
+                return Err(unavailable("the link is cut"));
             }
             if !state.stalled {
                 break state.cuts;
@@ -200,10 +200,10 @@ impl Listener for MemoryListener {
     async fn accept(&self) -> Result<Box<dyn Channel>, TransportError> {
         match self.incoming.lock().await.recv().await {
             Some(channel) => Ok(Box::new(channel)),
-            // Only if another listener took the name, which it cannot while this one lives.
+            // This would require another listener to take the name, which is impossible while this listener exists.
             None => Err(TransportError::new(
                 TransportErrorKind::Closed,
-                "the listener has ended",
+                "the listener has stopped",
             )),
         }
     }
@@ -221,7 +221,7 @@ fn check_scheme(url: &TransportUrl) -> Result<(), TransportError> {
     if url.scheme() == SCHEME {
         return Ok(());
     }
-    Err(bad_url(url, "this transport serves memory:// only"))
+    Err(bad_url(url, "this transport supports memory:// only"))
 }
 
 fn bad_url(url: &TransportUrl, why: &str) -> TransportError {

@@ -29,24 +29,24 @@ pub struct MemoryChannel {
     core: Arc<Core>,
 }
 
-// What a cut reaches from outside.
+// The shared state through which a channel can be cut from outside.
 #[derive(Debug)]
 pub(super) struct Core {
     inbox: Mutex<FrameReceiver>,
-    // Turns true when this side closes, so that a waiting receiver makes way.
+    // Turns true when this side closes, so that a waiting receiver stops waiting and releases the inbox.
     closing: watch::Sender<bool>,
 }
 
 impl MemoryChannel {
-    /// Two ends that are connected, and the line between them.
+    /// Creates two connected channel ends, and the link between them.
     pub fn pair(options: MemoryOptions) -> (Self, Self, MemoryLink) {
         let link = MemoryLink::new();
         let (near, far) = Self::over(&link, 0, options, "near", "far");
         (near, far, link)
     }
 
-    // The first end belongs to `near` and has `far` as its peer. `cuts` is what the line had when
-    // it was found open: a cut since then has ended the channel before it began.
+    // The first end belongs to `near` and has `far` as its peer. `cuts` is the link's cut count when the link was last
+    // seen open. If the link has been cut since then, the new channel starts out closed.
     pub(super) fn over(
         link: &MemoryLink,
         cuts: u64,
@@ -80,7 +80,7 @@ impl MemoryChannel {
     }
 
     fn cut_error(&self) -> TransportError {
-        self.closed("the line was cut")
+        self.closed("the link was cut")
     }
 
     fn closed(&self, why: &str) -> TransportError {
@@ -166,13 +166,13 @@ impl Channel for MemoryChannel {
                 Some(Queued::Gap) => Ok(Received::Gap),
                 None => {
                     self.outbox.close();
-                    Err(self.closed("it is gone, or closed the channel"))
+                    Err(self.closed("the peer is gone, or closed the channel"))
                 }
             };
         }
     }
 
-    // What was accepted is in the other end's hands already, so there is nothing to wait for.
+    // Accepted frames are already at the other end, so there is nothing to drain.
     async fn close(&self, _drain: Duration) -> Result<(), TransportError> {
         let is_gone = self.outbox.is_closed();
         self.outbox.close();
@@ -181,14 +181,14 @@ impl Channel for MemoryChannel {
         let is_cut = self.is_cut(&self.link.borrow());
         match (is_cut, is_gone) {
             (true, _) => Err(self.cut_error()),
-            (false, true) => Err(self.closed("it was gone before this side closed")),
+            (false, true) => Err(self.closed("the peer was gone before this side closed")),
             (false, false) => Ok(()),
         }
     }
 }
 
 impl Core {
-    // If a receiver holds the inbox, it sees the cut or the close itself, and loses what is left.
+    // If a receiver holds the inbox, it sees the cut or the close itself, and drops the remaining frames.
     pub(super) fn lose_queued(&self) {
         if let Ok(mut inbox) = self.inbox.try_lock() {
             lose_all(&mut inbox);

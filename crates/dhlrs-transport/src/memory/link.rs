@@ -1,4 +1,4 @@
-//! The line under the channels, which a test can cut, stall and heal.
+//! The simulated link that carries in-memory channels. A test can cut, stall and heal it.
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
@@ -6,8 +6,8 @@ use tokio::sync::watch;
 
 use super::channel::Core;
 
-/// The line between two endpoints of a [`MemoryBus`](super::MemoryBus), or between a pair, in the
-/// hands of a test. Clones are the same line.
+/// The simulated link between two endpoints of a [`MemoryBus`](super::MemoryBus), or between the two ends of a pair.
+/// Tests use it to inject faults. Clones share the same link.
 #[derive(Clone, Debug)]
 pub struct MemoryLink {
     inner: Arc<Inner>,
@@ -23,7 +23,7 @@ struct Inner {
 pub(super) struct LinkState {
     pub(super) cut: bool,
     pub(super) stalled: bool,
-    // A channel from before a cut stays dead after the line is healed.
+    // The number of cuts so far. A channel opened before a cut stays closed after the link is healed.
     pub(super) cuts: u64,
 }
 
@@ -38,8 +38,8 @@ impl MemoryLink {
         }
     }
 
-    /// Ends every channel of this line and loses their frames, and with them the receipts. Connecting is `Unavailable` until
-    /// [`heal`](Self::heal).
+    /// Closes every channel on this link. Queued frames are lost, and their receipts fail. Connecting fails with
+    /// `Unavailable` until [`heal`](Self::heal).
     pub fn cut(&self) {
         self.inner.state.send_modify(|state| {
             state.cut = true;
@@ -52,13 +52,13 @@ impl MemoryLink {
         }
     }
 
-    /// Lets nothing through until [`heal`](Self::heal), and loses nothing: senders fill the queue and wait, and so do
-    /// receivers and attempts to connect.
+    /// Blocks all traffic until [`heal`](Self::heal), without losing frames. Senders wait once the queue is full.
+    /// Receivers and connection attempts also wait.
     pub fn stall(&self) {
         self.inner.state.send_modify(|state| state.stalled = true);
     }
 
-    /// Opens a line that was cut or stalled. Channels that a cut ended stay ended.
+    /// Restores a link that was cut or stalled. Channels that were closed by a cut stay closed.
     pub fn heal(&self) {
         self.inner.state.send_modify(|state| {
             state.cut = false;

@@ -1,18 +1,18 @@
-//! The records of one topic in memory. Nothing here waits.
+//! The records of one topic in memory. All operations are synchronous.
 
 use std::collections::VecDeque;
 
 use crate::{Look, Place, Position, ReadFrom, Record};
 
-/// Records with offsets that rise by one.
+/// Records with consecutive offsets.
 #[derive(Debug, Default)]
 pub(super) struct Log {
     entries: VecDeque<(Place, Record)>,
-    // Of the newest record that was deleted from the front.
+    // The position of the newest record that was deleted from the front.
     deleted: Option<Place>,
 }
 
-/// What a reader finds after an offset.
+/// The result of reading after an offset.
 pub(super) enum Next<'a> {
     Entry(Place, &'a Record),
     /// The records up to this offset were deleted.
@@ -47,7 +47,7 @@ impl Log {
         self.entries.push_back((place, record));
     }
 
-    /// The offset after which a reading begins, or `None` if the topic ends before the position.
+    /// Returns the offset after which a reading begins, or `None` if the topic ends before the position.
     pub(super) fn offset_before(&self, from: &ReadFrom) -> Option<u64> {
         match from {
             ReadFrom::Start => Some(self.deleted.map_or(0, |place| place.offset)),
@@ -92,7 +92,7 @@ impl Log {
         }
     }
 
-    /// The newest record of each key, in the order in which they stand.
+    /// Returns the newest record of each key, in log order.
     pub(super) fn latest(&self) -> VecDeque<Record> {
         let mut keys = std::collections::BTreeSet::new();
         let records = self.entries.iter().rev().map(|(_, record)| record);

@@ -1,4 +1,4 @@
-//! A broker of mailboxes whose faults a test triggers.
+//! An in-memory pub/sub broker with fault injection, for tests.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -12,15 +12,16 @@ use crate::{
 
 const SCHEME: &str = "memory+pubsub";
 
-/// The datagrams that wait for one mailbox. Further ones are lost, as at a real broker.
+/// The limits of one mailbox's receive queue. Further datagrams are lost, as with a real broker.
 const INBOX: QueueLimits = QueueLimits {
     frames_max: 1 << 16,
     bytes_max: 64 << 20,
 };
 
-/// A broker in memory that links nodes at `memory+pubsub://ANY/REALM/NAME`, as NATS does. Clones are the same broker.
+/// An in-memory broker that links nodes at `memory+pubsub://ANY/REALM/NAME`, as NATS does. Clones share the same
+/// broker.
 ///
-/// It does nothing by chance: each fault is a call.
+/// It is deterministic: faults are injected by method calls.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryPubSub {
     state: Arc<Mutex<State>>,
@@ -30,11 +31,11 @@ pub struct MemoryPubSub {
 struct State {
     subscribers: Vec<Subscriber>,
     is_stopped: bool,
-    /// Number of stops. A mailbox ends with the next one.
+    /// How often the broker has been stopped. Each stop closes all open mailboxes.
     stops: u64,
-    /// Number of coming datagrams that are lost.
+    /// The number of upcoming datagrams to drop.
     losses: usize,
-    /// Number of coming datagrams that are delivered twice.
+    /// The number of upcoming datagrams to deliver twice.
     repeats: usize,
 }
 
@@ -46,12 +47,12 @@ struct Subscriber {
 }
 
 impl MemoryPubSub {
-    /// A running broker without subscribers.
+    /// Creates a running broker without subscribers.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Ends every mailbox, and refuses new ones until [`start`](Self::start).
+    /// Closes every mailbox, and refuses new mailboxes until [`start`](Self::start).
     pub fn stop(&self) {
         let mut state = self.state();
         state.is_stopped = true;
@@ -59,7 +60,7 @@ impl MemoryPubSub {
         state.subscribers.clear();
     }
 
-    /// Takes new mailboxes again.
+    /// Restarts the broker, so that it accepts new mailboxes again.
     pub fn start(&self) {
         self.state().is_stopped = false;
     }
@@ -74,7 +75,7 @@ impl MemoryPubSub {
         self.state().repeats = datagrams;
     }
 
-    /// Delivers nothing more to the present mailboxes, and does not notify them.
+    /// Silently stops delivering to all currently open mailboxes.
     pub fn forget_subscribers(&self) {
         for subscriber in &mut self.state().subscribers {
             subscriber.is_deaf = true;
@@ -105,7 +106,7 @@ impl PubSub for MemoryPubSub {
         address: &str,
     ) -> Result<Box<dyn Mailbox>, TransportError> {
         if url.scheme() != SCHEME {
-            let detail = format!("{url}: this transport serves {SCHEME}:// only");
+            let detail = format!("{url}: this transport supports {SCHEME}:// only");
             return Err(TransportError::new(TransportErrorKind::BadUrl, detail));
         }
         let mut state = self.state();

@@ -20,7 +20,7 @@ pub(super) struct MemoryTopic {
     broker: MemoryBroker,
     name: Box<str>,
     url: TransportUrl,
-    // Restarts of the broker before this connection.
+    // The broker's restart count when this connection was opened.
     restarts: u64,
 }
 
@@ -59,7 +59,7 @@ impl MemoryTopic {
         self.connected(|state| question(state.topic(&self.name)))
     }
 
-    /// Uses the broker, unless it has restarted since the topic was opened.
+    /// Runs `call` on the broker's state. Fails if the broker has restarted since the topic was opened.
     fn connected<T>(&self, call: impl FnOnce(&mut State) -> T) -> Result<T, TransportError> {
         let called = self
             .broker
@@ -100,7 +100,9 @@ impl MemoryTopic {
         let log = state.topic(&self.name);
         let end = log.end();
         if let Some(last) = last.filter(|last| **last != end) {
-            let why = format!("the topic ends at {end}, not at {last}: another program appends");
+            let why = format!(
+                "the topic ends at {end}, not at {last}: another program is appending to it"
+            );
             return Err(self.error(Conflict, &why));
         }
         if log.len().saturating_add(records.len()) > MEMORY_TOPIC_RECORDS_MAX {
@@ -170,7 +172,7 @@ struct MemoryRecords {
     topic: MemoryTopic,
     // Offset of the record that was read last.
     after: u64,
-    // Whether the reader knows that it is at the end.
+    // Whether the end of the topic has already been reported to the reader.
     at_end: bool,
 }
 

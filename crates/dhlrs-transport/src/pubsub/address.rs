@@ -1,4 +1,4 @@
-//! The addresses at a broker that a URL stands for.
+//! Maps a URL to addresses at a broker.
 
 use super::datagram::Id;
 use crate::{TransportError, TransportErrorKind, TransportUrl};
@@ -27,8 +27,8 @@ impl Address {
             _ => Err(TransportError::new(
                 TransportErrorKind::BadUrl,
                 format!(
-                    "{url}: to link nodes, write {}://{}/REALM/NAME; REALM and NAME have 1 to {WORD_BYTES_MAX} \
-                     characters of A-Z a-z 0-9 _ -",
+                    "{url}: to link nodes, write {}://{}/REALM/NAME; REALM and NAME must have 1 to \
+                     {WORD_BYTES_MAX} characters of A-Z a-z 0-9 _ -",
                     url.scheme(),
                     url.authority()
                 ),

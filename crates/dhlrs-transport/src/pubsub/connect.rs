@@ -17,7 +17,7 @@ use crate::{Channel, TransportError, TransportErrorKind};
 /// Maximum time in ms for which `connect` waits for the listener.
 const CONNECT_MS_MAX: u64 = 5_000;
 
-/// Time in ms after which `Open` is repeated.
+/// Time in ms after which `Open` is retried.
 const OPEN_AGAIN_MS: u64 = 500;
 
 /// Maximum time in ms that the broker may take for the first `Open`.
@@ -50,7 +50,7 @@ pub(super) async fn connect(
         stream.lose();
         pending().await
     };
-    // The pump ends soon after its channel.
+    // The pump task stops soon after its channel closes.
     tokio::spawn(async move {
         tokio::select! {
             () = receive => {}
@@ -60,9 +60,10 @@ pub(super) async fn connect(
     Ok(Box::new(channel))
 }
 
-/// Opens a new mailbox, and sends `Open` from there until the listener answers. `None`: it did not within `wait_ms`.
+/// Opens a new mailbox, and sends `Open` from that mailbox until the listener answers. Returns `None` if no answer
+/// arrives within `wait_ms`.
 ///
-/// The answer is `Opened`, or a later datagram of the channel that has overtaken it.
+/// The answer is `Opened`, or a later datagram of the channel that has overtaken `Opened`.
 pub(super) async fn knock(
     broker: &dyn PubSub,
     address: &Address,
@@ -75,7 +76,8 @@ pub(super) async fn knock(
         address: address.listener.clone(),
         id,
     };
-    // A client of Kafka takes long for its first record, and the listener is not to blame for that.
+    // The first publish has its own timeout: a Kafka client is slow to send its first record, and that delay must not
+    // count against the listener.
     in_time(address, route.publish(&Datagram::Open)).await?;
     let answer = async {
         tokio::select! {
@@ -89,7 +91,7 @@ pub(super) async fn knock(
     }
 }
 
-/// Limits the time of a mailbox's first publication.
+/// Applies a timeout to a mailbox's first publish.
 pub(super) async fn in_time(
     address: &Address,
     publish: impl Future<Output = Result<(), TransportError>>,
@@ -109,7 +111,7 @@ async fn repeat_open(route: &Route) -> Result<Infallible, TransportError> {
     }
 }
 
-/// The next datagram of this channel.
+/// Returns the next datagram of this channel.
 async fn next(mailbox: &dyn Mailbox, id: Id) -> Result<Datagram, TransportError> {
     loop {
         match Datagram::decode(mailbox.recv().await?) {

@@ -27,7 +27,7 @@ pub(super) enum Datagram {
     Opened,
     /// Bytes of the stream, from this offset on.
     Data { offset: u64, bytes: Bytes },
-    /// The number of bytes that were passed to the reader.
+    /// Acknowledges the total number of bytes that were passed to the reader.
     Taken(u64),
     /// Ends the stream after the bytes that have arrived.
     Reset,
@@ -37,7 +37,7 @@ impl Id {
     pub(super) fn random() -> Result<Self, TransportError> {
         let mut bytes = [0; 16];
         getrandom::fill(&mut bytes).map_err(|cause| {
-            let detail = format!("the system gives no random bytes: {cause}");
+            let detail = format!("cannot get random bytes from the system: {cause}");
             TransportError::new(TransportErrorKind::Unavailable, detail)
         })?;
         Ok(Self(u128::from_be_bytes(bytes)))
@@ -67,7 +67,7 @@ impl Datagram {
         bytes.freeze()
     }
 
-    /// `None`: the datagram is malformed.
+    /// Decodes a datagram. Returns `None` if it is malformed.
     pub(super) fn decode(mut bytes: Bytes) -> Option<(Id, Self)> {
         let kind = bytes.try_get_u8().ok()?;
         let id = Id(bytes.try_get_u128().ok()?);

@@ -1,4 +1,4 @@
-//! The state of one stream in both directions: offsets, windows and the end. No IO.
+//! The state of one stream in both directions: offsets, flow-control windows and termination. No IO.
 
 use bytes::{Bytes, BytesMut};
 
@@ -14,24 +14,24 @@ const TAKEN_EVERY_BYTES: u64 = 256 << 10;
 #[derive(Debug, Default)]
 pub(super) struct Flow {
     sent: u64,
-    /// The peer's last `Taken`.
+    /// The byte count in the peer's last `Taken`.
     acknowledged: u64,
     received: u64,
-    /// The count that was passed to the reader.
+    /// The number of bytes passed to the reader.
     taken: u64,
-    /// This side's last `Taken`.
+    /// The byte count in this side's last `Taken`.
     reported: u64,
-    /// Received bytes that were not passed on yet, at most a window.
+    /// Received bytes that have not been passed to the reader yet; at most `WINDOW_BYTES`.
     arrived: BytesMut,
     end: Option<End>,
 }
 
-/// The reason why nothing more arrives.
+/// The reason why the stream has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
     /// The peer has sent `Reset`.
     Reset,
-    /// A datagram is missing, repeated or beyond the window.
+    /// A datagram is missing, duplicated or beyond the window.
     Broken,
     /// The mailbox has ended.
     Lost,
@@ -56,7 +56,7 @@ impl Flow {
         }
     }
 
-    /// Keeps the first reason.
+    /// Ends the stream. If it has already ended, the first reason is kept.
     pub(super) fn end(&mut self, end: End) {
         self.end.get_or_insert(end);
     }
@@ -65,7 +65,7 @@ impl Flow {
         self.end
     }
 
-    /// The number of bytes that the next `Data` may have.
+    /// Returns the number of bytes that the next `Data` may have.
     pub(super) fn room_bytes(&self) -> usize {
         let room = self.acknowledged + WINDOW_BYTES - self.sent;
         match self.end {
@@ -74,14 +74,14 @@ impl Flow {
         }
     }
 
-    /// The next `Data`. The caller has asked for the room.
+    /// Builds the next `Data` datagram. The caller must have checked `room_bytes`.
     pub(super) fn send(&mut self, bytes: Bytes) -> Datagram {
         let offset = self.sent;
         self.sent += bytes.len() as u64;
         Datagram::Data { offset, bytes }
     }
 
-    /// Takes the bytes to pass to the reader next. It is empty if there are none.
+    /// Removes and returns the next bytes for the reader. The result is empty if no bytes are buffered.
     pub(super) fn arrived(&mut self) -> Bytes {
         let bytes = self.arrived.len().min(DATA_BYTES_MAX);
         self.arrived.split_to(bytes).freeze()
@@ -93,7 +93,7 @@ impl Flow {
         self.taken - self.reported >= TAKEN_EVERY_BYTES
     }
 
-    /// The next `Taken`. `None`: the stream has ended.
+    /// Returns the next `Taken`. `None`: the stream has ended.
     pub(super) fn report(&mut self) -> Option<Datagram> {
         self.end.is_none().then(|| {
             self.reported = self.taken;

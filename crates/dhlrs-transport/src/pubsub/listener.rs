@@ -1,4 +1,4 @@
-//! The listening side: one mailbox for all of its channels, opened again when it ends.
+//! The listening side. All channels of a listener share one mailbox, which is reopened if it closes.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -23,13 +23,13 @@ use crate::{Backoff, Channel, Listener, TransportError, TransportErrorKind, Tran
 /// Maximum number of channels of one listener.
 const CHANNELS_MAX: usize = 1_024;
 
-/// Maximum number of channels that wait to be accepted. Further peers repeat their `Open`.
+/// Maximum number of channels that wait to be accepted. Further peers retry their `Open`.
 const BACKLOG_MAX: usize = 64;
 
-/// Maximum number of answers that wait to be published. Further ones are dropped, as a broker may drop them.
+/// Maximum number of answers that wait to be published. Further answers are dropped, as a broker may drop them.
 const ANSWERS_MAX: usize = 256;
 
-/// Time in ms for which a new listener waits for an answer from its own name.
+/// How long a new listener probes for an existing listener with the same name, in ms.
 const PROBE_MS: u64 = 1_000;
 
 /// Time in ms between two empty datagrams that a listener sends to itself.
@@ -50,7 +50,7 @@ pub(super) async fn listen(
     let backoff = Backoff::new(Id::random()?.0 as u64);
     let (accepted, incoming) = mpsc::channel(BACKLOG_MAX);
     let (state, is_listening) = watch::channel(first.is_ok());
-    // The task ends after the listener and its last channel.
+    // The task stops once the listener and all its channels are closed.
     tokio::spawn(keep(broker, address, first, backoff, accepted, state));
     Ok(Box::new(MailboxListener {
         url,
@@ -84,7 +84,7 @@ impl Listener for MailboxListener {
 
     async fn accept(&self) -> Result<Box<dyn Channel>, TransportError> {
         self.incoming.lock().await.recv().await.ok_or_else(|| {
-            let detail = format!("{}: the listener has ended", self.url);
+            let detail = format!("{}: the listener has stopped", self.url);
             TransportError::new(TransportErrorKind::Closed, detail)
         })
     }
@@ -94,13 +94,13 @@ impl Listener for MailboxListener {
 async fn claim(broker: &dyn PubSub, address: &Address) -> Result<Arc<dyn Mailbox>, TransportError> {
     let url = &address.url;
     if let Some((route, _)) = knock(broker, address, PROBE_MS).await? {
-        // Without it, the other listener's link ends the channel.
+        // If this `Reset` is lost, the other listener's link layer eventually closes the probe channel.
         let _ = in_time(address, route.publish(&Datagram::Reset)).await;
         return Err(taken(url));
     }
     let mailbox = broker.open(url, &address.listener).await?;
-    // The echo proves the subscription and the rights, which NATS reports in no other way. If a peer's `Open` comes first,
-    // the peer repeats it.
+    // Send a datagram to this mailbox's own address. Receiving it confirms the subscription and the permissions, which
+    // NATS reports in no other way. If a peer's `Open` arrives first and is consumed, the peer retries.
     in_time(address, mailbox.publish(&address.listener, Bytes::new())).await?;
     let heard = async { mailbox.recv().await.map(drop) };
     in_time(address, heard).await?;
@@ -114,7 +114,7 @@ fn taken(url: &TransportUrl) -> TransportError {
     TransportError::new(TransportErrorKind::AddressInUse, detail)
 }
 
-/// Serves one mailbox after the other.
+/// Serves the listener's mailbox, and opens a new mailbox whenever the current mailbox fails.
 async fn keep(
     broker: Arc<dyn PubSub>,
     address: Address,
@@ -158,7 +158,7 @@ struct Switch<'a> {
     mailbox: Arc<dyn Mailbox>,
     address: &'a Address,
     accepted: &'a mpsc::Sender<Box<dyn Channel>>,
-    /// Publishing takes time, in which the channels must not wait.
+    /// The queue of answers to publish, so that a slow publish does not block the channels.
     answers: mpsc::Sender<(Id, Datagram)>,
     streams: BTreeMap<Id, Arc<Stream>>,
     pumps: JoinSet<Id>,
@@ -188,12 +188,12 @@ impl<'a> Switch<'a> {
             Err(error) = beat(&*mailbox, address, accepted, &heartbeats) => Err(error),
         };
         switch.streams.values().for_each(|stream| stream.lose());
-        // Each pump passes on the bytes that have arrived, and ends with its channel at the latest.
+        // Let each pump deliver the bytes that have arrived. A pump stops at the latest when its channel is dropped.
         switch.pumps.detach_all();
         outcome
     }
 
-    /// `heartbeats` counts those that this listener has sent.
+    /// Receives and dispatches datagrams. `heartbeats` counts the heartbeats that this listener has sent.
     async fn receive(&mut self, heartbeats: &AtomicU64) -> Result<(), TransportError> {
         let mut heartbeats_heard = 0;
         let silence = Duration::from_millis(SILENCE_MS_MAX);
@@ -210,18 +210,20 @@ impl<'a> Switch<'a> {
                     let received = received?;
                     heartbeats_heard += u64::from(received.is_empty());
                     if heartbeats_heard > heartbeats.load(Relaxed) && !self.accepted.is_closed() {
-                        // The probe has missed the other listener. Two of them break each new channel, so look again.
+                        // Another listener uses this address, and the initial probe missed it. Two listeners would
+                        // break every new channel, so probe again.
                         return Err(taken(&self.address.url));
                     }
                     if let Some((id, datagram)) = Datagram::decode(received) {
                         self.take(id, datagram);
                     }
                 }
-                // A dropped listener has no heartbeat. The pings of the links find a dead broker then.
+                // A dropped listener sends no heartbeats, so silence is not an error. The links' pings then detect a
+                // dead broker.
                 () = &mut silent, if !self.accepted.is_closed() => {
                     if heard.elapsed() >= silence {
                         let url = &self.address.url;
-                        let detail = format!("{url}: nothing heard from the broker for {SILENCE_MS_MAX} ms");
+                        let detail = format!("{url}: nothing received from the broker for {SILENCE_MS_MAX} ms");
                         return Err(TransportError::new(TransportErrorKind::Unavailable, detail));
                     }
                     silent.set(sleep_until(heard + silence));
@@ -234,7 +236,7 @@ impl<'a> Switch<'a> {
         let answer = match (self.streams.get(&id), datagram) {
             (Some(_), Datagram::Open) => Datagram::Opened,
             (Some(stream), datagram) => return stream.receive(datagram),
-            // The name may have another listener by now.
+            // This listener was dropped, and another listener may own the name by now, so do not answer.
             (None, _) if self.accepted.is_closed() => return,
             (None, Datagram::Open) => match self.open(id) {
                 true => Datagram::Opened,
@@ -246,7 +248,7 @@ impl<'a> Switch<'a> {
         let _ = self.answers.try_send((id, answer));
     }
 
-    /// Makes a channel. Returns `false` if there is no room for it.
+    /// Creates a channel. Returns `false` if the channel limit or the backlog limit has been reached.
     fn open(&mut self, id: Id) -> bool {
         let place = self.accepted.try_reserve().ok();
         let Some(place) = place.filter(|_| self.streams.len() < CHANNELS_MAX) else {
@@ -267,7 +269,7 @@ impl<'a> Switch<'a> {
         });
         if self.streams.len() == CHANNELS_MAX {
             let url = &self.address.url;
-            warn!("{url} has {CHANNELS_MAX} connections, and answers no further peer");
+            warn!("{url} has {CHANNELS_MAX} connections, and accepts no more peers");
         }
         place.send(Box::new(channel));
         true
@@ -287,7 +289,8 @@ async fn answer(
     Ok(())
 }
 
-/// Publishes heartbeats until the listener is dropped. After that, its successor would take them for those of a rival.
+/// Publishes heartbeats until the listener is dropped. A new listener at the same address would mistake later
+/// heartbeats for a competing listener.
 async fn beat(
     mailbox: &dyn Mailbox,
     address: &Address,

@@ -16,7 +16,8 @@ use super::datagram::{DATA_BYTES_MAX, Datagram, Id};
 use super::flow::{End, Flow};
 use crate::{StreamChannel, TransportError};
 
-/// Maximum time in ms for which the last bytes of a dropped channel are sent, and then again for its `Reset`.
+/// The timeout in ms for sending the remaining bytes of a dropped channel. The same timeout then applies to sending
+/// `Reset`.
 const LINGER_MS_MAX: u64 = 2_000;
 
 /// The state of a stream, shared by its pump and by the task that reads the mailbox.
@@ -31,7 +32,7 @@ pub(super) struct Stream {
     taken: Notify,
 }
 
-/// The mailbox of one side, and the way to the other one.
+/// This side's mailbox, and the address of the peer's mailbox.
 pub(super) struct Route {
     pub(super) mailbox: Arc<dyn Mailbox>,
     /// The address of the peer's mailbox.
@@ -67,7 +68,8 @@ impl Route {
     }
 }
 
-/// Makes a channel. It works while the returned future is polled, which ends soon after the channel or the stream.
+/// Creates a channel, and a future that must be polled to drive the channel. The future completes soon after the
+/// channel or the stream ends.
 pub(super) fn channel(
     stream: Arc<Stream>,
     route: Route,
@@ -93,18 +95,18 @@ pub(super) fn channel(
             (_, Some(End::Reset | End::Lost)) => return,
             (Err(error), _) => return warn!(%error, "{peer}: the connection has ended"),
             (_, Some(End::Broken)) => {
-                warn!("{peer}: the connection has ended: the broker lost or repeated a datagram");
+                warn!("{peer}: the connection has ended: the broker lost or duplicated a datagram");
             }
             (Ok(()), None) => {}
         }
-        // Without it, the link's pings find the end.
+        // If the `Reset` is lost, the peer's link detects the closed channel through its pings.
         let limit = Duration::from_millis(LINGER_MS_MAX);
         let _ = timeout(limit, route.publish(&Datagram::Reset)).await;
     };
     (channel, pump)
 }
 
-/// Publishes the bytes that the channel writes, until it is dropped.
+/// Publishes the bytes that the channel writes, until the channel is dropped.
 async fn send(
     stream: &Stream,
     route: &Route,
@@ -142,7 +144,7 @@ async fn pass_on(stream: &Stream, mut pipe: WriteHalf<DuplexStream>) {
             continue;
         }
         if pipe.write_all(&bytes).await.is_err() {
-            // The channel is dropped, and its last bytes may still be on their way out.
+            // The channel was dropped. Keep the pump running, because its last bytes may not have been sent yet.
             return pending().await;
         }
         if stream.flow().passed(bytes.len()) {
@@ -151,7 +153,8 @@ async fn pass_on(stream: &Stream, mut pipe: WriteHalf<DuplexStream>) {
     }
 }
 
-/// Publishes `Taken`. The broker's answer may wait behind a whole window of data, and the reader must not wait for it.
+/// Publishes `Taken`. This runs separately from the reader, because the broker's response may be queued behind a whole
+/// window of data.
 async fn report(stream: &Stream, route: &Route) -> Result<(), TransportError> {
     loop {
         stream.taken.notified().await;

@@ -12,7 +12,7 @@ use crate::{Advance, TransportError, TransportErrorKind};
 
 const LENGTH_BYTES: usize = size_of::<u32>();
 
-/// Room in bytes for one read, at least.
+/// The minimum free buffer space for one read, in bytes.
 const READ_BYTES_MIN: usize = 16 << 10;
 
 /// Up to this size in bytes a frame is copied, because it would otherwise keep the whole buffer alive.
@@ -55,7 +55,7 @@ impl Reader {
                 Some(length) if length as usize > FRAME_BYTES_MAX => {
                     let peer = &self.peer;
                     let detail = format!(
-                        "{peer}: it sent a frame of {length} bytes, limit {FRAME_BYTES_MAX}"
+                        "{peer}: the peer sent a frame of {length} bytes, limit {FRAME_BYTES_MAX}"
                     );
                     return Err(TransportError::new(TransportErrorKind::Malformed, detail));
                 }
@@ -76,7 +76,7 @@ impl Reader {
         }
     }
 
-    /// Takes a frame that is in the buffer as a whole.
+    /// Returns the next frame if it is completely buffered.
     pub(super) fn buffered_frame(&mut self) -> Option<Bytes> {
         let length = self.length()? as usize;
         if length > FRAME_BYTES_MAX || self.buffer.len() < LENGTH_BYTES + length {

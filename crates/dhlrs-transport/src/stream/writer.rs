@@ -17,14 +17,14 @@ use crate::{
     FrameReceiver, FrameSender, QueueLimits, Queued, Receipt, TransportError, frame_queue,
 };
 
-/// Size in bytes after which no further frame joins a write.
+/// The batch size in bytes at which no more frames are added to a write.
 const BATCH_BYTES_MAX: usize = 64 << 10;
 
 /// The queue of frames, and the task that writes them. Dropping it ends the task.
 pub(super) struct Writer {
     queue: FrameSender,
     shared: Arc<Shared>,
-    /// `Some` once the task has ended by itself.
+    /// The writer task's result, set when the task finishes without being aborted.
     outcome: watch::Receiver<Option<Result<(), TransportError>>>,
     task: AbortHandle,
 }
@@ -38,14 +38,14 @@ struct Shared {
 }
 
 struct Sink {
-    /// `None` after an abort.
+    /// The write half of the stream; `None` after an abort.
     stream: Option<Pin<Box<dyn AsyncWrite + Send>>>,
     guard: Option<Box<dyn Any + Send>>,
-    /// Encoded frames. The buffer is emptied only when the stream has taken and flushed all of it.
+    /// Encoded frames. The buffer is emptied only when all its bytes have been written and flushed.
     bytes: Vec<u8>,
     written_bytes: usize,
-    /// Whether the end mark follows the last queued frame. A dropped channel sends none: the peer would take it for the
-    /// confirmation that all of its own frames were received.
+    /// Whether the end mark follows the last queued frame. A dropped channel sends no end mark, because the peer would
+    /// treat the mark as confirmation that all of its own frames were received.
     is_finishing: bool,
 }
 
@@ -91,20 +91,21 @@ impl Writer {
             return false;
         }
         let mut sink = self.shared.sink();
-        // With bytes in the sink the task waits for the stream, and a poll from here would replace its waker.
+        // If the sink contains bytes, the writer task is waiting on the stream. Polling the stream here would replace
+        // the task's waker.
         if sink.is_finishing || sink.stream.is_none() || !sink.bytes.is_empty() {
             return false;
         }
         frames.iter().for_each(|frame| sink.put(frame));
         let drained = sink.poll_drain(&mut Context::from_waker(Waker::noop()));
         if !matches!(drained, Poll::Ready(Ok(()))) {
-            // The task meets an error again, and reports it.
+            // Let the writer task finish the write. If the write failed, the task gets the same error and reports it.
             self.shared.rest.notify_one();
         }
         true
     }
 
-    /// Takes no more frames. The queued ones are written, and then the end mark.
+    /// Stops accepting frames. The queued frames are written, followed by the end mark.
     pub(super) fn finish(&self) {
         self.shared.sink().is_finishing = true;
         self.queue.close();
@@ -198,7 +199,7 @@ impl Sink {
         ready!(stream.as_mut().poll_flush(cx))?;
         self.written_bytes = 0;
         self.bytes.clear();
-        // An idle channel does not keep the room of its largest frame.
+        // Shrink the buffer, so that an idle channel does not retain memory for its largest frame.
         self.bytes.shrink_to(4 * BATCH_BYTES_MAX);
         Poll::Ready(Ok(()))
     }

@@ -1,19 +1,19 @@
-//! Where a record stands in its topic.
+//! The position of a record in its topic.
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::{TransportError, TransportErrorKind};
 
-/// Partitions of a topic at most.
+/// The maximum number of partitions in a topic.
 pub const POSITION_PARTITIONS_MAX: usize = 1_024;
 
 const START: &str = "start";
 
-/// The place of a record in its topic and the time that the broker gave it; on a topic with several
-/// partitions, one place for each.
+/// The offset of a record in its topic, with the broker's timestamp. A topic with several partitions has one offset for
+/// each.
 ///
-/// A position is kept as its text and parsed again. The crate of the broker defines the text:
+/// A position is persisted as a string and parsed again. Each broker's crate defines the format:
 ///
 /// ```
 /// use dhlrs_transport::{Place, Position};
@@ -26,16 +26,16 @@ const START: &str = "start";
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Position {
-    // By partition, each once. Empty before the first record.
+    // One entry per partition, sorted by partition. Empty before the first record.
     places: Vec<Place>,
 }
 
-/// The place of a record in one partition. Implementations of [`Topic`](crate::Topic) fill it.
+/// The position of a record in one partition. Implementations of [`Topic`](crate::Topic) fill it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Place {
-    /// 0 on brokers without partitions.
+    /// The partition number; 0 on brokers without partitions.
     pub partition: u32,
-    /// The number that the broker gave to the record.
+    /// The offset that the broker assigned to the record.
     pub offset: u64,
     /// Unix time in ms that the broker gave to the record. 0: unknown.
     pub time_ms: u64,
@@ -47,18 +47,18 @@ impl Position {
         Self { places: Vec::new() }
     }
 
-    /// The places by partition. A partition that is missing is at its start.
+    /// Returns the position in each partition. A partition that is not listed is at its start.
     pub fn places(&self) -> &[Place] {
         &self.places
     }
 
-    /// The place in `partition`, or `None` at its start.
+    /// Returns the position in `partition`, or `None` at its start.
     pub fn place(&self, partition: u32) -> Option<Place> {
         let found = self.search(partition).ok()?;
         self.places.get(found).copied()
     }
 
-    /// Takes over the places of `newer`, and keeps those in partitions that `newer` does not name.
+    /// Adopts the positions in `newer`, and keeps the current positions of partitions that `newer` does not contain.
     pub fn advance(&mut self, newer: &Self) {
         for place in &newer.places {
             self.set(*place);
@@ -90,7 +90,7 @@ impl From<Place> for Position {
 }
 
 impl FromIterator<Place> for Position {
-    /// Of two places in one partition the later one counts.
+    /// If a partition occurs twice, the later position wins.
     fn from_iter<T: IntoIterator<Item = Place>>(places: T) -> Self {
         let mut position = Self::start();
         for place in places {
@@ -105,7 +105,7 @@ impl FromStr for Position {
 
     /// # Errors
     ///
-    /// `Malformed` unless the text is exactly as [`Position`] prints itself.
+    /// Parses a position. Returns `Malformed` unless the text is exactly in the form that [`Position`] prints.
     fn from_str(text: &str) -> Result<Self, TransportError> {
         let bad = || {
             let shown: String = text.chars().take(64).collect();
@@ -122,7 +122,7 @@ impl FromStr for Position {
         let rising = position
             .places
             .is_sorted_by(|one, next| one.partition < next.partition);
-        // Numbers may be spelled as "+3" and "007"; a position must have one spelling only.
+        // The integer parser accepts "+3" and "007", but a position must have exactly one string form.
         let canonical = position.places.len() <= POSITION_PARTITIONS_MAX
             && rising
             && position.to_string() == text;

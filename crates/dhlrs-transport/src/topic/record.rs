@@ -7,34 +7,34 @@ use bytes::Bytes;
 
 use crate::{TransportError, TransportErrorKind};
 
-/// Bytes of a record's key at most.
+/// The maximum size of a record's key in bytes.
 pub const KEY_BYTES_MAX: usize = 1_024;
 
-/// Headers of a record at most.
+/// The maximum number of headers per record.
 pub const HEADERS_MAX: usize = 32;
 
-/// Bytes of all names and values of a record's headers at most.
+/// The maximum total size of a record's header names and values, in bytes.
 pub const HEADER_BYTES_MAX: usize = 8 << 10;
 
-/// The header that says why a record differs from the message that another program has written.
+/// The header that explains why another program's message could not be converted to a record exactly.
 const UNREADABLE: &str = "unreadable";
 
-/// Names that stand for the key and the body where a broker has fields only.
+/// The field names reserved for the key and the body, on brokers whose messages consist only of fields.
 const RESERVED: [&str; 2] = ["subject", "data"];
 
 /// One record of a [`Topic`](crate::Topic).
 ///
-/// The headers are attributes of CloudEvents under their own names, as `type` and `id`: lowercase
-/// letters and digits, each name once. Brokers spell them as the binding for each says, `ce-type`
-/// on NATS and `ce_type` on Kafka. `subject` and `data` are no headers, because the key and the
-/// body are these attributes. Other headers, which other programs may write, are not read.
+/// The headers are CloudEvents attributes, such as `type` and `id`. Names must be unique, and consist of lowercase
+/// letters and digits. On the wire, each broker uses its CloudEvents binding: `ce-type` on NATS, and `ce_type` on
+/// Kafka. The attributes `subject` and `data` are stored as the key and the body, not as headers. Any other headers
+/// that other programs write are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
     /// The subject of the record: a path, if a store wrote it.
     pub key: Option<String>,
     /// Names and values, in order. Most names, and some values, are equal in all records.
     pub headers: Vec<(Cow<'static, str>, Cow<'static, str>)>,
-    /// `None` says that the key is removed.
+    /// The payload. `None` means that the record removes the key.
     pub body: Option<Bytes>,
 }
 
@@ -45,21 +45,21 @@ impl Record {
         found.map(|(_, value)| value.as_ref())
     }
 
-    /// Notes that the record differs from the message that another program has written, for instance because its key was
-    /// not UTF-8. The first reason stays, in the header `unreadable`. A node refuses such a record as a command.
+    /// Marks the record as an inexact conversion of another program's message, for instance because its key was not
+    /// UTF-8. Only the first reason is kept, in the header `unreadable`. A node refuses such a record as a command.
     pub fn mark_unreadable(&mut self, why: impl Into<Cow<'static, str>>) {
         if self.unreadable().is_none() {
             self.headers.push((UNREADABLE.into(), why.into()));
         }
     }
 
-    /// The reason that [`mark_unreadable`](Self::mark_unreadable) has noted.
+    /// Returns the reason that [`mark_unreadable`](Self::mark_unreadable) has recorded.
     pub fn unreadable(&self) -> Option<&str> {
         self.header(UNREADABLE)
     }
 
-    /// The text of a key or a header of this record. Bytes that are not UTF-8 become U+FFFD, and mark the record as
-    /// unreadable; `part` names them in the reason.
+    /// Decodes a key or a header of this record as UTF-8. Invalid bytes become U+FFFD, and the record is marked as
+    /// unreadable. `part` identifies the key or header in the recorded reason.
     pub fn text_of(&mut self, part: impl Display, bytes: Vec<u8>) -> String {
         String::from_utf8(bytes).unwrap_or_else(|error| {
             self.mark_unreadable(format!("its {part} is not UTF-8"));
@@ -67,14 +67,14 @@ impl Record {
         })
     }
 
-    /// Whether `name` can be that of a header.
+    /// Returns whether `name` is a valid header name.
     pub fn is_header_name(name: &str) -> bool {
         let letter = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
         !name.is_empty() && name.bytes().all(letter) && !RESERVED.contains(&name)
     }
 
-    /// The headers with the key among them as `subject`, after `type`. Without a `type` the record
-    /// is no event, and its headers are all there is.
+    /// Returns the headers, with the key inserted as `subject` after `type`. A record without a `type` is not a
+    /// CloudEvent, so only its headers are returned.
     pub fn attributes(&self) -> impl Iterator<Item = (&str, &str)> {
         self.headers.iter().flat_map(|(name, value)| {
             let subject = self.key.as_deref().filter(|_| name == "type");
@@ -83,7 +83,7 @@ impl Record {
         })
     }
 
-    /// Checks a record before it is appended to a topic that takes bodies of `body_bytes_max`.
+    /// Validates a record before it is appended. `body_bytes_max` is the topic's limit on the body size.
     ///
     /// # Errors
     ///
@@ -116,8 +116,8 @@ impl Record {
         for (at, (name, _)) in self.headers.iter().enumerate() {
             if !Self::is_header_name(name) {
                 return Err(bad(format!(
-                    "header {name:?}: a name has lowercase letters and digits, and is neither \
-                     `subject` nor `data`"
+                    "header {name:?}: a name must have only lowercase letters and digits, and must \
+                     not be `subject` or `data`"
                 )));
             }
             let earlier = self.headers.iter().take(at);

@@ -1,4 +1,4 @@
-//! Whether a topic is used for what it holds.
+//! Checks that the use of a topic matches its content.
 
 use crate::{Keeps, Look, Topic, TransportError, TransportErrorKind, TransportUrl};
 
@@ -6,7 +6,8 @@ const REPLICA: &str = "dhlrs.replica";
 const PUBLISHED: [&str; 2] = ["dhlrs.set", "dhlrs.remove"];
 
 impl Keeps {
-    /// The use whose retention the topic at `url` needs. With `?history` it keeps every record, as for replicas.
+    /// Returns the purpose that determines the retention of the topic at `url`. With `?history`, the topic retains
+    /// every record, as for replicas.
     #[doc(hidden)]
     #[must_use]
     pub fn retention_at(self, url: &TransportUrl) -> Self {
@@ -14,22 +15,24 @@ impl Keeps {
     }
 }
 
-/// Checks the newest record of the topic at `url` against the use that `keeps` names. Every
-/// [`Transport::topic`](crate::Transport::topic) does so before it returns.
+/// Checks the newest record of the topic at `url` against the purpose `keeps`. Every
+/// [`Transport::topic`](crate::Transport::topic) runs this check before it returns.
 ///
-/// Replicas do not share a topic with published changes. Published changes may be taken as
-/// commands, and records without a known `type` fit every use but links, whose records have no `type`.
+/// A replicated store's log and published changes must not share a topic. Published changes may be read as commands.
+/// Records without a known `type` are compatible with every purpose except links, which require records with no `type`
+/// at all.
 ///
 /// # Errors
 ///
-/// `BadOptions` if the topic has another use; `Unavailable` or `Denied`.
+/// Returns `BadOptions` if the topic is used for an incompatible purpose. Can also fail with `Unavailable` or `Denied`.
 pub async fn check_use(
     topic: &dyn Topic,
     url: &TransportUrl,
     keeps: Keeps,
 ) -> Result<(), TransportError> {
     let Look::Stands(records) = topic.look(&topic.newest().await?).await? else {
-        // Rolled back between the two calls. The caller looks at a position of its own.
+        // The broker was rolled back between the two calls. The caller detects rollbacks by checking its own saved
+        // position.
         return Ok(());
     };
     let mut types = records.iter().filter_map(|record| record.header("type"));

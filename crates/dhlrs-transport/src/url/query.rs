@@ -1,4 +1,4 @@
-//! The options behind the `?` of a URL.
+//! The options after the `?` of a URL.
 
 use std::fmt;
 
@@ -43,7 +43,7 @@ impl Query {
                 Some(("budget", rate)) if kind == "rns" && query.budget_bytes_per_h.is_none() => {
                     let wrong = || {
                         bad(format!(
-                            "?{option}: write bytes an hour, as 5kB/h, 4.5kB/h or 4500B/h"
+                            "?{option}: write bytes per hour, such as 5kB/h, 4.5kB/h or 4500B/h"
                         ))
                     };
                     query.budget_bytes_per_h = Some(parse_budget(rate).ok_or_else(wrong)?);
@@ -53,10 +53,10 @@ impl Query {
                 _ => {
                     let known = match is_broker {
                         true => {
-                            "there are ?key=KEY, ?also=HOST, ?db=N on Redis, and ?lists and ?history for a topic"
+                            "the supported options are ?key=KEY, ?also=HOST, ?db=N on Redis, and ?lists and ?history for a topic"
                         }
                         false if kind == "rns" => {
-                            "there are ?key=KEY, ?mesh=NAME and ?budget=5kB/h, each once, joined by &"
+                            "the supported options are ?key=KEY, ?mesh=NAME and ?budget=5kB/h, each once, joined by &"
                         }
                         false => "only ?key=KEY is supported",
                     };
@@ -73,12 +73,12 @@ fn parse_mesh(name: &str) -> Result<Box<str>, TransportError> {
     match !name.is_empty() && name.bytes().all(is_plain) {
         true => Ok(name.into()),
         false => Err(bad(format!(
-            "?mesh={name}: a name has letters, digits, `-`, `_` and `.`; join options by &"
+            "?mesh={name}: a name must have only letters, digits, `-`, `_` and `.`; join options by &"
         ))),
     }
 }
 
-/// Reads a rate of at least one byte an hour, with up to three decimals.
+/// Parses a rate of at least one byte per hour, with up to three decimal places.
 fn parse_budget(rate: &str) -> Option<u64> {
     let size = rate.strip_suffix("/h")?;
     let (number, unit) = size.split_at(size.find(|c: char| !c.is_ascii_digit() && c != '.')?);
@@ -106,7 +106,7 @@ fn parse_key(key: &str) -> Result<PublicKey, TransportError> {
     })
 }
 
-/// Prints nothing, or the options with their `?`.
+/// Prints the options with a leading `?`, or nothing if there are no options.
 impl fmt::Display for Query {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let options = (self.also.iter().map(|server| format!("also={server}")))

@@ -49,8 +49,8 @@ fn a_misspelled_property_is_named_with_the_known_ones() {
         .unwrap_err();
     assert_eq!(
         err.to_string(),
-        "bad options: credentials for nats+tls://broker.example: \"password\" is not known; there \
-         are user, token"
+        "bad options: credentials for nats+tls://broker.example: \"password\" is not known; the \
+         known options are user, token"
     );
 }
 

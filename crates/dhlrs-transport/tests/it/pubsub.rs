@@ -298,7 +298,7 @@ async fn a_peer_beyond_its_window_is_reset() {
     let (broker, listener) = listening().await;
     let peer = Peer::opened(&broker, 1).await;
     let channel = listener.accept().await.unwrap();
-    // Empty frames, which nobody receives meanwhile.
+    // Empty frames, sent while the other end is not receiving.
     for number in 0..17 {
         peer.say(DATA, number << 16, &[0; 1 << 16]).await;
     }

@@ -1,4 +1,4 @@
-//! What a record may hold.
+//! Limits on the content of a record.
 
 use bytes::Bytes;
 use dhlrs_transport::{HEADER_BYTES_MAX, HEADERS_MAX, KEY_BYTES_MAX, Record, TransportErrorKind};
@@ -68,7 +68,7 @@ fn a_record_is_refused_with_the_limit_that_it_breaks() {
         refused(
             with_headers(&[(name, "x")]),
             BadRecord,
-            "a name has lowercase letters",
+            "a name must have only lowercase letters",
         );
     }
     refused(

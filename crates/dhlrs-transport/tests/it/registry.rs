@@ -32,7 +32,7 @@ async fn an_unknown_scheme_lists_what_is_there() {
     assert_eq!(err.kind(), TransportErrorKind::UnknownScheme);
     assert!(
         err.to_string()
-            .contains("nats://h:1: registered are memory://, other://"),
+            .contains("nats://h:1: the registered schemes are memory://, other://"),
         "{err}"
     );
     assert_eq!(registry.schemes().collect::<Vec<_>>(), ["memory", "other"]);

@@ -55,7 +55,10 @@ async fn a_mark_is_answered_with_a_mark() {
     let (channel, mut far) = open(64);
     far.write_all(&MARK).await.unwrap();
     let err = channel.recv().await.unwrap_err();
-    assert!(err.to_string().contains("it closed the channel"), "{err}");
+    assert!(
+        err.to_string().contains("the peer closed the channel"),
+        "{err}"
+    );
     drop(channel);
     assert_eq!(rest(&mut far).await, MARK);
 }

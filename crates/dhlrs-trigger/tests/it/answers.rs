@@ -1,4 +1,4 @@
-//! What subscribers answer, and what becomes of those that fail.
+//! Reactions of subscribers, and the handling of subscribers that fail.
 
 use dhlrs_bag::{CAUSE_SUBSCRIBERS_MAX, Edit, SubscriberId, Value};
 use dhlrs_path::{Pattern, StoreAddress};

@@ -363,8 +363,8 @@ fn a_node_behind_an_overlay_or_in_a_bag_that_stays_one_is_still_followed() {
     let (mut triggers, calls) = (Triggers::new(1), Calls::default());
     calls.on(&mut triggers, "c", node(&model, "a.b.c"));
     let b = model.at("a.b");
-    // What a resolver showed in the place of the bag gives way to another branch, then to a value,
-    // and a resolver is set on the bag: what is stored in it stays.
+    // The resolved overlay on the bag is replaced by another branch, then by a value, and a resolver is set on the bag.
+    // The stored children remain.
     let branch = Shown::Branch { nodes: 1 };
     for (kind, new) in [
         (ChangeKind::Resolve, branch.clone()),

@@ -355,7 +355,7 @@ fn edit() -> impl Strategy<Value = Edit> {
 }
 
 proptest! {
-    // Whoever folds what a pattern is told has just the places that fit, with what they hold.
+    // Folding a pattern's changes yields exactly the matching paths and their content.
     #[test]
     fn what_is_told_adds_up_to_the_places_that_fit(
         batches in prop::collection::vec(prop::collection::vec(edit(), 1..4), 1..8),
@@ -410,7 +410,7 @@ fn what_is_written_below_a_place_that_something_left_is_told_once() {
     assert_eq!(found, ["archive.temp", "current.temp"]);
 }
 
-/// What a resolver gives is one change, whatever is in it: who listens inside is told that one.
+/// A resolver's result is a single change, which is also delivered to subscribers inside it.
 #[test]
 fn a_resolved_branch_is_told_as_one_to_who_listens_inside_of_it() {
     let mut bag = Bag::new();

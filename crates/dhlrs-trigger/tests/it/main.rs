@@ -1,4 +1,4 @@
-//! Who hears of what, in which order, and what comes of it.
+//! Integration tests of triggers: matching, delivery order and reactions.
 #![expect(
     clippy::unwrap_used,
     reason = "a helper that fails is a test that fails"

@@ -58,7 +58,7 @@ pub(crate) fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Who is called, by walking the tree as it was before and as it is after.
+/// Computes the expected calls by walking the tree before and after the change.
 fn walk(before: &Model, after: &Model, change: &Change, targets: &[(usize, Target)]) -> Vec<usize> {
     let below = touches_below(change);
     let inside = matches!(change.kind, ChangeKind::Sort | ChangeKind::Replace);

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use crate::model::{Model, Step, changes};
 use crate::order::step;
 
-/// What went with a bag between two states, by looking at both.
+/// Finds the nodes that were removed with a bag by comparing two states.
 fn departed(before: &Model, after: &Model, departed: &mut Departed) {
     for node in &before.nodes {
         if let Some(bag) = node.parent

@@ -1,4 +1,4 @@
-//! What subscribers, and those who keep keys, can ask.
+//! The information available to subscribers and to holders of keys.
 
 use dhlrs_bag::{ChangeKind, Meta, MsgId};
 use dhlrs_path::Path;
@@ -248,10 +248,10 @@ fn a_window_says_in_words_what_it_cannot_give() {
     );
     assert_eq!(
         said(window.begin_at(6).map(drop)),
-        "the revision is beyond the next one, which is 5"
+        "the revision is in the future: the next revision is 5"
     );
     assert_eq!(
         said(window.push(changes(4, vec![model.value(model.at("a"))]))),
-        "revision 4 came after it was due: the next one is 5"
+        "revision 4 arrived too late: the next revision is 5"
     );
 }

@@ -100,7 +100,7 @@ fn a_reader_that_is_passed_is_told_by_how_much() {
     }
     let lines = read(&window, &mut cursor, &mut selector("a"));
     assert_eq!(lines, ["lagged 2 3", "3 value", "4 value", "5 value"]);
-    // What does not match is lost too: nobody can tell.
+    // Revisions that do not match also count as lost, because their content is no longer known.
     for revision in 6..=10 {
         window.push(value(revision, "b")).unwrap();
     }

@@ -1,4 +1,5 @@
-//! The requests that change a running node. Only a neighbour can make them, and no process passes them on.
+//! Admin requests, which change a running node. They are accepted only from a directly connected peer, and are never
+//! relayed.
 
 use dhlrs_bag::Timestamp;
 use dhlrs_identity::{Domain, PublicKey, Signature, Signer, Verifier};
@@ -15,7 +16,7 @@ pub enum AdminRequest {
     List,
     Edit {
         edit: AccessEdit,
-        /// Whether a member of a cluster asks the other members for the same edit.
+        /// Whether the receiving cluster member also asks all other members to apply the edit.
         at_all_members: bool,
     },
     AddStore {
@@ -33,28 +34,44 @@ pub enum AdminRequest {
         permits: Vec<Permit>,
         valid_ms: u64,
     },
-    /// Hands the lines of the caller, which is an invitation, over to `key`.
+    /// Transfers the access-file lines of the calling invitation key to `key`.
     Enrol {
         key: PublicKey,
         proof: Signature,
     },
-    /// Asks for the caller's name and stores. A root also gives it the grants that it lacks.
+    /// Asks for the caller's name and stores. A root-key node also writes any grants that the caller lacks.
     Welcome,
-    /// Asks for the principals of a key, a name or a kind. `None`: those without a line, if the node checks keys.
+    /// Asks for the principals that match a key, a name or a kind. With `None`, asks for the principals that have no
+    /// line in the access file, if the node checks keys.
     Principals {
         name: Option<String>,
     },
-    /// Asks for the rights of all keys, unless they have this [digest](KeyRights::digest).
+    /// Asks for the rights of all keys. The reply omits the rights if they match this [digest](KeyRights::digest).
     Rights {
         unless: Option<[u8; 32]>,
     },
-    /// Asks a member of a cluster to give its rights to the other members.
+    /// Asks a cluster member to copy its access rights table to the other members.
     Push,
-    /// Replaces the rights with those of another member. Removals that this one has missed stay in force.
+    /// Replaces this member's rights with another member's. Removals that the other member has missed stay in force.
     Replace(KeyRights),
+    /// Like `AddStore`, for a replicated store with options.
+    AddReplica {
+        #[serde(with = "text")]
+        name: StoreName,
+        root: Option<PublicKey>,
+        fetches_attachments: bool,
+        retains_all: bool,
+    },
+    /// Like `Enrol`, for a replica that is replacing `old_key`. Both keys sign the invitation.
+    EnrolAgain {
+        key: PublicKey,
+        proof: Signature,
+        old_key: PublicKey,
+        old_proof: Signature,
+    },
 }
 
-/// A repetition changes nothing.
+/// An edit of the access file. Edits are idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessEdit {
     Add {
@@ -66,7 +83,7 @@ pub enum AccessEdit {
     Remove {
         #[serde(with = "text")]
         holder: Holder,
-        /// Empty: all lines.
+        /// The scopes whose access-file lines are affected. Empty: all lines.
         #[serde(with = "text::list")]
         places: Vec<PermitPlace>,
     },
@@ -85,16 +102,16 @@ pub enum AdminReply {
     },
     Welcome(Welcome),
     Principals(Vec<Principal>),
-    /// `None`: they have the digest of the request.
+    /// `None`: the rights match the digest in the request.
     Rights(Option<KeyRights>),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessChange {
     pub has_changed: bool,
-    /// The grants that outlast the removed rights, by store and key.
+    /// The grants that remain in force although the rights were removed, as pairs of store and key.
     pub grants: Vec<(String, PublicKey)>,
-    /// The other members of a cluster.
+    /// The outcome at each of the other cluster members.
     pub members: Vec<MemberOutcome>,
     /// Effects that the admin may not expect, each with its remedy.
     pub notes: Vec<(String, String)>,
@@ -103,7 +120,7 @@ pub struct AccessChange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberOutcome {
     pub member: String,
-    /// `None`: the member has the change.
+    /// Why the edit failed at this member. `None`: the member has applied the edit.
     pub refusal: Option<Refusal>,
 }
 
@@ -111,9 +128,9 @@ pub struct MemberOutcome {
 pub struct Welcome {
     #[serde(with = "text::option")]
     pub name: Option<NodeName>,
-    /// The replicated stores of which the key may have a copy.
+    /// The stores that the key is allowed to replicate.
     pub stores: Vec<JoinedStore>,
-    /// Whether the root could not write a grant yet, so that the caller should ask again.
+    /// Whether the root-key node has not been able to write a grant yet. If so, the caller should retry.
     pub lacks_grant: bool,
 }
 
@@ -126,11 +143,21 @@ pub struct JoinedStore {
 }
 
 impl AdminRequest {
-    /// Enrols the key of `signer`.
+    /// Builds a request that enrols the key of `signer`.
     pub fn enrol(signer: &dyn Signer, invitation: &PublicKey) -> Self {
         Self::Enrol {
             key: signer.public_key(),
             proof: signer.sign(&ENROLMENT, invitation.as_bytes()),
+        }
+    }
+
+    /// Builds a request that enrols the key of `signer`, replacing the key of `old`.
+    pub fn enrol_again(signer: &dyn Signer, old: &dyn Signer, invitation: &PublicKey) -> Self {
+        Self::EnrolAgain {
+            key: signer.public_key(),
+            proof: signer.sign(&ENROLMENT, invitation.as_bytes()),
+            old_key: old.public_key(),
+            old_proof: old.sign(&ENROLMENT, invitation.as_bytes()),
         }
     }
 
@@ -146,9 +173,12 @@ impl AdminRequest {
             .is_ok()
     }
 
-    /// The other requests concern only the caller's own lines.
+    /// Whether the request requires admin rights. Requests that concern only the caller's own access-file lines do not.
     #[must_use]
     pub const fn needs_admin(&self) -> bool {
-        !matches!(self, Self::Enrol { .. } | Self::Welcome)
+        !matches!(
+            self,
+            Self::Enrol { .. } | Self::EnrolAgain { .. } | Self::Welcome
+        )
     }
 }

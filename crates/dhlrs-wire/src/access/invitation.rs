@@ -1,4 +1,4 @@
-//! An invitation, and its text.
+//! Invitations and their text encoding.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,10 +18,10 @@ const CHECKSUM_BYTES: usize = 4;
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invitation {
-    /// The secret of the key that may enrol another one.
+    /// The secret seed of the invitation key, which authorises enrolling another key.
     pub seed: [u8; 32],
     pub inviter: PublicKey,
-    /// For messages. The inviter decides by its own file and clock.
+    /// The expiry time, for display only. The inviter enforces expiry by its own access file and clock.
     #[serde(with = "text")]
     pub until: Timestamp,
     /// The URLs of the inviter, without its key.
@@ -41,11 +41,11 @@ impl FromStr for Invitation {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        // Mail programs break long lines.
+        // Ignore whitespace, because mail programs wrap long lines.
         let text: String = text.split_whitespace().collect();
         let text = text
             .strip_prefix(PREFIX)
-            .ok_or("that is no invitation: one begins with `dhlrs1-`")?;
+            .ok_or("invalid invitation: an invitation must begin with `dhlrs1-`")?;
         let bytes = URL_SAFE_NO_PAD.decode(text).unwrap_or_default();
         let whole = bytes
             .split_last_chunk::<CHECKSUM_BYTES>()

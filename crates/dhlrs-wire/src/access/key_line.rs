@@ -17,7 +17,8 @@ pub struct KeyLine {
     pub key: PublicKey,
     /// The name of a node, which no other key may use.
     pub name: Option<NodeName>,
-    /// With a time, the key is that of an invitation. It can only hand the line over to another key.
+    /// If set, the key is an invitation that expires at this time. An invitation key can do nothing except transfer
+    /// this line to another key.
     pub invited_until: Option<Timestamp>,
     pub permit: Permit,
 }
@@ -33,7 +34,7 @@ pub enum Holder {
 pub fn holder_name(text: &str) -> Result<NodeName, &'static str> {
     let (machine, process) = text.split_once('/').unwrap_or((text, "main"));
     NodeName::new(machine, process)
-        .map_err(|_| "a name is MACHINE or MACHINE/PROCESS, without spaces and any of `?#*=,`")
+        .map_err(|_| "a name must be MACHINE or MACHINE/PROCESS, without spaces and any of `?#*=,`")
 }
 
 impl KeyLine {
@@ -47,10 +48,10 @@ impl KeyLine {
             .map(|word| word[INVITED.len()..].parse());
         let invited_until = until
             .transpose()
-            .map_err(|_| "a time has the form 2030-01-31T12:00:00Z")?;
+            .map_err(|_| "a time must have the form 2030-01-31T12:00:00Z")?;
         let permit = Permit::parse(words)?;
         if invited_until.is_some() && (permit.right == Right::Admin || !permit.has_places()) {
-            return Err("an invitation names at least one place");
+            return Err("an invitation needs at least one scope");
         }
         Ok(Self {
             key,
@@ -61,7 +62,7 @@ impl KeyLine {
     }
 }
 
-const KEY_FORM: &str = "a key has 64 lowercase hex digits";
+const KEY_FORM: &str = "a key must have 64 lowercase hex digits";
 
 impl FromStr for KeyLine {
     type Err = &'static str;

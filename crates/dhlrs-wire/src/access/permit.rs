@@ -1,4 +1,4 @@
-//! The rights that one line gives to a key or a token.
+//! The rights that one access-file line grants to a key or a token.
 
 use std::fmt;
 use std::str::{FromStr, SplitWhitespace};
@@ -8,7 +8,7 @@ use dhlrs_path::{Path, Step, StoreName};
 const NODES: &str = "nodes";
 const RIGHTS: [&str; 3] = ["read", "write", "admin"];
 
-/// Each right includes those before it.
+/// An access level. Each variant includes the rights of the earlier variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Right {
     Read,
@@ -20,17 +20,17 @@ pub enum Right {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Permit {
     pub right: Right,
-    /// Whether it also holds for the stores of other nodes.
+    /// Whether the permit also applies to the stores of other nodes.
     pub reaches_nodes: bool,
-    /// Empty: all stores.
+    /// The scopes to which the permit applies. Empty: all stores.
     pub places: Vec<PermitPlace>,
 }
 
-/// A bag node with everything below it.
+/// The scope of a permit: a bag node and its descendants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PermitPlace {
     pub store: StoreName,
-    /// It has labels only.
+    /// The path of the bag node. It consists only of labels.
     pub path: Path<'static>,
 }
 
@@ -49,24 +49,25 @@ pub fn words_of_lines(text: &str) -> impl Iterator<Item = (usize, SplitWhitespac
 }
 
 impl Permit {
-    /// Reads and writes everywhere.
+    /// A permit to read and write everywhere.
     pub const UNLIMITED: Self = Self {
         right: Right::Write,
         reaches_nodes: true,
         places: Vec::new(),
     };
 
-    /// May do everything.
+    /// A permit to do everything.
     pub const ADMIN: Self = Self {
         right: Right::Admin,
         reaches_nodes: false,
         places: Vec::new(),
     };
 
-    /// Parses the words that a person has written, and refuses slips. An error quotes nothing, because any word may be a token.
+    /// Parses a permit that a person has written, and rejects likely typos. Errors never quote the input, because any
+    /// word may be a token.
     pub fn parse<'a>(words: impl Iterator<Item = &'a str> + Clone) -> Result<Self, &'static str> {
         if words.clone().any(|word| word.starts_with('=')) {
-            return Err("KEY=NAME has no spaces");
+            return Err("KEY=NAME must not contain spaces");
         }
         for word in words.clone().skip(1) {
             if Self::is_right(word) {
@@ -80,15 +81,16 @@ impl Permit {
         Self::parse_leniently(words)
     }
 
-    /// The refusal of `write sales read prices`, which would let its holder write the prices.
-    pub const ONE_RIGHT: &str = "a line has one right: add a further line for each other one, and write a store of such a name as `read/`";
+    /// The error for a line such as `write sales read prices`. Accepting that line would grant write access to
+    /// `prices`.
+    pub const ONE_RIGHT: &str = "a line can have only one right: add a line for each further right. If a store is named like a right, add a slash, as in `read/`";
 
     #[must_use]
     pub fn is_right(word: &str) -> bool {
         RIGHTS.contains(&word)
     }
 
-    /// Like [`parse`](Self::parse), and takes slips as places, as the releases do for access tokens.
+    /// Like [`parse`](Self::parse), but accepts likely typos as scopes, as earlier releases do for access tokens.
     pub fn parse_leniently<'a>(
         mut words: impl Iterator<Item = &'a str>,
     ) -> Result<Self, &'static str> {
@@ -96,11 +98,11 @@ impl Permit {
             Some("read") => Right::Read,
             Some("write") => Right::Write,
             Some("admin") => Right::Admin,
-            _ => return Err("the right is `read`, `write` or `admin`"),
+            _ => return Err("the right must be `read`, `write` or `admin`"),
         };
         let (nodes, places): (Vec<_>, Vec<_>) = words.partition(|word| *word == NODES);
         if right == Right::Admin && !places.is_empty() {
-            return Err("`admin` takes no places");
+            return Err("`admin` cannot have scopes");
         }
         let places = places
             .into_iter()
@@ -123,13 +125,13 @@ impl Permit {
         !self.places.is_empty()
     }
 
-    /// Whether one of its places is in this store.
+    /// Whether one of the permit's scopes is in this store.
     #[must_use]
     pub fn names(&self, store: &str) -> bool {
         self.places_in(store).next().is_some()
     }
 
-    /// Whether it holds for some part of this store.
+    /// Whether the permit applies to some part of this store.
     #[must_use]
     pub fn enters(&self, store: &str) -> bool {
         !self.has_places() || self.names(store)
@@ -142,7 +144,7 @@ impl Permit {
             .map(|place| &place.path)
     }
 
-    /// Whether it holds for the bag node at the path, and so for everything below.
+    /// Whether the permit applies to the bag node at the path, and so to all its descendants.
     #[must_use]
     pub fn covers(&self, store: &StoreName, path: &Path<'_>) -> bool {
         !self.has_places() || self.places.iter().any(|place| place.covers(store, path))
@@ -150,15 +152,15 @@ impl Permit {
 }
 
 impl PermitPlace {
-    /// Parses the place of a key. Those of tokens are released in a laxer form.
+    /// Parses the scope of a key. Released versions accept a laxer syntax for the scopes of tokens.
     ///
     /// # Errors
     ///
-    /// The word is no place, or looks like a slip.
+    /// The word is not a valid scope, or looks like a typo.
     pub fn parse_strictly(word: &str) -> Result<Self, &'static str> {
         let place: Self = word.parse()?;
         if word.ends_with(',') || word.starts_with(['"', '\'']) {
-            return Err("places stand between spaces, without commas and quotes");
+            return Err("separate scopes with spaces, without commas or quotes");
         }
         match place.path.is_root() && word.ends_with('/') && place.to_string() != word {
             true => {
@@ -168,7 +170,7 @@ impl PermitPlace {
         }
     }
 
-    /// A `#` step can lead out of a branch, but not out of its store.
+    /// Whether this scope contains a path. A `#` step can escape a subtree, but not the store.
     #[must_use]
     pub fn covers(&self, store: &StoreName, path: &Path<'_>) -> bool {
         self.store == *store
@@ -195,7 +197,7 @@ impl FromStr for PermitPlace {
                 Ok(Self { store, path })
             }
             _ => Err(
-                "a place is STORE or STORE/PATH, with dots between labels, and without `#`, `*`, `?` and spaces",
+                "a scope must be STORE or STORE/PATH, with dots between labels, and without `#`, `*`, `?` and spaces",
             ),
         }
     }
@@ -203,7 +205,7 @@ impl FromStr for PermitPlace {
 
 impl fmt::Display for PermitPlace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The slash tells a store from the word of a line.
+        // The slash distinguishes a store name from a keyword of the access file.
         match self.path.is_root()
             && self.store.as_str() != NODES
             && !Permit::is_right(self.store.as_str())

@@ -1,4 +1,4 @@
-//! A caller with its rights, and the check of places that all kinds of caller share.
+//! A caller and its access rights. The scope check in this module is shared by all kinds of caller.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Permit, Right};
 use crate::text;
 
-/// A caller, as the node where its request enters knows it.
+/// A caller's identity and rights, as known to the node that first receives its request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Principal {
     kind: PrincipalKind,
@@ -26,21 +26,22 @@ pub enum PrincipalKind {
     Token,
     /// The claims of a signed token.
     Jwt,
-    /// A key of `--allow`.
+    /// A key passed with `--allow`.
     Allowed,
-    /// A key of `--admin`. It has no permit of its own: the store lets it decide where it may write.
+    /// A key passed with `--admin`. The option grants no access by itself. It allows control requests to the stores
+    /// that the key can already write.
     Admin,
-    /// The key of the node itself. The members of a cluster derive it from their secret.
+    /// The key of the node itself. The members of a cluster derive this key from the cluster secret.
     Own,
-    /// A key at a listener on loopback.
+    /// A key that connected to a loopback listener.
     Loopback,
-    /// The key that answers at a URL of `--connect`.
+    /// The key of the peer at a `--connect` URL.
     Dialled,
-    /// A caller of an HTTP server that asks for no token.
+    /// A caller of an HTTP server that does not require tokens.
     Anonymous,
 }
 
-/// The places where a principal has one right, at this node or at the nodes behind it.
+/// The scopes in which a principal has a given right, either at this node or at the nodes reached through this node.
 #[derive(Clone, Copy, Debug)]
 pub struct AccessScope<'a> {
     permits: &'a [Permit],
@@ -49,7 +50,8 @@ pub struct AccessScope<'a> {
 }
 
 impl Principal {
-    /// Without permits, it has no right. The name appears in logs, so it must not be a secret.
+    /// Creates a principal. A principal without permits has no rights. The name appears in logs, so it must not be a
+    /// secret.
     pub fn new(kind: PrincipalKind, name: impl Into<String>, permits: Vec<Permit>) -> Self {
         Self {
             kind,
@@ -63,7 +65,8 @@ impl Principal {
         self.kind
     }
 
-    /// Several principals can have one name, such as all access tokens without `name=`.
+    /// Returns the principal's name. Names are not unique: for example, all access tokens without `name=` share one
+    /// name.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
@@ -79,13 +82,14 @@ impl Principal {
         !self.scope(Right::Admin, true).is_empty()
     }
 
-    /// Whether it reads and writes all stores of all nodes.
+    /// Whether the principal may read and write all stores of all nodes.
     #[must_use]
     pub fn is_unlimited(&self) -> bool {
         self.scope(Right::Write, false).has_all_stores()
     }
 
-    /// Whether the guard of rule stores lets it write this one. Rules call programs, so a caller over HTTP must name the store.
+    /// Whether the principal passes the extra check for writing a rule store. Rules can call programs, so an HTTP
+    /// caller's permit must list the store explicitly.
     #[must_use]
     pub fn may_write_rules(&self, store: &StoreName, is_here: bool) -> bool {
         use PrincipalKind::{Anonymous, Jwt, Token};
@@ -93,13 +97,14 @@ impl Principal {
         !matches!(self.kind, Token | Jwt | Anonymous) || places.next().is_some()
     }
 
-    /// Whether it has any right at other nodes.
+    /// Whether the principal has any right at other nodes.
     #[must_use]
     pub fn reaches_nodes(&self) -> bool {
         !self.scope(Right::Read, false).is_empty()
     }
 
-    /// `is_here`: the request ends at this node.
+    /// Returns the scopes in which the principal has `right`. `is_here` is whether this node is the request's
+    /// destination.
     #[must_use]
     pub fn scope(&self, right: Right, is_here: bool) -> AccessScope<'_> {
         AccessScope {
@@ -111,7 +116,7 @@ impl Principal {
 }
 
 impl<'a> AccessScope<'a> {
-    /// The first permit that holds for the bag node at the path, and so for everything below it.
+    /// The first permit that applies to the bag node at the path, and so to all its descendants.
     #[must_use]
     pub fn permit_for(self, store: &StoreName, path: &Path<'_>) -> Option<&'a Permit> {
         self.permits().find(|permit| permit.covers(store, path))
@@ -122,11 +127,11 @@ impl<'a> AccessScope<'a> {
         self.permit_for(store, path).is_some()
     }
 
-    /// Checks the paths of a request. A request without paths needs some place in the store.
+    /// Checks the paths of a request. A request without paths needs access to some part of the store.
     ///
     /// # Errors
     ///
-    /// The text completes the sentence "The caller may not".
+    /// The error string completes the sentence "The caller may not".
     pub fn check(self, store: &StoreName, paths: &[Path<'_>]) -> Result<(), String> {
         let right = self.right;
         if !self.enters(store.as_str()) {
@@ -149,19 +154,19 @@ impl<'a> AccessScope<'a> {
         self.permits().next().is_none()
     }
 
-    /// Whether it has a permit without places.
+    /// Whether the principal has a permit that is not restricted to scopes.
     #[must_use]
     pub fn has_all_stores(self) -> bool {
         self.permits().any(|permit| !permit.has_places())
     }
 
-    /// Whether it has some part of this store.
+    /// Whether the principal has access to some part of this store.
     #[must_use]
     pub fn enters(self, store: &str) -> bool {
         self.permits().any(|permit| permit.enters(store))
     }
 
-    /// The places that its permits name in this store.
+    /// Returns the paths in `store` that the principal's permits list.
     pub fn places_in(self, store: &str) -> impl Iterator<Item = &'a Path<'static>> {
         self.permits()
             .flat_map(move |permit| permit.places_in(store))
@@ -176,7 +181,7 @@ impl<'a> AccessScope<'a> {
 }
 
 impl PrincipalKind {
-    /// The word for it in logs and in JSON.
+    /// Returns the name of this kind in logs and in JSON.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -195,7 +200,7 @@ impl PrincipalKind {
 
 impl fmt::Display for Principal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // A claim can have line breaks.
+        // Escape the name, because a JWT claim can contain line breaks.
         write!(f, "{} {}", self.kind.as_str(), self.name.escape_debug())
     }
 }

@@ -11,25 +11,25 @@ use crate::text;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyRights {
-    /// All lines but those of open invitations, which belong to one node.
+    /// All access-file lines except pending invitations, which are local to one node.
     #[serde(with = "text::list")]
     pub lines: Vec<KeyLine>,
-    /// The oldest first.
+    /// The removal records, oldest first.
     pub removals: Vec<Removals>,
 }
 
-/// The note that a key has lost rights. If it has no line either, it is removed.
+/// Records that a key has lost rights. A key with such a record and no line counts as removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Removals {
     pub key: PublicKey,
     #[serde(with = "text::option")]
     pub name: Option<NodeName>,
-    /// The times that it has lost rights. A member with a lower count has missed a removal.
+    /// The number of times that the key has lost rights. A member with a lower count has missed a removal.
     pub count: u32,
 }
 
 impl KeyRights {
-    /// Leaves out the lines of open invitations.
+    /// Collects the rights, omitting the lines of pending invitations.
     pub fn new(lines: impl IntoIterator<Item = KeyLine>, removals: Vec<Removals>) -> Self {
         let lines = lines
             .into_iter()
@@ -38,7 +38,7 @@ impl KeyRights {
         Self { lines, removals }
     }
 
-    /// A hash of the lines and counts, which does not depend on their order.
+    /// Returns an order-independent hash of the lines and removal counts.
     #[must_use]
     pub fn digest(&self) -> [u8; 32] {
         let lines = self.lines.iter().map(|line| format!("{line}\n"));
@@ -50,7 +50,7 @@ impl KeyRights {
         blake3::hash(sorted.as_bytes()).into()
     }
 
-    /// The keys that have a note and no line.
+    /// The keys that have a removal record and no line.
     pub fn removed(&self) -> impl Iterator<Item = PublicKey> {
         let listed = BTreeSet::from_iter(self.lines.iter().map(|line| line.key));
         self.removals
@@ -72,7 +72,8 @@ impl KeyRights {
     }
 }
 
-/// The topmost paths of a store that these permits write. For the whole store, that is its root.
+/// Returns the topmost paths in a store to which these permits allow writes. If the whole store is writable, returns
+/// the root path.
 pub fn writable_paths<'a>(
     permits: impl IntoIterator<Item = &'a Permit>,
     store: &StoreName,

@@ -1,4 +1,4 @@
-//! The refusals whose words say more than their kind: their constructors, and their one parser.
+//! Builds and parses the refusals that encode extra details in their message text.
 
 use std::fmt::Display;
 
@@ -11,12 +11,12 @@ const NO_ROOT: &str = "the store has no root";
 const CANNOT_DECODE: &str = " cannot decode ";
 const READ_ONLY_COPY: &str = "is a copy that this node may only read";
 const BAG_WITH_NODES: &str = "is a bag with nodes in it";
-// `dhlrs-policy` writes these three.
+// The next three phrases are produced by `dhlrs-policy`.
 const ADD_TO_FLOAT: &str = "has the type float, and an add";
 const ADD_TO_TEXT: &str = "has the type text, and an add";
 const ADD_UNDER_POLICY: &str = " the policy `";
 
-/// A cause that the [`RefusalKind`] does not tell from others.
+/// A cause that is more specific than the [`RefusalKind`].
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RefusalCause {
@@ -27,7 +27,7 @@ pub enum RefusalCause {
     NoRoot,
     /// A process on the route is too old for the message.
     CannotDecode,
-    /// A write that must keep a branch has found one.
+    /// The write would replace a non-empty bag, but is not allowed to do so.
     BagWithNodes,
     ReadOnlyCopy,
     AddToFloat,
@@ -36,7 +36,7 @@ pub enum RefusalCause {
 }
 
 impl RefusalCause {
-    /// Reads a refusal. `None`: its kind says all that is known.
+    /// Parses the specific cause from a refusal's message. Returns `None` if the message adds nothing to the kind.
     #[must_use]
     pub fn of(kind: RefusalKind, message: &str) -> Option<Self> {
         use RefusalKind::{Invalid, Missing, NotGranted, PreconditionFailed, Unsupported};
@@ -55,7 +55,8 @@ impl RefusalCause {
     }
 }
 
-/// Splits the message of [`Refusal::of_edit`] into the index of the edit and the reason. `None`: it names no edit.
+/// Splits the message of [`Refusal::of_edit`] into the index of the edit and the reason. Returns `None` if the message
+/// contains no edit index.
 #[doc(hidden)]
 #[must_use]
 pub fn refused_edit(message: &str) -> Option<(usize, &str)> {
@@ -65,7 +66,7 @@ pub fn refused_edit(message: &str) -> Option<(usize, &str)> {
 
 #[doc(hidden)]
 impl Refusal {
-    /// Names the refused edit of a transaction, counted from 0.
+    /// Adds to the message the index, counted from 0, of the transaction's refused edit.
     #[must_use]
     pub fn of_edit(self, index: usize) -> Self {
         Self::new(self.kind(), format_args!("{EDIT}{index}: {self}"))
@@ -82,7 +83,7 @@ impl Refusal {
         Self::new(RefusalKind::Unsupported, message)
     }
 
-    /// The refusal of a request that only a store with a root can answer.
+    /// Returns the refusal for a request that needs a root key, sent to a store that has none.
     #[must_use]
     pub fn no_root() -> Self {
         let message = format!(

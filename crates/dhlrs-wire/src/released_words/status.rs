@@ -1,11 +1,12 @@
-//! Reads the states of nodes below level 5, which send them only as sentences.
+//! Parses the states of nodes below protocol level 5, which send their states only as human-readable text.
 
 use crate::cluster_report::ClusterReport;
 use crate::problem::{Problem, ProblemKind, Problems};
 use crate::report::{NodeReport, PartPhase, StoreReport};
 use crate::status::{Status, StoreStatus, TopicStatus};
 
-/// The report of a released node. It has only the problems that the sentences show.
+/// Builds a report from the status of a node that runs an earlier release. Includes only the problems that can be
+/// parsed from the status text.
 #[must_use]
 pub fn report(status: Status, topics: Vec<TopicStatus>) -> NodeReport {
     let mut problems = Problems::default();
@@ -39,7 +40,7 @@ pub fn report(status: Status, topics: Vec<TopicStatus>) -> NodeReport {
     }
 }
 
-/// The phase of a forward, topic or link with this state.
+/// Derives the phase of a forward, topic or link from its state text.
 #[must_use]
 pub fn phase(state: &str) -> PartPhase {
     match state {

@@ -1,4 +1,4 @@
-//! Whatever the bytes are: a message or an error, and memory in proportion to the bytes.
+//! Decoding arbitrary bytes returns a message or an error, and uses memory in proportion to the input.
 
 use std::error::Error;
 
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use crate::samples::{intent, messages, refused, request};
 
-/// What decodes at all is a message that could have been sent.
+/// Any input that decodes is a message that could have been sent.
 fn judge(bytes: &[u8]) -> bool {
     let Ok(message) = Message::decode(bytes) else {
         return false;
@@ -105,7 +105,7 @@ fn a_length_that_the_bytes_cannot_hold_is_refused_before_anything_is_made_of_it(
 
 #[test]
 fn a_list_beyond_its_limit_is_refused_before_its_first_element_is_read() {
-    // What follows the length could be so many elements, but is none: were it read, the error would say so.
+    // The bytes after the length are enough for that many elements, but invalid. Reading them would give a different error.
     let routes = Message::Announce(Vec::new());
     let mut bytes = announcing(&routes, &[0], 1 << 19);
     bytes.resize(MESSAGE_BYTES_MAX, 0xff);

@@ -196,7 +196,7 @@ fn an_event_of_another_kind_is_checked_when_it_is_read() {
     let error = Message::decode(&bytes).unwrap_err();
     assert_eq!(error.kind(), WireErrorKind::Malformed);
     assert!(
-        error.to_string().contains("another beginning than `bag.`"),
+        error.to_string().contains("must not begin with `bag.`"),
         "{error}"
     );
 }

@@ -1,4 +1,4 @@
-//! What travels between processes, one module per behaviour.
+//! Tests of the wire protocol, one module per behaviour.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 

@@ -1,4 +1,4 @@
-//! What a process reads of a message that it cannot decode.
+//! The fields that a process can read from a message that it cannot decode.
 
 use dhlrs_wire::{HOPS_MAX, MESSAGE_BYTES_MAX, Message, Opaque, Request, WireErrorKind};
 

@@ -1,4 +1,4 @@
-//! What is said of replicated stores, with every field in use somewhere.
+//! Messages about replicated stores. Every field is used at least once.
 
 use dhlrs_clock::{Dot, Stamp};
 use dhlrs_feed::{Capability, CloseReason, Epoch, EventDot, EventId, FeedId, Operations, StoreId};

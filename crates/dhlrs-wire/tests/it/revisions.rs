@@ -44,6 +44,9 @@ fn what_is_no_revision_is_refused() {
         "0123456789abcdeg/3",
     ] {
         let error = text.parse::<RevisionFrom>().unwrap_err();
-        assert!(error.to_string().starts_with("not a revision"), "{text:?}");
+        assert!(
+            error.to_string().starts_with("invalid revision"),
+            "{text:?}"
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! What is encoded decodes to the same, and to nothing else.
+//! Every encoded value decodes to an equal value.
 
 use std::error::Error;
 

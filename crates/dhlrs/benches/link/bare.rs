@@ -1,4 +1,4 @@
-//! What the machine does without us: an append with a sync, and an echo over a WebSocket.
+//! Baselines without dhlrs: an append with a sync, and an echo over a WebSocket.
 
 use std::fs::File;
 use std::io::Write;
@@ -58,7 +58,7 @@ impl Echo {
             let mut socket = accept_async(tcp).await.unwrap();
             while let Some(Ok(Message::Binary(_))) = socket.next().await {
                 socket.feed(reply(reply_bytes)).await.unwrap();
-                // What has arrived meanwhile is answered with it.
+                // Answer the messages that have arrived meanwhile in the same batch.
                 while let Some(Some(Ok(Message::Binary(_)))) = socket.next().now_or_never() {
                     socket.feed(reply(reply_bytes)).await.unwrap();
                 }

@@ -33,7 +33,7 @@ use redis::Redis;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// What one `set` writes to a log.
+/// The value that each `set` writes.
 const VALUE: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
 /// Writers that share group commits, and requests that are under way together.

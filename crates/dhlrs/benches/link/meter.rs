@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-/// What one contestant did in one turn.
+/// The result of one contestant in one turn.
 pub(crate) struct Run {
     pub(crate) took: Duration,
     pub(crate) latencies: Vec<Duration>,

@@ -61,7 +61,7 @@ impl Pair {
         }
     }
 
-    /// What the log grows by for one set.
+    /// The bytes that one set adds to the log.
     pub(crate) async fn record_bytes(&self) -> usize {
         const SETS: u64 = 100;
         let before = self.vfs.counts().appended_bytes;

@@ -1,4 +1,4 @@
-//! What the command line says.
+//! Command-line options.
 
 use std::fmt::Display;
 use std::num::{ParseFloatError, ParseIntError};

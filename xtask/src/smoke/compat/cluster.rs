@@ -99,7 +99,7 @@ struct Rollout<'a, 'b> {
 }
 
 impl Rollout<'_, '_> {
-    /// Goes through [`STAGES`]. At each one the version of the majority gets the lead, so each version leads the other.
+    /// Goes through [`STAGES`]. At each one the version of the majority gets leadership, so each version leads the other.
     fn run(&mut self, checks: &mut Checks) -> Result<(), XtaskError> {
         self.await_writes()?;
         for (place, version) in STAGES {
@@ -109,7 +109,7 @@ impl Rollout<'_, '_> {
             let majority = if first == second { first } else { third };
             let led = until(|| match self.leader()? {
                 Some(leader) if self.versions[leader] == majority => Ok(Some(())),
-                // A member gives up the lead when it stops.
+                // A member gives up leadership when it stops.
                 Some(leader) => self.restart(leader).map(|()| None),
                 None => Ok(None),
             })?;

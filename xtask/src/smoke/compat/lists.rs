@@ -229,7 +229,7 @@ fn relays(earlier: &Program, present: &Program, checks: &mut Checks) -> Result<(
 }
 
 /// Each replica writes while the other is stopped. Then they meet.
-fn apart(
+pub(super) fn apart(
     first: &mut Node,
     first_writes: fn(&Node) -> Result<(), XtaskError>,
     second: &mut Node,

@@ -71,7 +71,7 @@ fn changed(entry: &Entry, was: &Shape) -> String {
     )
 }
 
-/// Judges a new member of a released item.
+/// Validates a new member of a released item.
 fn added(entry: &Entry, parent: &Shape) -> Option<String> {
     let (key, kind) = (&entry.key, entry.shape.kind());
     if parent.kind() == "trait" && !entry.shape.promises(PROVIDED) {
@@ -89,7 +89,7 @@ fn added(entry: &Entry, parent: &Shape) -> Option<String> {
     })
 }
 
-/// Judges a new item.
+/// Validates a new item.
 fn cannot_grow(entry: &Entry, has_members: bool) -> Option<String> {
     let (key, kind) = (&entry.key, entry.shape.kind());
     let is_closed = entry.shape.promises(EXHAUSTIVE) && (kind == "enum" || has_members);

@@ -18,7 +18,7 @@ pub(super) const CONST: &str = "const";
 /// A member of a trait has a default.
 pub(super) const PROVIDED: &str = "provided";
 
-/// What programs may rely on for one item.
+/// The properties of one item that programs may rely on.
 #[derive(Clone, Default)]
 pub(super) struct Shape {
     /// An item may gain promises, and must not lose any.

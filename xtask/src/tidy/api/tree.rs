@@ -137,7 +137,7 @@ impl Tree {
     }
 }
 
-/// The folder of each library, and its name in Rust.
+/// The directory of each library, and its name in Rust.
 pub(super) fn libraries(sources: &Sources) -> impl Iterator<Item = (&Path, String)> {
     sources.keys().filter_map(|file| {
         let folder = file.ancestors().nth(2)?;
@@ -151,7 +151,7 @@ struct Loader<'a> {
     tree: &'a mut Tree,
     sources: &'a Sources,
     root: Id,
-    /// For each module, the folder that holds the files of its submodules.
+    /// For each module, the directory that holds the files of its submodules.
     folders: BTreeMap<Id, PathBuf>,
     /// Each macro, with its name and its module.
     macros: Vec<(String, Id, Macro)>,

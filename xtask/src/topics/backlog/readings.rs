@@ -22,7 +22,8 @@ pub(crate) fn sent_to(target: &str) -> String {
     format!("{STORE}/readings.**={target}")
 }
 
-/// Writes the readings, and returns when the one with the number `awaited` is acknowledged. The returned command goes on.
+/// Writes the readings, and returns when the one with the number `awaited` is acknowledged. The returned command keeps
+/// running.
 pub(crate) fn write(
     gateway: &Node,
     numbers: RangeInclusive<u64>,

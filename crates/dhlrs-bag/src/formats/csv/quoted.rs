@@ -1,4 +1,4 @@
-//! The rules of quotes, and the lines on which rows begin.
+//! Validates CSV quoting, and tracks the line on which each row begins.
 
 use std::{
     collections::VecDeque,
@@ -8,8 +8,8 @@ use std::{
 use super::CSV_ROW_BYTES_MAX;
 use crate::formats::fuse::Fuse;
 
-/// Follows the quotes and rows of what goes through. The reader behind it would take for text what
-/// RFC 4180 does not allow, and does not count the lines that it leaves out.
+/// Tracks the quotes and rows of the input before the CSV parser reads it. The parser itself accepts input that RFC
+/// 4180 forbids, and does not count skipped lines.
 #[derive(Debug)]
 pub(super) struct Quoted<R> {
     input: Fuse<R>,
@@ -18,34 +18,34 @@ pub(super) struct Quoted<R> {
     line: u64,
     is_behind_return: bool,
     is_behind_backslash: bool,
-    /// The line on which a quote of this row stands behind a backslash, in a cell in quotes. It closes that cell, unless
-    /// the file writes `\"` for a quote.
+    /// The line on which a quoted cell of the current row contains `\"`. In CSV this quote closes the cell, but the
+    /// file may have meant it as an escaped quote.
     backslash_on: Option<u64>,
     /// The line of the last quote that opened a cell.
     opened_on: u64,
-    /// The lines of the rows that have gone through and were not asked for.
+    /// The starting lines of the scanned rows that `next_row` has not returned yet.
     rows: VecDeque<u64>,
-    /// The line, and what is wrong on it. Nothing behind that goes through.
+    /// The line and description of the first error. No input after it is passed on.
     mistake: Option<(u64, &'static str)>,
 }
 
-const BACKSLASH: &str = "a backslash stands before a quote, which ends the cell all the same; \
-                         write each `\\\"` as `\"\"`";
+const BACKSLASH: &str = "a backslash does not escape a quote, so the cell ends here; write each \
+                         `\\\"` as `\"\"`";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum At {
     RowBegin,
     CellBegin,
-    // Behind spaces at the beginning of a cell.
+    // After spaces at the beginning of a cell.
     Spaces,
     Bare,
     InQuotes,
-    // The next byte says whether that closed the cell or stands for a quote.
+    // The next byte determines whether the quote closed the cell or escapes another quote.
     BehindQuote,
 }
 
 impl<R> Quoted<R> {
-    /// Follows `input`, whose first line is `line`.
+    /// Wraps `input`. `line` is the number of its first line.
     pub(super) fn new(input: R, separator: u8, line: u64) -> Self {
         Self {
             input: Fuse {
@@ -68,12 +68,12 @@ impl<R> Quoted<R> {
         self.separator
     }
 
-    /// Lets a whole row through again.
+    /// Resets the byte limit for the next row.
     pub(super) fn renew(&mut self) {
         self.input.left = CSV_ROW_BYTES_MAX;
     }
 
-    /// The line on which the next row begins, or the last line if there is none.
+    /// Returns the line on which the next row begins, or the last line if there is none.
     pub(super) fn next_row(&mut self) -> u64 {
         self.rows.pop_front().unwrap_or(self.line)
     }
@@ -85,7 +85,7 @@ impl<R> Quoted<R> {
     #[inline]
     fn pass(&mut self, byte: u8) -> Result<(), (u64, &'static str)> {
         let is_end = matches!(byte, b'\r' | b'\n');
-        // Most bytes are of this kind.
+        // Fast path: most bytes are ordinary bytes of an unquoted cell.
         if self.at == At::Bare && !is_end && byte != self.separator {
             return match self.backslash_on {
                 Some(line) if byte == b'"' => Err((line, BACKSLASH)),
@@ -116,15 +116,15 @@ impl<R> Quoted<R> {
             }
             (At::RowBegin | At::CellBegin | At::Spaces, b' ') => At::Spaces,
             (At::Spaces, b'"') => {
-                let what = "spaces stand before a cell in quotes; take them away";
+                let what = "there are spaces before a quoted cell; remove them";
                 return Err((self.line, what));
             }
             (At::BehindQuote, _) => {
                 if let Some(line) = self.backslash_on {
                     return Err((line, BACKSLASH));
                 }
-                let what = "only a separator or the end of the line may follow a closing quote; \
-                            a quote within quotes is written twice";
+                let what = "only a separator or the end of the line may follow a closing quote; a \
+                            quote within quotes must be written twice";
                 return Err((self.line, what));
             }
             _ => At::Bare,
@@ -149,7 +149,7 @@ impl<R: Read> Read for Quoted<R> {
             match (&self.mistake, passed) {
                 (None, _) => {}
                 (Some(_), 0) => return Err(io::ErrorKind::InvalidData.into()),
-                // The rows before it can be read.
+                // Pass on the bytes before the error, so that the earlier rows can still be read.
                 (Some(_), passed) => return Ok(passed),
             }
         }

@@ -1,14 +1,13 @@
-//! What separates the columns of a table.
+//! The column separator of a table.
 
 use ::csv::{ByteRecord, ReaderBuilder};
 
 use crate::formats::ReadSetting;
 
-// The first is that of a table with one column.
+// The candidate separators. A single-column table uses the first.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
-/// The separator that a first line `sep=;` names, and how long that line is. Spreadsheets write and
-/// read it.
+/// Parses a first line such as `sep=;`, which spreadsheets use. Returns the separator and the length of the line.
 pub(super) fn named(text: &[u8]) -> Option<(u8, usize)> {
     let line = text.split(|byte| matches!(byte, b'\r' | b'\n')).next()?;
     let [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator] = line else {
@@ -22,17 +21,17 @@ pub(super) fn named(text: &[u8]) -> Option<(u8, usize)> {
     Some((*separator, line.len() + end))
 }
 
-/// The separator of a table that begins with `text`: the one that its header has. If it has several,
-/// the rows below say which, as long as only one of them gives all the same number of cells.
+/// Detects the column separator from the header. `text` is the beginning of the table. If the header contains several
+/// possible separators, exactly one separator must split all rows into the same number of cells.
 ///
-/// `is_whole` says whether that is all of the table.
+/// `is_whole` is true if `text` is the entire table.
 pub(super) fn found(text: &[u8], is_whole: bool) -> Result<u8, (ReadSetting, String)> {
     let tables = SEPARATORS.map(|separator| (separator, widths(text, separator, is_whole)));
     let header = |widths: &[usize]| widths.first().copied().unwrap_or(1);
     let splits = tables.iter().filter(|(_, widths)| header(widths) > 1);
     let splits: Vec<_> = splits.collect();
     let (separator, widths) = match splits.as_slice() {
-        // Rows that stand in quotes as wholes are told later.
+        // Rows that are quoted as a whole are reported later.
         [] => {
             let line = text.split(|byte| matches!(byte, b'\r' | b'\n'));
             let line = line.map(<[u8]>::trim_ascii).find(|line| !line.is_empty());
@@ -52,7 +51,7 @@ pub(super) fn found(text: &[u8], is_whole: bool) -> Result<u8, (ReadSetting, Str
                 _ => {
                     let shown: Vec<_> = several.iter().map(|(own, _)| shown(*own)).collect();
                     let detail = format!(
-                        "the header has {}, and each could separate its columns",
+                        "ambiguous separator: the header has {}, and each could separate its columns",
                         shown.join(" and ")
                     );
                     return Err((ReadSetting::Separator, detail));
@@ -60,11 +59,11 @@ pub(super) fn found(text: &[u8], is_whole: bool) -> Result<u8, (ReadSetting, Str
             }
         }
     };
-    // A title above the header has other separators than the table, or none.
+    // Check for a title above the header. A title has no separators, or different separators from the table.
     let below = widths.get(1..).unwrap_or_default();
     let width = header(widths);
     let is_column = width == 1;
-    // Last cells can be missing.
+    // A row may omit its trailing cells.
     let fits = !is_column && below.iter().all(|own| (2..=width).contains(own));
     if !fits && below.len() > usize::from(is_column) {
         let is_table = |(other, widths): &&(u8, Vec<usize>)| match widths.as_slice() {
@@ -93,7 +92,7 @@ fn shown(separator: u8) -> String {
     }
 }
 
-// How many cells each row has; those that are empty do not count.
+// Returns the number of cells in each non-empty row.
 fn widths(text: &[u8], separator: u8, is_whole: bool) -> Vec<usize> {
     let mut reader = ReaderBuilder::new()
         .has_headers(false)
@@ -107,7 +106,7 @@ fn widths(text: &[u8], separator: u8, is_whole: bool) -> Vec<usize> {
             widths.push(record.len());
         }
     }
-    // The last row may go on behind the text.
+    // The last row may continue beyond `text`.
     if !is_whole && widths.len() > 1 {
         widths.pop();
     }

@@ -1,20 +1,22 @@
-//! What bytes could be that are not of the encoding that was expected.
+//! Guesses the encoding of bytes that are invalid in the expected encoding.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::Encoding;
 
-// How much is shown on each side of the first wrong byte.
+// The number of bytes quoted on each side of the first invalid byte.
 const SHOWN_BYTES_MAX: usize = 30;
 
-/// Says what is wrong at `at`: not `told`, or not UTF-8 though nothing says what else it is. Then
-/// the likely encoding is named, with the text that it gives, for a person to judge.
+/// Describes the invalid bytes at offset `at`. `told` is the specified encoding. If `told` is `None`, UTF-8 was
+/// assumed, and the message suggests the likely encoding with a decoded sample.
 pub(super) fn what_it_is(raw: &[u8], at: usize, told: Option<&'static Encoding>) -> String {
     if let Some(told) = told {
         let name = told.name();
-        return format!("a byte that is not {name}, though the text is said to be");
+        return format!(
+            "found a byte that is not valid {name}, although that is the declared encoding"
+        );
     }
     if raw.contains(&0) {
-        return "neither UTF-8 nor another text: there are zero bytes in it".to_owned();
+        return "not a text file in a known encoding: it contains zero bytes".to_owned();
     }
     let likely = likely(raw);
     let (before, behind) = raw.split_at(at.min(raw.len()));
@@ -39,7 +41,7 @@ fn likely(raw: &[u8]) -> &'static Encoding {
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     detector.feed(raw, false);
     let guess = detector.guess(None, Utf8Detection::Deny);
-    // The detector goes by letters. Signs that stand apart from them, as in `£5`, are those of the most common encoding.
+    // The detector relies on letters. Symbols outside words, as in `£5`, are assumed to be in the most common encoding.
     let is_in_word = |bytes: &[u8]| match bytes {
         [one, other] => {
             let is_letter = |byte: &u8| !byte.is_ascii() || byte.is_ascii_alphabetic();

@@ -1,4 +1,4 @@
-//! What the first bytes of a document say about its encoding.
+//! Detects the encoding of a document from its first bytes.
 
 use std::ops::Range;
 
@@ -6,23 +6,23 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use super::TextEncoding;
 
-/// Why this is no text that is read here: common files of other kinds, by their first bytes.
+/// Recognises common unsupported file types by their first bytes, and returns the reason for rejecting them.
 pub(super) fn no_text(raw: &[u8]) -> Option<&'static str> {
     let kinds: [(&[u8], &str); 7] = [
         (
             b"PK\x03\x04",
-            "a workbook (.xlsx, .ods) or another ZIP archive, no text; save it as CSV",
+            "a workbook (.xlsx, .ods) or another ZIP archive, not text; save it as CSV",
         ),
         (
             b"\xd0\xcf\x11\xe0",
-            "an Excel workbook (.xls), no text; save it as CSV",
+            "an Excel workbook (.xls), not text; save it as CSV",
         ),
         (
             b"bplist00",
-            "a binary property list, no text; `plutil -convert xml1` makes XML of it",
+            "a binary property list, not text; `plutil -convert xml1` converts it to XML",
         ),
-        (b"\x1f\x8b", "compressed by gzip, no text; unpack it first"),
-        (b"%PDF-", "a PDF, no text"),
+        (b"\x1f\x8b", "compressed by gzip, not text; unpack it first"),
+        (b"%PDF-", "a PDF, not text"),
         (b"\xff\xfe\0\0", "text in UTF-32; save it in UTF-8"),
         (b"\0\0\xfe\xff", "text in UTF-32; save it in UTF-8"),
     ];
@@ -30,7 +30,7 @@ pub(super) fn no_text(raw: &[u8]) -> Option<&'static str> {
     found.map(|(_, what)| *what)
 }
 
-/// The encoding of a document without a byte order mark, or what it declares and nobody reads.
+/// Returns the encoding of a document without a byte order mark. `Err` has the declared encoding if it is unsupported.
 pub(super) fn unmarked(raw: &[u8]) -> Result<&'static Encoding, String> {
     if let [first, second, third, fourth, ..] = raw {
         match [first, second, third, fourth].map(|byte| *byte == 0) {
@@ -44,23 +44,23 @@ pub(super) fn unmarked(raw: &[u8]) -> Result<&'static Encoding, String> {
     };
     let name = String::from_utf8_lossy(name);
     match TextEncoding::named(&name) {
-        // That the declaration can be read as ASCII disproves UTF-16: it was saved anew.
+        // A declaration that is readable as ASCII rules out UTF-16: the file was re-encoded.
         Some(encoding) => Ok(encoding.0.output_encoding()),
         None => Err(format!(
-            "the encoding `{name}`, which is not read here; save it in UTF-8"
+            "the encoding `{name}` is not supported; save it in UTF-8"
         )),
     }
 }
 
-/// Puts spaces where an XML declaration at the beginning of `text` names its encoding.
+/// Overwrites the `encoding` attribute of an XML declaration at the beginning of `text` with spaces.
 pub(super) fn leave_out_encoding(text: &mut [u8]) {
     if let Some(found) = declared(text).and_then(|(whole, _)| text.get_mut(whole)) {
         found.fill(b' ');
     }
 }
 
-/// Takes the byte order marks out of `text` that stand at the beginning of a line, and says how long
-/// the rest is. `is_line` says whether the text begins with one.
+/// Removes byte order marks at the start of lines, and returns the remaining length. `is_line` is true if `text` begins
+/// at the start of a line.
 pub(super) fn leave_out_joints(text: &mut [u8], is_line: bool) -> usize {
     const MARK: &[u8] = "\u{feff}".as_bytes();
     if !text.contains(&MARK[0]) {
@@ -86,7 +86,7 @@ pub(super) fn leave_out_joints(text: &mut [u8], is_line: bool) -> usize {
     kept
 }
 
-// Where an XML declaration says `encoding="…"`, and where the name in it is.
+// Returns the range of `encoding="…"` in an XML declaration, and the range of the encoding name.
 fn declared(text: &[u8]) -> Option<(Range<usize>, Range<usize>)> {
     let text = text.get(..text.len().min(super::MARK_BYTES_MAX))?;
     let end = text.windows(2).position(|two| two == b"?>")?;

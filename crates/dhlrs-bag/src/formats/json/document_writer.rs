@@ -1,4 +1,4 @@
-//! Rows as the plain JSON document that they can have come from: lists are lists again.
+//! Writes rows as a plain JSON document, and turns bags that represent lists back into JSON lists.
 
 use std::io::{self, Read, Seek, SeekFrom, Write};
 
@@ -13,26 +13,28 @@ use crate::{
     formats::{LossKind, Losses},
 };
 
-/// How many bytes wait in memory for the end of a list; what is beyond them goes to the spool.
+/// The maximum number of bytes buffered in memory until a list ends. Further bytes are written to the spool.
 const WAITING_BYTES_MAX: usize = 64 * 1024;
 
-// Marks in the text that waits. JSON escapes all of them in strings, and has none elsewhere.
+// Marker bytes in the buffered text. These control characters never occur unescaped in JSON, so they cannot be confused
+// with content.
 const BAG_BEGIN: u8 = 1;
 const KEY_BEGIN: u8 = 2;
 const KEY_END: u8 = 3;
 const BAG_END: u8 = 4;
 
-/// Writes plain JSON in which a bag is a list if a reader of plain JSON can have made it of one.
+/// Writes plain JSON, and restores the lists that the plain JSON reader converted to bags.
 ///
-/// Its children are labelled `0`, `1`, `2` … then, in this order, and not all of them are scalars, since a list of those
-/// is a List. With a key, a bag is a list, too, if each child has its label in that field, or at that path. Every
-/// other bag is an object.
+/// A bag is written as a list if its children are labelled `0`, `1`, `2` … in order, and are not all scalars (a list of
+/// scalars is read as a List). If a key field or key path is specified, a bag is also a list if each child is labelled
+/// with its own key value. Every other bag is an object.
 ///
-/// The attributes `_json` and `_key`, which the write of a document sets, go before these rules. The rows of a list with such an
-/// attribute wait in memory, because its items sort by rank.
+/// The attributes `_json` and `_key`, which are set when a document is stored, take precedence over these rules. If an
+/// attribute marks a bag as a list, the bag's rows are buffered in memory, because the items must be sorted into list
+/// order.
 ///
-/// The last child decides, so the text of a bag that can be a list waits for its end: up to 64 KiB in memory, the rest in
-/// `spool`, of which nothing is read that was not written here.
+/// The writer must see a bag's last child to know whether the bag is a list. Until then, the output is buffered: up to
+/// 64 KiB in memory, and the rest in `spool`. The writer reads back only its own data from the spool.
 #[derive(Debug)]
 pub struct JsonDocumentWriter<W, S> {
     out: W,
@@ -40,38 +42,39 @@ pub struct JsonDocumentWriter<W, S> {
     spooled_bytes: u64,
     text: Vec<u8>,
     key: Option<Key>,
-    // Whether the key has labelled a record.
+    // Whether any record's label has matched its key field.
     was_keyed: bool,
-    // The top and the bags above the next row.
+    // The ancestor bags of the next row, including the top-level bag.
     open: Vec<Open>,
-    // Of the bags with marks: how many are open, and for each whether it is a list, in the order of their beginnings.
+    // The number of open bags that are written with marker bytes. `lists` records whether each marked bag is a list, in
+    // opening order.
     marked: usize,
     lists: Vec<bool>,
     losses: Losses,
     is_typed: bool,
     shows_files: bool,
-    // The rows in the innermost open bag, while its attribute says that it is a list.
+    // The buffered rows of the innermost open bag, if an attribute marks that bag as a list.
     held: Option<Vec<Row>>,
 }
 
 #[derive(Debug)]
 struct Open {
-    // `None` for the top.
+    // The bag's label; `None` for the top-level bag.
     label: Option<Label>,
     children: u64,
     is_numbered: bool,
-    // Whether it is a list by its attribute.
+    // Whether an attribute marks the bag as a list.
     is_list: bool,
     has_inner: bool,
-    // The field in which every child has its label.
+    // The field whose value equals the label in every child.
     labelled_by: Field,
-    // The field in which this bag has its own.
+    // The field whose value equals this bag's label.
     own_field: Option<Label>,
-    // Whether a child has its label at the key.
+    // Whether some child's key field equals its label.
     has_keyed: bool,
-    // The first child that does not have its label at the key.
+    // The first child whose key field does not equal its label.
     first_unkeyed: Option<Label>,
-    // Its place in `lists`, if it has marks.
+    // The bag's index in `lists`, if the bag is written with marker bytes.
     mark: Option<usize>,
 }
 
@@ -104,14 +107,14 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
         writer
     }
 
-    /// Takes the shape of the top from its attributes. Call it before the first row.
+    /// Sets the shape (list or object) of the top-level bag from its attributes. Call this before the first row.
     #[must_use]
     pub fn of(mut self, attributes: &Attributes) -> Self {
         self.note_shape(attributes);
         self
     }
 
-    /// Writes the values that JSON lacks as in [`value_to_json`](super::value_to_json), and not as strings.
+    /// Writes values that have no JSON type as in [`value_to_json`](super::value_to_json), and not as strings.
     #[must_use]
     pub const fn with_types(mut self) -> Self {
         self.is_typed = true;
@@ -128,7 +131,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
     /// Writes the next row, in pre-order.
     ///
     /// # Errors
-    /// When `out` or `spool` does not take it.
+    /// Returns an error if writing to `out` or `spool` fails.
     pub fn row(&mut self, row: &Row) -> io::Result<()> {
         self.write(row.into())
     }
@@ -182,7 +185,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
     /// Ends the document, and returns the output and its losses. `attributes` are those of the root.
     ///
     /// # Errors
-    /// When `out` or `spool` does not take it.
+    /// Returns an error if writing to `out` or `spool` fails.
     pub fn finish(mut self, attributes: &Attributes) -> io::Result<(W, Losses)> {
         while self.held.is_some() {
             self.write_held()?;
@@ -245,7 +248,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             .try_for_each(|row| self.row(row))
     }
 
-    // Writes all that stands before the value of a row.
+    // Writes everything that precedes the value of a row.
     fn begin_child(&mut self, row: RowRef<'_>) -> io::Result<()> {
         let is_top = row.depth == 0;
         let Some(bag) = self.open.last_mut() else {
@@ -284,7 +287,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
         Ok(())
     }
 
-    // Whether the record around a value has its label there.
+    // Records whether this field's value equals the label of the enclosing record.
     fn note_field(&mut self, field: &Label, value: &Value) {
         if let Some(key) = &self.key {
             return note_key(&mut self.open, key, field, value);
@@ -366,7 +369,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
         }
     }
 
-    // Hands on the text: nothing waits, or else it goes to the spool.
+    // Flushes the buffer to the output, or to the spool while an open bag may still turn out to be a list.
     fn make_room(&mut self) -> io::Result<()> {
         if self.marked == 0 {
             self.out.write_all(&self.text)?;
@@ -378,7 +381,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
         Ok(())
     }
 
-    // All that waits is decided.
+    // Writes out the buffered text, now that each buffered bag is known to be a list or an object.
     fn settle(&mut self) -> io::Result<()> {
         let mut marks = Marks {
             lists: self.lists.iter(),
@@ -416,7 +419,7 @@ impl Open {
     }
 }
 
-// If the value is at the key of an open record, and is its label, the record notes that.
+// Marks an open record as keyed if `field` is the record's key field and `value` equals the record's label.
 fn note_key(open: &mut [Open], key: &Key, field: &Label, value: &Value) {
     let bags = match key.labels.split_last() {
         _ if key.name == field.as_str() => &[],
@@ -434,10 +437,10 @@ fn note_key(open: &mut [Open], key: &Key, field: &Label, value: &Value) {
     }
 }
 
-/// Turns marks into what they stand for.
+/// Expands marker bytes into JSON.
 struct Marks<'a> {
     lists: std::slice::Iter<'a, bool>,
-    // For each open bag with marks, whether it is a list.
+    // For each open bag that has marker bytes, whether the bag is a list.
     open: Vec<bool>,
     is_in_key: bool,
 }
@@ -472,7 +475,7 @@ impl Marks<'_> {
     }
 }
 
-/// The description of the attachment that a bag node stands for. `None`: it stands for none.
+/// Returns the description of a bag node's attachment. `None` if the node does not represent an attachment.
 #[doc(hidden)]
 #[must_use]
 pub fn file_to_json(value: &Value, attributes: &Attributes) -> Option<String> {

@@ -2,11 +2,12 @@
 
 use dhlrs_path::{Path, Step};
 
-/// The name of a field. For a record without such a field, it is a path within the record.
+/// The name of the key field. If a record has no field with this name, the name is treated as a path within the record.
 #[derive(Debug)]
 pub(super) struct Key {
     pub(super) name: String,
-    /// The labels of the path. Empty: the name is no path of labels, or that path leads to the field of this name.
+    /// The name, parsed as a path of labels. Empty if the name is not such a path, or if the path is just the field
+    /// name itself.
     pub(super) labels: Vec<String>,
 }
 

@@ -1,9 +1,9 @@
-//! JSON Lines as one list.
+//! Reads JSON Lines as one JSON list.
 
 use std::io::{self, BufRead, Read};
 
-/// Makes one JSON list of JSON Lines, while they come in: a reader of JSON behind it takes each line
-/// as a record. Lines without anything on them are left out.
+/// Converts a stream of JSON Lines into one JSON list, so that a JSON reader sees each line as a record. Blank lines
+/// are skipped.
 ///
 /// ```
 /// use dhlrs_bag::formats::{JsonLines, PlainJsonReader};

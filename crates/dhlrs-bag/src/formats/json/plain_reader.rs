@@ -14,29 +14,30 @@ use crate::{
 
 /// Reads plain JSON as rows.
 ///
-/// A list of at most 4,096 scalars is a List. The children of other lists are labelled `0`, `1` … or, with a key, by that
-/// field of theirs; the field stays. A record is held back until its key has been read. A list that is not the whole
-/// document is numbered if its first item lacks the key. If no record has the key, that is an error.
+/// A list of at most 4,096 scalars becomes a List. The items of other lists are labelled `0`, `1` …. If a key is
+/// specified, each record is instead labelled with the value of its key field, and keeps that field. A record is
+/// buffered until its key has been read. A nested list falls back to numbering if its first item lacks the key. It is
+/// an error if no record has the key.
 ///
-/// If a record has no field of that name, the key is a path within the record, such as `state.id`. Such a record is held
-/// back to its end.
+/// If a record has no field with the key's name, the key is treated as a path within the record, such as `state.id`.
+/// The whole record is then buffered.
 ///
-/// A node whose key cannot be a label is an error that [skips](FormatError::skipped_nodes) it: an empty one, one of more
-/// than 255 bytes, or one with control characters.
+/// A key cannot be a label if it is empty, exceeds 255 bytes or contains control characters. Such a key causes an error
+/// that [skips](FormatError::skipped_nodes) the node.
 #[derive(Debug)]
 pub struct PlainJsonReader<R> {
     reader: JsonTokens<R>,
     key: Option<Key>,
     was_keyed: bool,
-    // What is wrong with the first record that lacks the key, if no other one has it.
+    // The error for the first record that lacks the key. The error is reported only if no other record has the key.
     lacking: Option<FormatError>,
     open: Vec<Open>,
     pending: Pending,
     limits: ReadLimits,
     nodes: u64,
-    // Whether doubles are left to whoever takes the rows.
+    // Whether the consumer of the rows is responsible for detecting duplicate labels.
     is_trusting: bool,
-    // The attributes of each bag that is a list in the text.
+    // The attributes added to each bag that was a list in the JSON input.
     list_mark: Attributes,
 }
 
@@ -45,11 +46,12 @@ enum Open {
     Object {
         depth: u16,
         labels: Option<BTreeSet<Label>>,
-        // Where the value goes that comes next.
+        // The destination of the next value.
         next: Option<Slot>,
         // The row that waits for the key field of this object.
         unnamed: Option<u64>,
-        // How many labels of the key's path lead from a record to this object. `None`: it is not on that path.
+        // The number of steps of the key path between a record and this object. For the key `state.id`, the object
+        // `state` has 1. `None`: the object is not on the key path.
         key_steps: Option<usize>,
         // In a record: the value at the key's path.
         nested_key: Option<Value>,
@@ -72,16 +74,16 @@ enum Open {
 enum LabelledBy {
     Number,
     Key,
-    // The key if the first item has it, else the number.
+    // Label the items by key if the first item has the key field; otherwise number them.
     FirstItem,
 }
 
-// Where a value goes.
+// The destination of a parsed value.
 #[derive(Debug)]
 enum Slot {
     Root,
     Child(u16, Label),
-    // A child whose label is one of its own fields.
+    // A record whose label will be read from its key field.
     Unnamed(u16),
     // A child whose key cannot be a label.
     Skipped(u16, FormatError),
@@ -109,7 +111,8 @@ impl<R: Read> PlainJsonReader<R> {
         }
     }
 
-    /// Marks each bag that is a list in the text. The mark of the whole document precedes its rows.
+    /// Adds a list marker attribute to each bag that was a list in the JSON input. The root's marker is emitted before
+    /// any rows.
     #[doc(hidden)]
     #[must_use]
     pub fn marking_lists(mut self) -> Self {
@@ -117,7 +120,7 @@ impl<R: Read> PlainJsonReader<R> {
         self
     }
 
-    // Does not look for doubles, which cost an index of all labels: a tree has one anyway.
+    // Skips duplicate detection, which needs an index of all labels. The tree being built already has such an index.
     pub(crate) fn whole(input: R, limits: ReadLimits) -> Self {
         Self {
             is_trusting: true,
@@ -181,7 +184,7 @@ impl<R: Read> PlainJsonReader<R> {
             {
                 return Err(self
                     .reader
-                    .error(Kind::DuplicateLabel, "this key stands there twice"));
+                    .error(Kind::DuplicateLabel, "this key appears twice"));
             }
             *next = Some(match label {
                 Ok(label) => Slot::Child(*depth, label),
@@ -195,8 +198,9 @@ impl<R: Read> PlainJsonReader<R> {
         if let Some(Open::Flat { items, bytes, .. }) = self.open.last_mut() {
             *bytes += value.encoded_bytes();
             if *bytes > NODE_BYTES_MAX {
-                let message =
-                    format!("a list of more than {NODE_BYTES_MAX} bytes; a bag node holds no more");
+                let message = format!(
+                    "the list has more than {NODE_BYTES_MAX} bytes, the limit for a bag node"
+                );
                 return Err(self.reader.error(Kind::TooLarge, message));
             }
             items.push(value);
@@ -249,7 +253,8 @@ impl<R: Read> PlainJsonReader<R> {
         }
     }
 
-    // Where the next value goes. What was a flat list so far becomes a bag, since its next item is no scalar.
+    // Returns where the next value belongs in the tree. That value is not a scalar, so an open flat list is first
+    // converted to a bag.
     fn slot(&mut self, has_fields: bool) -> Result<Slot, FormatError> {
         if matches!(self.open.last(), Some(Open::Flat { .. })) {
             self.unfold()?;
@@ -329,7 +334,7 @@ impl<R: Read> PlainJsonReader<R> {
         }
     }
 
-    // The depth of the bag's children, and the row if it has no label yet.
+    // Opens a bag. Returns the depth of its children, and the bag's pending row if the bag has no label yet.
     fn open_bag(
         &mut self,
         slot: Slot,
@@ -366,7 +371,8 @@ impl<R: Read> PlainJsonReader<R> {
         }
     }
 
-    // How many labels of the key's path lead to this child of the innermost object. `None`: it is not on that path.
+    // Returns the number of steps of the key path between a record and the child `label` of the innermost object.
+    // `None`: the child is not on the key path.
     fn key_steps(&self, label: &Label) -> Option<usize> {
         let Open::Object { key_steps, .. } = self.open.last()? else {
             return None;
@@ -375,7 +381,8 @@ impl<R: Read> PlainJsonReader<R> {
         (self.key.as_ref()?.labels.get(steps)? == label.as_str()).then_some(steps + 1)
     }
 
-    // A field with the name of the key labels its record at once. The value at the key's path waits, as such a field may follow.
+    // If the field's name equals the key, its value becomes the record's label immediately. A value found by following
+    // the key as a path is only remembered, because a field with the exact name may still follow.
     fn note_field(&mut self, field: &Label, value: &Value) -> Result<(), FormatError> {
         let Some(key) = &self.key else {
             return Ok(());
@@ -392,7 +399,7 @@ impl<R: Read> PlainJsonReader<R> {
         Ok(())
     }
 
-    // If the innermost object is a record, it gets the value as its label.
+    // Uses `value` as the label of the innermost object, if that object is a record.
     fn name_record(&mut self, value: &Value) -> Result<(), FormatError> {
         let Some(Open::Object {
             unnamed: Some(row), ..
@@ -416,7 +423,7 @@ impl<R: Read> PlainJsonReader<R> {
             _ if *labelled_by == LabelledBy::FirstItem => return Ok(()),
             other => {
                 let message = format!(
-                    "the key `{field}` is {}; a label is made of text or an integer",
+                    "the key `{field}` is {}; a label must be a string or an integer",
                     other.type_name()
                 );
                 return Err(self.reader.error(Kind::MissingKey, message));
@@ -441,7 +448,7 @@ impl<R: Read> PlainJsonReader<R> {
         Ok(())
     }
 
-    // Whether one more node may come, and there.
+    // Checks that one more node at this depth is within the limits.
     fn check(&mut self, depth: u16) -> Result<(), FormatError> {
         self.nodes += 1;
         (self.limits.check_depth(usize::from(depth)))
@@ -457,7 +464,7 @@ impl<R: Read> PlainJsonReader<R> {
         let key = self.key.as_ref().map_or("", |key| &key.name);
         self.reader.error(
             Kind::MissingKey,
-            format!("a record without the key `{key}`"),
+            format!("a record is missing the key `{key}`"),
         )
     }
 }
@@ -470,7 +477,7 @@ impl<R: Read> Steps for PlainJsonReader<R> {
     fn step(&mut self) -> Result<Step, FormatError> {
         if self.pending.is_full() {
             let message = format!(
-                "a record of more than {PENDING_ROWS_MAX} nodes before its key; put the key first"
+                "a record has more than {PENDING_ROWS_MAX} nodes before its key; put the key first"
             );
             return Err(self.reader.error(Kind::TooLarge, message));
         }
@@ -498,7 +505,7 @@ impl<R: Read> Iterator for PlainJsonReader<R> {
 
 fn label_of<R: Read>(reader: &JsonTokens<R>, text: &str) -> Result<Label, FormatError> {
     if text.is_empty() {
-        let detail = "an empty key; a label has at least one byte";
+        let detail = "an empty key; a label must have at least one byte";
         return Err(reader.error(Kind::BadLabel, detail));
     }
     Label::new(text).map_err(|cause| {

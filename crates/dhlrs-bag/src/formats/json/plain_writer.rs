@@ -1,4 +1,4 @@
-//! Rows as plain JSON, for programs that know nothing of bags.
+//! Writes rows as plain JSON, for programs that know nothing of bags.
 
 use std::io::{self, Write};
 
@@ -11,8 +11,8 @@ use crate::{
     formats::{LossKind, Losses, losses::Trail},
 };
 
-/// Writes objects, lists and scalars while the rows come in. Bytes (base64), timestamps (RFC 3339), decimals, and
-/// floats that are no numbers become strings.
+/// Writes objects, lists and scalars incrementally, row by row. Bytes (base64), timestamps (RFC 3339), decimals, and
+/// non-finite floats become strings.
 #[derive(Debug)]
 pub struct PlainJsonWriter<W> {
     out: W,
@@ -26,7 +26,7 @@ impl<W: Write> PlainJsonWriter<W> {
     /// Begins a document that is an object.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn begin(mut out: W) -> io::Result<Self> {
         out.write_all(b"{")?;
         Ok(Self {
@@ -38,10 +38,10 @@ impl<W: Write> PlainJsonWriter<W> {
         })
     }
 
-    /// A whole document that is one value.
+    /// Writes a complete document that consists of a single value.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn value(mut out: W, value: &Value, attributes: &Attributes) -> io::Result<Losses> {
         let mut losses = Losses::default();
         let top = Path::default;
@@ -54,7 +54,7 @@ impl<W: Write> PlainJsonWriter<W> {
     /// Writes the next row, in pre-order.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn row(&mut self, row: &Row) -> io::Result<()> {
         self.write(row.into())
     }
@@ -92,7 +92,7 @@ impl<W: Write> PlainJsonWriter<W> {
     /// Ends the document, and returns the output and its losses. `attributes` are those of the root.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn finish(mut self, attributes: &Attributes) -> io::Result<(W, Losses)> {
         self.close_to(0)?;
         self.out
@@ -113,7 +113,7 @@ impl<W: Write> PlainJsonWriter<W> {
     }
 }
 
-// How many types were lost.
+// Writes a plain value, and returns the number of values that lost their type.
 pub(super) fn write_plain(out: &mut impl Write, value: &Value) -> io::Result<u64> {
     let Value::List(list) = value else {
         return write_plain_scalar(out, value);

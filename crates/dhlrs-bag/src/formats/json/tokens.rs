@@ -1,16 +1,16 @@
-//! JSON (RFC 8259) as a stream of tokens: nothing recurses, and what is kept is bounded.
+//! A streaming JSON (RFC 8259) tokeniser, without recursion and with bounded memory.
 
 use std::io::Read;
 
 use super::super::{FormatError, FormatErrorKind as Kind};
 use crate::Text;
 
-/// How deep objects and lists may nest. A tree of depth 64 takes three levels for each of its own
-/// in the typed form.
+/// The maximum nesting depth of objects and lists. The typed form needs three JSON levels for each of a tree's 64
+/// levels.
 pub const JSON_DEPTH_MAX: usize = 256;
 
-/// The most bytes of one string, escapes undone. A value of 256 KiB fits in base64 too, and as text
-/// whose every byte TYTX has escaped once more.
+/// The maximum size of an unescaped string in bytes. This is enough for a 256 KiB value, even if the value is in base64
+/// or TYTX has escaped every byte.
 pub const JSON_STRING_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 const NUMBER_BYTES_MAX: usize = 1024;
@@ -33,7 +33,7 @@ pub enum JsonToken {
     Key(Text),
     /// A string.
     Text(Text),
-    /// A number as it is spelled.
+    /// A number, exactly as written in the input.
     Number(Text),
     /// `true` or `false`.
     Bool(bool),
@@ -41,7 +41,7 @@ pub enum JsonToken {
     Null,
 }
 
-/// A token whose text is still with the reader: that is [`JsonTokens::word`] until the next one.
+/// A token without its text. [`JsonTokens::word`] returns the text until the next token is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TokenKind {
     ObjectStart,
@@ -57,17 +57,17 @@ pub(crate) enum TokenKind {
 
 /// Reads one JSON document.
 ///
-/// Takes it in blocks of 64 KiB, and keeps one token and the place of each open object and list.
+/// The tokeniser reads in blocks of 64 KiB, and keeps one token and the position of each open object and list.
 #[derive(Debug)]
 pub struct JsonTokens<R> {
     input: R,
-    // A block of the input as far as it is UTF-8, and how much of it is read.
+    // The valid UTF-8 part of the current input block, and the read offset in it.
     text: String,
     at: usize,
-    // The bytes before the block.
+    // The number of input bytes before the current block.
     before: u64,
-    // What the input is read into. It begins with so many bytes that come behind the text: of a character that is not
-    // whole yet, or the first that are not UTF-8.
+    // The input buffer. It begins with the bytes left over after the decoded text: an incomplete character, or the
+    // first bytes that are not UTF-8.
     block: Vec<u8>,
     cut: usize,
     bytes_max: u64,
@@ -77,17 +77,17 @@ pub struct JsonTokens<R> {
     has_constants: bool,
     open: Vec<Open>,
     expect: Expect,
-    // The keys that lead to the last token, one behind the other.
+    // The keys that lead to the last token, concatenated.
     keys: String,
-    // The text of the last token: so much of the block, or else, where that had no whole copy of it, `whole`.
+    // The text of the last token, as a range of the block. `None`: the text had to be assembled in `whole`.
     word: Option<(usize, usize)>,
     whole: String,
 }
 
-// An open object or list, with the place in it that the next or last token has.
+// An open object or list, with the position of the next or last token in it.
 #[derive(Debug)]
 enum Open {
-    // Where its key stands in the keys, once it has one.
+    // The range of the object's current key in the key buffer, once it has a key.
     Object { start: usize, end: Option<usize> },
     List { index: Option<u64> },
 }
@@ -130,24 +130,24 @@ impl<R: Read> JsonTokens<R> {
         }
     }
 
-    /// Takes strings and numbers of up to `bytes_max` bytes, for a document that is in memory anyway.
+    /// Accepts strings and numbers of up to `bytes_max` bytes, for a document that is in memory anyway.
     #[must_use]
     pub fn with_long_words(mut self, bytes_max: usize) -> Self {
         (self.string_bytes_max, self.number_bytes_max) = (bytes_max, bytes_max);
         self
     }
 
-    // Takes `NaN`, `Infinity` and `-Infinity` as numbers, which JSON does not have and Python writes.
+    // Accepts `NaN`, `Infinity` and `-Infinity` as numbers. They are not valid JSON, but Python writes them.
     #[cfg(feature = "tytx")]
     pub(crate) fn with_constants(mut self) -> Self {
         self.has_constants = true;
         self
     }
 
-    /// The next token; `None` when the document has ended, and nothing but white space follows it.
+    /// Returns the next token; `None` when the document has ended, and nothing but white space follows it.
     ///
     /// # Errors
-    /// When the input fails, or is no JSON, or passes a limit.
+    /// Returns an error if reading fails, or the input is not JSON or exceeds a limit.
     pub fn next_token(&mut self) -> Result<Option<JsonToken>, FormatError> {
         let kind = self.next_kind()?;
         Ok(kind.map(|kind| match kind {
@@ -178,12 +178,12 @@ impl<R: Read> JsonTokens<R> {
         }
     }
 
-    /// The next token, without a copy of its text.
+    /// Returns the next token, without a copy of its text.
     pub(crate) fn next_kind(&mut self) -> Result<Option<TokenKind>, FormatError> {
         let Some(byte) = self.skip_space()? else {
             return match self.expect {
                 Expect::End => Ok(None),
-                _ => Err(self.not_json("it ends in the middle")),
+                _ => Err(self.not_json("unexpected end of input")),
             };
         };
         if self.expect == Expect::CommaOrEnd && byte == b',' {
@@ -194,13 +194,13 @@ impl<R: Read> JsonTokens<R> {
             };
             return match self.skip_space()? {
                 Some(byte) => self.token(byte).map(Some),
-                None => Err(self.not_json("it ends in the middle")),
+                None => Err(self.not_json("unexpected end of input")),
             };
         }
         self.token(byte).map(Some)
     }
 
-    /// The JSON pointer of the value that the last token belongs to.
+    /// Returns the JSON pointer of the value that the last token belongs to.
     pub fn pointer(&self) -> String {
         self.open
             .iter()
@@ -217,7 +217,7 @@ impl<R: Read> JsonTokens<R> {
             })
     }
 
-    /// An error at the place of the last token.
+    /// Creates an error at the position of the last token.
     pub(crate) fn error(
         &self,
         kind: Kind,
@@ -226,7 +226,7 @@ impl<R: Read> JsonTokens<R> {
         self.place(FormatError::new(kind, detail))
     }
 
-    /// The error, at the place of the last token.
+    /// Adds the position of the last token to `error`.
     pub(crate) fn place(&self, error: FormatError) -> FormatError {
         error
             .on_line(self.line)
@@ -240,7 +240,7 @@ impl<R: Read> JsonTokens<R> {
 
         match (self.expect, byte) {
             (_, b'/') => Err(self.not_json(
-                "a comment: this is JSON with comments (JSONC, JSON5), which is not read; remove them",
+                "found a comment: JSON with comments (JSONC, JSON5) is not supported; remove the comments",
             )),
             (ValueOrEnd | CommaOrEnd, b']')
                 if matches!(self.open.last(), Some(Open::List { .. })) =>
@@ -272,8 +272,8 @@ impl<R: Read> JsonTokens<R> {
                 }
                 self.value(byte)
             }
-            (Expect::End, _) => Err(self.not_json("something follows the document")),
-            (Key | KeyOrEnd, _) => Err(self.not_json("a key in double quotes is missing")),
+            (Expect::End, _) => Err(self.not_json("unexpected data after the document")),
+            (Key | KeyOrEnd, _) => Err(self.not_json("expected a key in double quotes")),
             (CommaOrEnd, _) => Err(self.not_json("a comma or a closing bracket is missing")),
         }
     }
@@ -308,7 +308,7 @@ impl<R: Read> JsonTokens<R> {
             b't' => self.literal("true", TokenKind::Bool(true)),
             b'f' => self.literal("false", TokenKind::Bool(false)),
             b'n' => self.literal("null", TokenKind::Null),
-            _ => Err(self.not_json("a value is missing, or not spelled as JSON has it")),
+            _ => Err(self.not_json("a value is missing, or is not valid JSON")),
         }
     }
 
@@ -348,7 +348,7 @@ impl<R: Read> JsonTokens<R> {
     fn literal(&mut self, word: &str, token: TokenKind) -> Result<TokenKind, FormatError> {
         for wanted in word.bytes() {
             if self.peek()? != Some(wanted) {
-                return Err(self.not_json("a value is missing, or not spelled as JSON has it"));
+                return Err(self.not_json("a value is missing, or is not valid JSON"));
             }
             self.at += 1;
         }
@@ -366,13 +366,13 @@ impl<R: Read> JsonTokens<R> {
                 let limit = self.number_bytes_max;
                 return Err(self.error(
                     Kind::TooLarge,
-                    format!("a number of more than {limit} digits"),
+                    format!("a number must not have more than {limit} digits"),
                 ));
             }
             if len.is_some() && self.whole.is_empty() {
-                // The usual case: all of it is in the block.
+                // The usual case: the whole number is in the current block.
                 if !is_number(part.as_bytes()) {
-                    return Err(self.not_json(format!("`{part}` is no number")));
+                    return Err(self.not_json(format!("`{part}` is not a number")));
                 }
                 let end = self.at + part.len();
                 self.word = Some((self.at, end));
@@ -383,13 +383,13 @@ impl<R: Read> JsonTokens<R> {
             if len.is_some() || self.peek()?.is_none() {
                 return match is_number(self.whole.as_bytes()) {
                     true => Ok(()),
-                    false => Err(self.not_json(format!("`{}` is no number", self.whole))),
+                    false => Err(self.not_json(format!("`{}` is not a number", self.whole))),
                 };
             }
         }
     }
 
-    /// Goes past a part of a word that does not stand whole in the block, and keeps it.
+    /// Consumes and buffers part of a token that is not entirely in the block.
     fn gather(&mut self, bytes: usize) {
         let end = self.at + bytes;
         let part = word(Some((self.at, end)), &self.text, "");
@@ -410,12 +410,12 @@ impl<R: Read> JsonTokens<R> {
                 let limit = self.string_bytes_max;
                 return Err(self.error(
                     Kind::TooLarge,
-                    format!("a string of more than {limit} bytes"),
+                    format!("a string must not have more than {limit} bytes"),
                 ));
             }
             let ends = len.is_some_and(|len| rest.as_bytes().get(len) == Some(&b'"'));
             if ends && self.whole.is_empty() {
-                // The usual case: all of it is in the block, without escapes.
+                // The usual case: the whole string is in the current block, and has no escapes.
                 let end = self.at + part.len();
                 self.word = Some((self.at, end));
                 self.at = end + 1;
@@ -423,7 +423,7 @@ impl<R: Read> JsonTokens<R> {
             }
             self.gather(part.len());
             match self.peek()? {
-                None => return Err(self.not_json("a string does not end")),
+                None => return Err(self.not_json("unterminated string")),
                 Some(b'"') => {
                     self.at += 1;
                     return Ok(());
@@ -435,7 +435,7 @@ impl<R: Read> JsonTokens<R> {
                 }
                 Some(0..=0x1f) => {
                     return Err(self.not_json(
-                        "a control character in a string; JSON writes it as \\n or \\u00…",
+                        "unescaped control character in a string; write it as \\n or \\u00…",
                     ));
                 }
                 Some(_) => {}
@@ -459,20 +459,20 @@ impl<R: Read> JsonTokens<R> {
                     0xd800..=0xdbff => {
                         for wanted in [b'\\', b'u'] {
                             if self.peek()? != Some(wanted) {
-                                return Err(self.not_json("half of a surrogate pair in a string"));
+                                return Err(self.not_json("unpaired surrogate in a string"));
                             }
                             self.at += 1;
                         }
                         let second = self.hex()?;
                         if !(0xdc00..=0xdfff).contains(&second) {
-                            return Err(self.not_json("half of a surrogate pair in a string"));
+                            return Err(self.not_json("unpaired surrogate in a string"));
                         }
                         0x1_0000 + ((first - 0xd800) << 10) + (second - 0xdc00)
                     }
                     code => code,
                 };
                 char::from_u32(code)
-                    .ok_or_else(|| self.not_json("half of a surrogate pair in a string"))?
+                    .ok_or_else(|| self.not_json("unpaired surrogate in a string"))?
             }
             _ => return Err(self.not_json("an unknown escape in a string")),
         })
@@ -482,7 +482,7 @@ impl<R: Read> JsonTokens<R> {
         let mut code = 0;
         for _ in 0..4 {
             let digit = self.peek()?.and_then(|byte| char::from(byte).to_digit(16));
-            code = code * 16 + digit.ok_or_else(|| self.not_json("\\u wants four hex digits"))?;
+            code = code * 16 + digit.ok_or_else(|| self.not_json("\\u needs four hex digits"))?;
             self.at += 1;
         }
         Ok(code)
@@ -502,7 +502,7 @@ impl<R: Read> JsonTokens<R> {
         }
     }
 
-    // What is left of the block.
+    // The unread rest of the block.
     #[inline]
     fn rest(&self) -> &str {
         self.text.get(self.at..).unwrap_or_default()
@@ -516,7 +516,7 @@ impl<R: Read> JsonTokens<R> {
         }
     }
 
-    // The next block, and its first byte.
+    // Reads the next block, and returns its first byte.
     #[cold]
     fn fill(&mut self) -> Result<Option<u8>, FormatError> {
         let is_start = self.before == 0 && self.text.is_empty();
@@ -535,7 +535,7 @@ impl<R: Read> JsonTokens<R> {
                 let limit = self.bytes_max;
                 return Err(self.error(
                     Kind::TooLarge,
-                    format!("a document of more than {limit} bytes"),
+                    format!("a document must not have more than {limit} bytes"),
                 ));
             }
             let bytes = self.block.get(..filled).unwrap_or_default();
@@ -549,7 +549,7 @@ impl<R: Read> JsonTokens<R> {
             };
             let valid_bytes = valid.len();
             if valid_bytes == 0 && filled > 0 && !(is_cut && read > 0) {
-                return Err(self.not_json("it is not UTF-8"));
+                return Err(self.not_json("the input is not UTF-8"));
             }
             self.text.push_str(valid);
             self.cut = (filled - valid_bytes).min(CHARACTER_BYTES_MAX);
@@ -591,7 +591,7 @@ fn word<'a>(place: Option<(usize, usize)>, text: &'a str, whole: &'a str) -> &'a
     }
 }
 
-// JSON's own grammar, which has no `+1`, `01`, `.5` and `1.`.
+// Returns whether `bytes` is a valid JSON number. For example, `+1`, `01`, `.5` and `1.` are invalid.
 fn is_number(bytes: &[u8]) -> bool {
     let plain = bytes.strip_prefix(b"-").unwrap_or(bytes);
     let Some(mut rest) = after_digits(plain) else {
@@ -614,7 +614,7 @@ fn is_number(bytes: &[u8]) -> bool {
     }
 }
 
-// What follows the digits, of which there must be one.
+// Returns the bytes after the leading digits. `None` if there is no leading digit.
 fn after_digits(bytes: &[u8]) -> Option<&[u8]> {
     let digits = bytes.iter().take_while(|byte| byte.is_ascii_digit());
     let digits = digits.count();

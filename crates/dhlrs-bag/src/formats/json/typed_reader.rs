@@ -17,20 +17,20 @@ use crate::{
 
 /// Reads typed JSON as rows.
 ///
-/// The attributes of a bag stand behind its content, so its row waits for them. Where too many rows would wait, the
-/// bag goes ahead and the rest of it follows as [`Item::Late`].
+/// The attributes of a bag follow its content, so rows are buffered until the attributes arrive. If too many rows would
+/// be buffered, the bag is emitted early, and its attributes and resolver follow as [`Item::Late`].
 #[derive(Debug)]
 pub struct TypedJsonReader<R> {
     reader: JsonTokens<R>,
     state: State,
     // The labels of each open bag, the root first.
     bags: Vec<Option<BTreeSet<Label>>>,
-    // The entry whose content each open bag below the root is.
+    // The entry that contains each open bag below the root.
     entries: Vec<Entry>,
     pending: Pending,
     limits: ReadLimits,
     nodes: u64,
-    // Whether doubles are left to whoever takes the rows.
+    // Whether the consumer of the rows is responsible for detecting duplicate labels.
     is_trusting: bool,
 }
 
@@ -59,8 +59,9 @@ impl<R: Read> TypedJsonReader<R> {
         Self::waiting(input, limits, PENDING_ROWS_MAX)
     }
 
-    // Hands out each bag before what is in it, and does not look for doubles: a tree takes what is
-    // late, and has an index of labels.
+    // Creates a reader for building a whole tree. The reader emits each bag before its children, because a tree accepts
+    // attributes that arrive later. The reader does not check for duplicates, because the tree has its own index of
+    // labels.
     pub(crate) fn whole(input: R, limits: ReadLimits) -> Self {
         Self {
             is_trusting: true,
@@ -68,7 +69,8 @@ impl<R: Read> TypedJsonReader<R> {
         }
     }
 
-    // The index of labels that finds doubles; a tree has one anyway.
+    // The label index for duplicate detection. It is not needed when building a tree, because the tree has its own
+    // index.
     fn labels(&self) -> Option<BTreeSet<Label>> {
         (!self.is_trusting).then(BTreeSet::new)
     }
@@ -93,7 +95,7 @@ impl<R: Read> TypedJsonReader<R> {
                 Ok(())
             }
             _ => Err(self.wrong(
-                "the typed form is {\"$bag\":[…],\"attrs\":{…}}; without --typed any JSON is read",
+                "the typed form must be {\"$bag\":[…],\"attrs\":{…}}; without --typed any JSON is read",
             )),
         }
     }
@@ -113,16 +115,18 @@ impl<R: Read> TypedJsonReader<R> {
                     Typed::Value(value) => {
                         self.pending.push(Item::RootValue(value));
                     }
-                    Typed::BagStart => return Err(self.wrong("`$value` is a scalar or a list")),
+                    Typed::BagStart => {
+                        return Err(self.wrong("`$value` must be a scalar or a list"));
+                    }
                 },
                 _ => {
                     return Err(
-                        self.wrong("known are `$bag` (a list), `$value` and `attrs` (an object)")
+                        self.wrong("invalid entry: expected one of `$bag` (a list), `$value` and `attrs` (an object)")
                     );
                 }
             },
             _ => {
-                // The object has ended; what follows it is an error.
+                // The object has ended, so any further input is an error.
                 self.reader.next_token()?;
                 self.state = State::End;
             }
@@ -140,17 +144,17 @@ impl<R: Read> TypedJsonReader<R> {
                     return Ok(Step::Queued);
                 };
                 if want_kind(&mut self.reader)? != TokenKind::ObjectEnd {
-                    return Err(self.wrong("`$bag` stands alone in its object"));
+                    return Err(self.wrong("`$bag` must be the only key in its object"));
                 }
                 self.bag_end(entry).map(|()| Step::Queued)
             }
-            _ => Err(self.wrong("a bag holds entries: [label,value,{attributes}]")),
+            _ => Err(self.wrong("a bag must contain entries: [label,value,{attributes}]")),
         }
     }
 
     fn entry(&mut self) -> Result<Step, FormatError> {
         let TokenKind::Text = want_kind(&mut self.reader)? else {
-            return Err(self.wrong("an entry begins with its label, a string"));
+            return Err(self.wrong("an entry must begin with its label, a string"));
         };
         let label = Label::new(self.reader.word()).map_err(|cause| {
             self.reader
@@ -161,7 +165,7 @@ impl<R: Read> TypedJsonReader<R> {
         {
             return Err(self.reader.error(
                 Kind::DuplicateLabel,
-                format!("its bag has `{label}` already"),
+                format!("the label `{label}` already exists in this bag"),
             ));
         }
         let depth = self.entries.len();
@@ -199,7 +203,7 @@ impl<R: Read> TypedJsonReader<R> {
         }
     }
 
-    // Reads `,{attributes},R]` behind an entry's value.
+    // Reads `,{attributes},R]` after an entry's value.
     fn rest(&mut self) -> Result<(Attributes, Option<ResolverRef>), FormatError> {
         let mut own = Attributes::new();
         let mut own_resolver = None;
@@ -213,8 +217,9 @@ impl<R: Read> TypedJsonReader<R> {
             token = want_kind(&mut self.reader)?;
         }
         if token != TokenKind::ListEnd {
-            return Err(self
-                .wrong("an entry is [label,value,{attributes}], perhaps with a resolver behind"));
+            return Err(self.wrong(
+                "an entry must be [label,value,{attributes}], optionally followed by a resolver",
+            ));
         }
         Ok((own, own_resolver))
     }

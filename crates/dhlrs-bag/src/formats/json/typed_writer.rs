@@ -1,17 +1,17 @@
-//! Rows as typed JSON, which imports again to an equal tree.
+//! Writes rows as typed JSON, which can be imported again without loss.
 
 use std::io::{self, Write};
 
 use super::value::{attributes_to_json, text_to_json, write_attributes, write_text, write_value};
 use crate::{Attributes, ResolverRef, Row, Value, branch::RowRef};
 
-/// Writes `{"$bag":[[label,V,{attr:V},R?]…],"attrs":{…}}` while the rows come in.
+/// Writes `{"$bag":[[label,V,{attr:V},R?]…],"attrs":{…}}` incrementally, row by row.
 ///
 /// Attributes are sorted by name, so that equal trees give equal bytes. Each child of the root begins a line.
 #[derive(Debug)]
 pub struct TypedJsonWriter<W> {
     out: W,
-    // What stands behind the content of each open bag.
+    // For each open bag, the bytes to write after its content.
     open: Vec<Vec<u8>>,
     // Whether the innermost open bag has a child already.
     has_child: bool,
@@ -21,7 +21,7 @@ impl<W: Write> TypedJsonWriter<W> {
     /// Begins a document.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn begin(mut out: W) -> io::Result<Self> {
         out.write_all(b"{\"$bag\":[")?;
         Ok(Self {
@@ -31,10 +31,10 @@ impl<W: Write> TypedJsonWriter<W> {
         })
     }
 
-    /// A whole document that is one value.
+    /// Writes a complete document that consists of a single value.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn value(mut out: W, value: &Value, attributes: &Attributes) -> io::Result<()> {
         out.write_all(b"{\"$value\":")?;
         write_value(&mut out, value)?;
@@ -44,7 +44,7 @@ impl<W: Write> TypedJsonWriter<W> {
     /// Writes the next row, in pre-order.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn row(&mut self, row: &Row) -> io::Result<()> {
         self.write(row.into())
     }
@@ -74,7 +74,7 @@ impl<W: Write> TypedJsonWriter<W> {
     /// Ends the document with the attributes of the root, and hands back the output.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn finish(mut self, attributes: &Attributes) -> io::Result<W> {
         self.close_to(0)?;
         let line = if self.has_child { "\n" } else { "" };
@@ -98,7 +98,7 @@ impl<W: Write> TypedJsonWriter<W> {
     }
 }
 
-// What stands behind a row's content.
+// Writes the part of a row that follows its content.
 fn write_rest(out: &mut impl Write, row: RowRef<'_>) -> io::Result<()> {
     out.write_all(b",")?;
     write_attributes(out, row.attributes)?;

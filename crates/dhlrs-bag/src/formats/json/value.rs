@@ -1,5 +1,5 @@
-//! Values in compact typed JSON: what JSON has as it is, the rest as an object with one key that
-//! starts with `$`.
+//! Values in compact typed JSON. Native JSON types are written as they are, and other types as an object with one key
+//! that starts with `$`.
 
 use std::io::{self, Read, Write};
 
@@ -9,23 +9,23 @@ use crate::{
     formats::{FormatError, FormatErrorKind as Kind, bytes_of_base64},
 };
 
-/// The value as compact typed JSON: `{"$dt":…}`, `{"$dec":…}`, `{"$b64":…}` and `{"$f":"nan"}`
-/// where JSON has no type.
+/// Encodes the value as compact typed JSON, using `{"$dt":…}`, `{"$dec":…}`, `{"$b64":…}` and `{"$f":"nan"}` for the
+/// types that JSON lacks.
 pub fn value_to_json(value: &Value) -> String {
     text_of(|out| write_value(out, value))
 }
 
-/// Attributes as one typed JSON object, sorted by name, so that equal maps print equal.
+/// Encodes attributes as one typed JSON object, sorted by name so that equal maps produce identical output.
 pub fn attributes_to_json(attributes: &Attributes) -> String {
     text_of(|out| write_attributes(out, attributes))
 }
 
-/// A text as a JSON string.
+/// Encodes a string as JSON.
 pub fn text_to_json(text: &str) -> String {
     text_of(|out| write_text(out, text))
 }
 
-// What is written to memory cannot fail, and is UTF-8 throughout.
+// Collects the output in a string. Writing to memory cannot fail, and the output is always UTF-8.
 pub(crate) fn text_of(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {
     let mut out = Vec::new();
     match write(&mut out) {
@@ -55,7 +55,7 @@ fn write_scalar(out: &mut impl Write, value: &Value) -> io::Result<()> {
         Value::Float(number) if *number == f64::INFINITY => out.write_all(br#"{"$f":"inf"}"#),
         Value::Float(number) if number.is_infinite() => out.write_all(br#"{"$f":"-inf"}"#),
         Value::Int(number) => out.write_all(itoa::Buffer::new().format(*number).as_bytes()),
-        // `Display` of a value keeps the point that tells a float from an integer.
+        // `Display` of a value keeps the decimal point that distinguishes a float from an integer.
         Value::Null | Value::Bool(_) | Value::Float(_) | Value::List(_) => {
             write!(out, "{value}")
         }
@@ -111,21 +111,22 @@ fn is_escaped(byte: &u8) -> bool {
     *byte < 0x20 || matches!(byte, b'"' | b'\\')
 }
 
-/// The value of a JSON number: an Int where it is spelled without point and exponent, else a Float.
+/// Parses a JSON number. The result is an Int if the number has neither a decimal point nor an exponent, and otherwise
+/// a Float.
 ///
 /// # Errors
 ///
-/// If the number does not fit 64 bits. `Err` holds the reason.
+/// Fails if the number does not fit 64 bits. `Err` holds the reason.
 pub fn number_from_json(text: &str) -> Result<Value, &'static str> {
     if !text.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E')) {
         return text
             .parse()
             .map(Value::Int)
-            .map_err(|_| "is beyond an integer of 64 bits");
+            .map_err(|_| "does not fit a 64-bit integer");
     }
     match text.parse::<f64>() {
         Ok(number) if number.is_finite() => Ok(Value::Float(number)),
-        _ => Err("is beyond a float of 64 bits"),
+        _ => Err("does not fit a 64-bit float"),
     }
 }
 
@@ -147,11 +148,11 @@ pub(crate) fn scalar<R: Read>(
     }
 }
 
-/// What stands where a typed value may stand.
+/// The item found where a typed value is allowed.
 pub(crate) enum Typed {
     /// A scalar or a list, read to its end.
     Value(Value),
-    /// `{"$bag":[`, read as far as that.
+    /// The opening `{"$bag":[` has been consumed.
     BagStart,
 }
 
@@ -165,39 +166,42 @@ pub(crate) fn typed<R: Read>(
         TokenKind::ObjectStart => match want(reader)? {
             JsonToken::Key(key) if key == "$bag" => match want(reader)? {
                 JsonToken::ListStart => Ok(Typed::BagStart),
-                _ => Err(reader.error(Kind::BadShape, "`$bag` wants a list")),
+                _ => Err(reader.error(Kind::BadShape, "`$bag` needs a list")),
             },
             JsonToken::Key(key) => tagged(reader, &key).map(Typed::Value),
             _ => Err(reader.error(
                 Kind::BadShape,
-                "an object here is {\"$bag\":…} or a typed value",
+                "an object here must be {\"$bag\":…} or a typed value",
             )),
         },
         token => scalar(reader, token).map(Typed::Value),
     }
 }
 
-/// Reads `{name:V,…}` whose `{` is read.
+/// Reads `{name:V,…}`. The opening `{` has already been consumed.
 pub(crate) fn attributes<R: Read>(reader: &mut JsonTokens<R>) -> Result<Attributes, FormatError> {
     let mut attributes = Attributes::new();
     loop {
         match want_kind(reader)? {
             TokenKind::ObjectEnd => return Ok(attributes),
             TokenKind::Key => {}
-            _ => return Err(reader.error(Kind::BadShape, "attributes are an object")),
+            _ => return Err(reader.error(Kind::BadShape, "attributes must be an object")),
         }
         let name = Name::new(reader.key())
             .map_err(|cause| reader.error(Kind::BadLabel, format!("attribute: {cause}")))?;
         let token = want_kind(reader)?;
         let Typed::Value(value) = typed(reader, token)? else {
-            return Err(reader.error(Kind::BadShape, "an attribute is a scalar or a list, no bag"));
+            return Err(reader.error(
+                Kind::BadShape,
+                "an attribute must be a scalar or a list, not a bag",
+            ));
         };
         if attributes.len() == crate::ATTRIBUTES_MAX {
             let message = format!("more than {} attributes", crate::ATTRIBUTES_MAX);
             return Err(reader.error(Kind::TooLarge, message));
         }
         if attributes.insert(name, value).is_some() {
-            return Err(reader.error(Kind::DuplicateLabel, "this attribute stands there twice"));
+            return Err(reader.error(Kind::DuplicateLabel, "this attribute appears twice"));
         }
     }
 }
@@ -205,7 +209,7 @@ pub(crate) fn attributes<R: Read>(reader: &mut JsonTokens<R>) -> Result<Attribut
 pub(crate) fn want<R: Read>(reader: &mut JsonTokens<R>) -> Result<JsonToken, FormatError> {
     match reader.next_token()? {
         Some(token) => Ok(token),
-        None => Err(reader.error(Kind::BadShape, "it ends too early")),
+        None => Err(reader.error(Kind::BadShape, "unexpected end of input")),
     }
 }
 
@@ -213,7 +217,7 @@ pub(crate) fn want<R: Read>(reader: &mut JsonTokens<R>) -> Result<JsonToken, For
 pub(crate) fn want_kind<R: Read>(reader: &mut JsonTokens<R>) -> Result<TokenKind, FormatError> {
     match reader.next_kind()? {
         Some(token) => Ok(token),
-        None => Err(reader.error(Kind::BadShape, "it ends too early")),
+        None => Err(reader.error(Kind::BadShape, "unexpected end of input")),
     }
 }
 
@@ -225,10 +229,13 @@ fn list<R: Read>(reader: &mut JsonTokens<R>) -> Result<Value, FormatError> {
             break;
         }
         let Typed::Value(item) = typed_item(reader, token)? else {
-            return Err(reader.error(Kind::BadShape, "a list holds scalars only"));
+            return Err(reader.error(Kind::BadShape, "a list must contain only scalars"));
         };
         if items.len() == crate::LIST_ITEMS_MAX {
-            let message = format!("a list of more than {} items", crate::LIST_ITEMS_MAX);
+            let message = format!(
+                "a list must not have more than {} items",
+                crate::LIST_ITEMS_MAX
+            );
             return Err(reader.error(Kind::TooLarge, message));
         }
         items.push(item);
@@ -245,10 +252,10 @@ fn typed_item<R: Read>(reader: &mut JsonTokens<R>, token: TokenKind) -> Result<T
     typed(reader, token)
 }
 
-// `{"$dt":"…"}` and its like, read up to the key.
+// Reads the rest of a tagged value such as `{"$dt":"…"}`, after its key.
 fn tagged<R: Read>(reader: &mut JsonTokens<R>, tag: &str) -> Result<Value, FormatError> {
     let JsonToken::Text(text) = want(reader)? else {
-        return Err(reader.error(Kind::BadShape, format!("`{tag}` wants a string")));
+        return Err(reader.error(Kind::BadShape, format!("`{tag}` needs a string")));
     };
     let wrong = |why: String| reader.error(Kind::BadShape, format!("`{tag}`: {why}"));
     let value = match tag {
@@ -265,48 +272,52 @@ fn tagged<R: Read>(reader: &mut JsonTokens<R>, tag: &str) -> Result<Value, Forma
             "nan" => f64::NAN,
             "inf" => f64::INFINITY,
             "-inf" => f64::NEG_INFINITY,
-            _ => return Err(wrong("it is nan, inf or -inf".to_owned())),
+            _ => return Err(wrong("expected nan, inf or -inf".to_owned())),
         }),
-        _ => return Err(wrong("known are $bag, $dt, $dec, $b64 and $f".to_owned())),
+        _ => {
+            return Err(wrong(
+                "unknown type tag: expected one of $bag, $dt, $dec, $b64 and $f".to_owned(),
+            ));
+        }
     };
     match want(reader)? {
         JsonToken::ObjectEnd => Ok(value),
         _ => Err(reader.error(
             Kind::BadShape,
-            format!("`{tag}` stands alone in its object"),
+            format!("`{tag}` must be the only key in its object"),
         )),
     }
 }
 
-/// Reads a typed value that is all of a text.
+/// Parses an entire string as a typed value.
 #[cfg(any(feature = "xml", feature = "tytx"))]
 pub(crate) fn read_json_value(text: &str) -> Result<Value, FormatError> {
     let mut reader = JsonTokens::new(text.as_bytes());
     let token = want_kind(&mut reader)?;
     match typed(&mut reader, token)? {
         Typed::Value(value) => ended(&mut reader, value),
-        Typed::BagStart => Err(reader.error(Kind::BadShape, "a value is no bag")),
+        Typed::BagStart => Err(reader.error(Kind::BadShape, "a value cannot be a bag")),
     }
 }
 
-/// Reads attributes that are all of a text.
+/// Parses an entire string as attributes.
 #[cfg(feature = "xml")]
 pub(crate) fn read_json_attributes(text: &str) -> Result<Attributes, FormatError> {
     let mut reader = JsonTokens::new(text.as_bytes());
     let own = match want(&mut reader)? {
         JsonToken::ObjectStart => attributes(&mut reader)?,
-        _ => return Err(reader.error(Kind::BadShape, "attributes are an object")),
+        _ => return Err(reader.error(Kind::BadShape, "attributes must be an object")),
     };
     ended(&mut reader, own)
 }
 
-/// Reads `{"$res":{…}}` that is all of a text.
+/// Parses an entire string as `{"$res":{…}}`.
 #[cfg(feature = "xml")]
 pub(crate) fn read_json_resolver(text: &str) -> Result<ResolverRef, FormatError> {
     let mut reader = JsonTokens::new(text.as_bytes());
     let own = match want(&mut reader)? {
         JsonToken::ObjectStart => resolver(&mut reader)?,
-        _ => return Err(reader.error(Kind::BadShape, "a resolver is {\"$res\":{…}}")),
+        _ => return Err(reader.error(Kind::BadShape, "a resolver must be {\"$res\":{…}}")),
     };
     ended(&mut reader, own)
 }
@@ -315,16 +326,16 @@ pub(crate) fn read_json_resolver(text: &str) -> Result<ResolverRef, FormatError>
 fn ended<R: Read, T>(reader: &mut JsonTokens<R>, value: T) -> Result<T, FormatError> {
     match reader.next_token()? {
         None => Ok(value),
-        Some(_) => Err(reader.error(Kind::Syntax, "something follows")),
+        Some(_) => Err(reader.error(Kind::Syntax, "unexpected trailing data")),
     }
 }
 
-/// Reads `"$res":{…}}`, whose first `{` is read.
+/// Reads `"$res":{…}}`. The opening `{` has already been consumed.
 pub(crate) fn resolver<R: Read>(reader: &mut JsonTokens<R>) -> Result<ResolverRef, FormatError> {
     let own = resolver_fields(reader)?;
     match want(reader)? {
         JsonToken::ObjectEnd => Ok(own),
-        _ => Err(wrong(reader, "`$res` stands alone in its object")),
+        _ => Err(wrong(reader, "`$res` must be the only key in its object")),
     }
 }
 
@@ -332,7 +343,7 @@ pub(crate) fn resolver<R: Read>(reader: &mut JsonTokens<R>) -> Result<ResolverRe
 fn resolver_fields<R: Read>(reader: &mut JsonTokens<R>) -> Result<ResolverRef, FormatError> {
     let is_resolver = want(reader)? == JsonToken::Key("$res".into());
     if !is_resolver || want(reader)? != JsonToken::ObjectStart {
-        return Err(wrong(reader, "a resolver is {\"$res\":{\"name\":…}}"));
+        return Err(wrong(reader, "a resolver must be {\"$res\":{\"name\":…}}"));
     }
     let mut name = None;
     let mut rest = (0, false, Attributes::new());
@@ -340,7 +351,7 @@ fn resolver_fields<R: Read>(reader: &mut JsonTokens<R>) -> Result<ResolverRef, F
         let key = match want(reader)? {
             JsonToken::ObjectEnd => break,
             JsonToken::Key(key) => key,
-            _ => return Err(wrong(reader, "a resolver is {\"$res\":{\"name\":…}}")),
+            _ => return Err(wrong(reader, "a resolver must be {\"$res\":{\"name\":…}}")),
         };
         match (key.as_str(), want(reader)?) {
             ("name", JsonToken::Text(text)) => {
@@ -351,20 +362,24 @@ fn resolver_fields<R: Read>(reader: &mut JsonTokens<R>) -> Result<ResolverRef, F
                     })?);
             }
             ("cache_time", JsonToken::Number(text)) => {
-                rest.0 = milliseconds(&text)
-                    .ok_or_else(|| wrong(reader, "seconds, to the millisecond"))?;
+                rest.0 = milliseconds(&text).ok_or_else(|| {
+                    wrong(
+                        reader,
+                        "expected seconds, with at most millisecond precision",
+                    )
+                })?;
             }
             ("read_only", JsonToken::Bool(read_only)) => rest.1 = read_only,
             ("kw", JsonToken::ObjectStart) => rest.2 = attributes(reader)?,
             _ => {
                 return Err(wrong(
                     reader,
-                    "a resolver has name, cache_time (seconds), read_only and kw (an object)",
+                    "a resolver can only have the keys name, cache_time (seconds), read_only and kw (an object)",
                 ));
             }
         }
     }
-    let name = name.ok_or_else(|| wrong(reader, "a resolver without a name"))?;
+    let name = name.ok_or_else(|| wrong(reader, "a resolver must have a name"))?;
     let (cache_time_ms, read_only, parameters) = rest;
     Ok(ResolverRef {
         name,
@@ -374,13 +389,13 @@ fn resolver_fields<R: Read>(reader: &mut JsonTokens<R>) -> Result<ResolverRef, F
     })
 }
 
-/// Reads `{"$res":{…}}` that is all of a text, and what the node holds: Null, with `"$value":V`
-/// behind it that, with `"$bag":true` a bag, which is `None`.
+/// Parses an entire string as `{"$res":{…}}`, and returns the resolver and the node's content. The content is Null by
+/// default. It is `V` if the object has `"$value":V`, and `None` (a bag) if the object has `"$bag":true`.
 #[cfg(feature = "tytx")]
 pub(crate) fn read_json_held(text: &str) -> Result<(ResolverRef, Option<Value>), FormatError> {
     let mut reader = JsonTokens::new(text.as_bytes());
     if want(&mut reader)? != JsonToken::ObjectStart {
-        return Err(wrong(&reader, "a resolver is {\"$res\":{…}}"));
+        return Err(wrong(&reader, "a resolver must be {\"$res\":{…}}"));
     }
     let own = resolver_fields(&mut reader)?;
     let mut held = Some(Value::Null);
@@ -390,15 +405,20 @@ pub(crate) fn read_json_held(text: &str) -> Result<(ResolverRef, Option<Value>),
             ("$bag", TokenKind::Bool(true)) => None,
             ("$value", token) => match typed(&mut reader, token)? {
                 Typed::Value(value) => Some(value),
-                Typed::BagStart => return Err(wrong(&reader, "a value is no bag")),
+                Typed::BagStart => return Err(wrong(&reader, "a value cannot be a bag")),
             },
-            _ => return Err(wrong(&reader, "known are `$bag` and `$value`")),
+            _ => {
+                return Err(wrong(
+                    &reader,
+                    "invalid entry: expected one of `$bag` and `$value`",
+                ));
+            }
         };
         token = want(&mut reader)?;
     }
     match token {
         JsonToken::ObjectEnd => ended(&mut reader, (own, held)),
-        _ => Err(wrong(&reader, "something follows the resolver")),
+        _ => Err(wrong(&reader, "unexpected data after the resolver")),
     }
 }
 

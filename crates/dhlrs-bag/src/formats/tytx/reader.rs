@@ -1,4 +1,4 @@
-//! TYTX as a bag.
+//! Parses TYTX into a bag.
 
 use std::collections::BTreeMap;
 
@@ -16,8 +16,8 @@ use crate::{
 };
 
 impl Bag {
-    /// The bag that [`BagNode::to_tytx`](crate::BagNode::to_tytx) or Genro's `to_tytx` wrote, compact or not; bags come
-    /// before their children.
+    /// Parses the TYTX that [`BagNode::to_tytx`](crate::BagNode::to_tytx) or Genro's `to_tytx` wrote, compact or not.
+    /// The row of a bag must precede the rows of its children.
     ///
     /// Node tags are not kept, nor are the classes of bags, which Genro writes as an attribute
     /// `__cls`. Calendar dates and times of day are Texts. Resolvers of other programs are refused.
@@ -28,7 +28,7 @@ impl Bag {
         Self::from_tytx_noted(text, limits).map(|(bag, _)| bag)
     }
 
-    /// As [`from_tytx`](Self::from_tytx), with the differences between the document and the bag.
+    /// Like [`from_tytx`](Self::from_tytx), but also returns notes on the differences between the document and the bag.
     ///
     /// # Errors
     /// See [`FormatErrorKind`](crate::formats::FormatErrorKind).
@@ -40,7 +40,7 @@ impl Bag {
         let text = text.trim_ascii_end();
         let Some(json) = text.strip_suffix(b"::X") else {
             return Err(
-                FormatError::new(Kind::BadShape, "a bag in TYTX ends in ::X")
+                FormatError::new(Kind::BadShape, "a bag in TYTX must end in ::X")
                     .at_byte(text.len() as u64),
             );
         };
@@ -59,7 +59,7 @@ impl Bag {
     }
 }
 
-// Where Genro names the class of a bag: of the document beside `rows`, of another in its attributes.
+// The key under which Genro stores a bag's class: next to `rows` for the root, and in the attributes for other bags.
 const CLASS: &str = "__cls";
 
 struct Reader<'a> {
@@ -94,7 +94,7 @@ impl Reader<'_> {
             let key = match want(&mut self.tokens)? {
                 JsonToken::ObjectEnd => break,
                 JsonToken::Key(key) => key,
-                _ => return Err(self.wrong("a bag in TYTX is {\"rows\":[…]}")),
+                _ => return Err(self.wrong("a bag in TYTX must be {\"rows\":[…]}")),
             };
             match key.as_str() {
                 "rows" => self.rows()?,
@@ -105,15 +105,19 @@ impl Reader<'_> {
                 }
                 CLASS => {
                     let JsonToken::Text(_) = want(&mut self.tokens)? else {
-                        return Err(self.wrong("the name of a class is a string"));
+                        return Err(self.wrong("the name of a class must be a string"));
                     };
                 }
-                _ => return Err(self.wrong("known are `rows`, `paths`, `attrs` and `__cls`")),
+                _ => {
+                    return Err(self.wrong(
+                        "invalid entry: expected one of `rows`, `paths`, `attrs` and `__cls`",
+                    ));
+                }
             }
         }
         match self.tokens.next_token()? {
             None => Ok(()),
-            Some(_) => Err(self.wrong("something follows the bag")),
+            Some(_) => Err(self.wrong("unexpected data after the bag")),
         }
     }
 
@@ -123,7 +127,7 @@ impl Reader<'_> {
             match want(&mut self.tokens)? {
                 JsonToken::ListEnd => return Ok(()),
                 JsonToken::ListStart => {}
-                _ => return Err(self.wrong("a row is [parent,label,tag,value,{attributes}]")),
+                _ => return Err(self.wrong("a row must be [parent,label,tag,value,{attributes}]")),
             }
             let parent = match want(&mut self.tokens)? {
                 JsonToken::Null => Parent::Path(Vec::new()),
@@ -132,17 +136,17 @@ impl Reader<'_> {
                 JsonToken::Number(code) => Parent::Code(self.code(&code)?),
                 _ => {
                     return Err(
-                        self.wrong("a parent is a list of labels, a path, a number or null")
+                        self.wrong("a parent must be a list of labels, a path, a number or null")
                     );
                 }
             };
             let JsonToken::Text(label) = want(&mut self.tokens)? else {
-                return Err(self.wrong("a label is a string"));
+                return Err(self.wrong("a label must be a string"));
             };
             let label = self.label(&label)?;
             match want(&mut self.tokens)? {
                 JsonToken::Null | JsonToken::Text(_) => {}
-                _ => return Err(self.wrong("a tag is a string or null")),
+                _ => return Err(self.wrong("a tag must be a string or null")),
             }
             let (value, resolver) = match self.held()? {
                 Held::Value(value) => (Some(value), None),
@@ -174,29 +178,29 @@ impl Reader<'_> {
             let code = match want(&mut self.tokens)? {
                 JsonToken::ObjectEnd => return Ok(()),
                 JsonToken::Key(code) => self.code(&code)?,
-                _ => return Err(self.wrong("`paths` is an object of lists")),
+                _ => return Err(self.wrong("`paths` must be an object of lists")),
             };
             self.expect(&JsonToken::ListStart)?;
             let labels = self.labels()?;
             if self.paths.insert(code, labels).is_some() {
-                return Err(self.wrong("a number of a path stands there twice"));
+                return Err(self.wrong("a path number appears twice"));
             }
         }
     }
 
-    // The rest of a list of labels.
+    // Reads the rest of a list of labels.
     fn labels(&mut self) -> Result<Vec<Label>, FormatError> {
         let mut labels = Vec::new();
         loop {
             match want(&mut self.tokens)? {
                 JsonToken::ListEnd => return Ok(labels),
                 JsonToken::Text(label) => self.step_down(&mut labels, &label)?,
-                _ => return Err(self.wrong("a path is a list of labels")),
+                _ => return Err(self.wrong("a path must be a list of labels")),
             }
         }
     }
 
-    // A path in one text, as older documents have it; the root is the empty one.
+    // Parses a path written as a single string, as in older documents. The empty string is the root.
     fn path(&self, text: &str) -> Result<Vec<Label>, FormatError> {
         let mut labels = Vec::new();
         for label in text.split('.').filter(|_| !text.is_empty()) {
@@ -207,11 +211,11 @@ impl Reader<'_> {
 
     fn step_down(&self, labels: &mut Vec<Label>, label: &str) -> Result<(), FormatError> {
         if labels.len() == DEPTH_MAX {
-            let detail = format!("a path of more than {DEPTH_MAX} labels");
+            let detail = format!("a path must not have more than {DEPTH_MAX} labels");
             return Err(self.tokens.error(Kind::TooDeep, detail));
         }
         labels.push(Label::new(label).map_err(|cause| {
-            let detail = format!("no parent can be called so: {cause}");
+            let detail = format!("invalid parent label: {cause}");
             self.tokens.error(Kind::BadShape, detail)
         })?);
         Ok(())
@@ -241,7 +245,7 @@ impl Reader<'_> {
                 token => items.push(self.scalar(token)?),
             }
             if items.len() > LIST_ITEMS_MAX {
-                let detail = format!("a list of more than {LIST_ITEMS_MAX} items");
+                let detail = format!("a list must not have more than {LIST_ITEMS_MAX} items");
                 return Err(self.tokens.error(Kind::TooLarge, detail));
             }
         }
@@ -266,7 +270,7 @@ impl Reader<'_> {
             JsonToken::Text(text) => match text.rsplit_once("::") {
                 Some((inner, code)) => match decoded(inner, code) {
                     Some(Ok(Value::List(_))) => {
-                        return Err(self.wrong("JSON inside of a text is not read"));
+                        return Err(self.wrong("JSON embedded in a string is not supported"));
                     }
                     Some(value) => {
                         self.notes.kept_as_text += u64::from(stays_text(code));
@@ -277,20 +281,20 @@ impl Reader<'_> {
                 None => Value::Text(text),
             },
             _ => {
-                let detail = "a value is a scalar or a flat list of scalars";
+                let detail = "a value must be a scalar or a flat list of scalars";
                 return Err(self.tokens.error(Kind::NoType, detail));
             }
         })
     }
 
-    // The rest of an object of values.
+    // Reads the rest of an object as attributes.
     fn attributes(&mut self) -> Result<Attributes, FormatError> {
         let mut attributes = Attributes::new();
         loop {
             let name = match want(&mut self.tokens)? {
                 JsonToken::ObjectEnd => return Ok(attributes),
                 JsonToken::Key(name) => name,
-                _ => return Err(self.wrong("attributes are an object")),
+                _ => return Err(self.wrong("attributes must be an object")),
             };
             let name = Name::new(&name).map_err(|cause| {
                 self.tokens
@@ -303,13 +307,13 @@ impl Reader<'_> {
                 return Err(self.tokens.error(Kind::TooLarge, detail));
             }
             if attributes.insert(name, value).is_some() {
-                let detail = "this attribute stands there twice";
+                let detail = "this attribute appears twice";
                 return Err(self.tokens.error(Kind::DuplicateLabel, detail));
             }
         }
     }
 
-    // Places each row below its parent, then hands them out in pre-order.
+    // Places each row below its parent, then emits the rows in pre-order.
     fn bag(self) -> Result<Bag, FormatError> {
         let root = Row::bag(0, Label::unchecked("root".into()));
         let mut nodes = vec![Node {
@@ -323,14 +327,15 @@ impl Reader<'_> {
             };
             let labels = match &parent {
                 Parent::Path(labels) => labels,
-                Parent::Code(code) => self.paths.get(code).ok_or_else(|| {
-                    wrong(Kind::BadShape, format!("`paths` does not have {code}"))
-                })?,
+                Parent::Code(code) => self
+                    .paths
+                    .get(code)
+                    .ok_or_else(|| wrong(Kind::BadShape, format!("`paths` has no entry {code}")))?,
             };
             let mut at = 0;
             for label in labels {
                 at = *places.get(&(at, label.clone())).ok_or_else(|| {
-                    wrong(Kind::BadShape, format!("the parent `{label}` did not come"))
+                    wrong(Kind::BadShape, format!("the parent `{label}` is missing"))
                 })?;
             }
             let own = nodes.len();
@@ -340,7 +345,7 @@ impl Reader<'_> {
                     .chain([&row.label])
                     .map(Label::as_str)
                     .collect();
-                let detail = format!("`{}` stands there twice", path.join("."));
+                let detail = format!("`{}` appears twice", path.join("."));
                 return Err(wrong(Kind::DuplicateLabel, detail));
             }
             let depth = u16::try_from(labels.len()).unwrap_or(u16::MAX);
@@ -375,7 +380,7 @@ impl Reader<'_> {
 
     fn code(&self, text: &str) -> Result<u64, FormatError> {
         text.parse()
-            .map_err(|_| self.wrong("the number of a path is a whole number"))
+            .map_err(|_| self.wrong("the number of a path must be an integer"))
     }
 
     fn label(&self, text: &str) -> Result<Label, FormatError> {
@@ -388,7 +393,7 @@ impl Reader<'_> {
     fn expect(&mut self, wanted: &JsonToken) -> Result<(), FormatError> {
         match want(&mut self.tokens)? {
             token if token == *wanted => Ok(()),
-            _ => Err(self.wrong("a row is [parent,label,tag,value,{attributes}]")),
+            _ => Err(self.wrong("a row must be [parent,label,tag,value,{attributes}]")),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Rows as TYTX, and as the typed JSON of Genro.
+//! Writes rows as TYTX, or as Genro's typed JSON.
 
 use std::io::{self, Write};
 
@@ -9,20 +9,20 @@ use crate::{
 };
 
 impl BagNode<'_> {
-    /// The stored content of this bag in TYTX, which [`Bag::from_tytx`](crate::Bag::from_tytx) reads to an equal tree; of a
-    /// leaf, its attributes alone. O(n).
+    /// Returns the stored content of this bag in TYTX, which [`Bag::from_tytx`](crate::Bag::from_tytx) reads back as an
+    /// equal tree. For a leaf, only the attributes are written. O(n).
     ///
-    /// `{"rows":[[parent, label, null, value, {attribute: value}]…]}` with a marker behind it. A
-    /// parent is the list of its labels, or, if `compact`, a number that `paths` explains. Genro
-    /// reads it, but for three things that it has no place for: a fraction below the microsecond,
+    /// The layout is `{"rows":[[parent, label, null, value, {attribute: value}]…]}` followed by a marker. `parent` is
+    /// the parent's path as a list of labels. If `compact` is true, `parent` is instead a number that is defined in
+    /// `paths`. Genro can read the output, except for three things that it cannot represent: sub-microsecond precision,
     /// attributes of the root (in `attrs`), and resolvers of other programs.
     pub fn to_tytx(&self, compact: bool) -> String {
         text_of(|out| write(*self, compact, out))
     }
 
-    /// The stored content of this bag as the JSON that Genro's `to_json` writes: `[{"label", "value", "attr"}…]`, with types
-    /// as in TYTX. Not lossless: an empty bag and an empty List look the same, and so do a typed value and a Text that is
-    /// spelled like one. O(n).
+    /// Returns the stored content of this bag as the JSON that Genro's `to_json` writes:
+    /// `[{"label", "value", "attr"}…]`, with types as in TYTX. Not lossless: an empty bag and an empty List look the
+    /// same, and a Text that resembles a typed value cannot be distinguished from that value. O(n).
     pub fn to_tytx_json(&self) -> String {
         text_of(|out| write_nodes(*self, out))
     }
@@ -99,7 +99,7 @@ fn write_labels(out: &mut Vec<u8>, labels: &[(Label, u64)]) -> io::Result<()> {
     out.write_all(b"]")
 }
 
-// In the place of the value, with the value inside.
+// Writes a resolver instead of the value, with the value nested inside.
 fn write_resolver(
     out: &mut Vec<u8>,
     resolver: &ResolverRef,
@@ -116,7 +116,7 @@ fn write_resolver(
 }
 
 impl Types {
-    // `escapes`: a text that looks typed says that it is a text.
+    // With `escapes`, a string that looks like a typed value is explicitly marked as a string.
     fn write(&mut self, out: &mut Vec<u8>, value: &Value, escapes: bool) -> io::Result<()> {
         let Value::List(list) = value else {
             return self.write_scalar(out, value, escapes);
@@ -166,7 +166,7 @@ impl Types {
     }
 }
 
-// Genro writes three digits behind the second; more are kept here.
+// Genro writes three fractional digits; more are kept here.
 fn milliseconds(time: &str) -> String {
     let time = time.strip_suffix('Z').unwrap_or(time);
     let (whole, fraction) = time.split_once('.').unwrap_or((time, ""));
@@ -175,7 +175,7 @@ fn milliseconds(time: &str) -> String {
 
 fn write_nodes(node: BagNode<'_>, out: &mut Vec<u8>) -> io::Result<()> {
     let mut types = Types::default();
-    // What stands behind the children of each open bag.
+    // For each open bag, the bytes to write after its children.
     let mut open: Vec<Vec<u8>> = Vec::new();
     let mut has_child = false;
     out.write_all(b"[")?;

@@ -1,18 +1,18 @@
-//! What XML 1.0 can spell.
+//! The characters that XML 1.0 can represent.
 
 use std::borrow::Cow;
 
-/// Whether XML has this character; it lacks most controls and two that are none.
+/// Whether XML allows this character. It excludes most control characters and two noncharacters.
 pub(super) fn is_xml(char: char) -> bool {
     matches!(char, '\t' | '\n' | '\r' | '\u{20}'..='\u{fffd}' | '\u{1_0000}'..)
 }
 
-/// Whether XML has all of a text.
+/// Whether XML can represent every character of a string.
 pub(super) fn is_xml_text(text: &str) -> bool {
     text.chars().all(is_xml)
 }
 
-/// The text with U+FFFD for what XML lacks.
+/// Replaces characters that XML cannot represent with U+FFFD.
 pub(super) fn replaced(text: &str) -> Cow<'_, str> {
     if is_xml_text(text) {
         return Cow::Borrowed(text);
@@ -25,7 +25,7 @@ pub(super) fn replaced(text: &str) -> Cow<'_, str> {
     )
 }
 
-/// Whether a text is a name in XML 1.0, of an element or an attribute. The tokeniser does not ask.
+/// Whether a string is a valid element or attribute name in XML 1.0. The tokeniser does not check this.
 pub(super) fn is_xml_name(text: &str) -> bool {
     let starts = |char: char| {
         matches!(char,
@@ -43,7 +43,7 @@ pub(super) fn is_xml_name(text: &str) -> bool {
     text.starts_with(starts) && text.chars().all(goes_on)
 }
 
-/// Whether a text can stand as the name of an attribute that is written.
+/// Whether a string can be written as an attribute name.
 pub(super) fn is_name(text: &str) -> bool {
     let mut chars = text.chars();
     let starts = |char: char| char.is_ascii_alphabetic() || char == '_';
@@ -51,7 +51,7 @@ pub(super) fn is_name(text: &str) -> bool {
         && chars.all(|char| char.is_ascii_alphanumeric() || matches!(char, '_' | '.' | '-'))
 }
 
-/// The name of an element for a label: ASCII letters, digits, `_` and `.`, as Genro has it.
+/// Converts a label to an element name that contains only ASCII letters, digits, `_` and `.`, as Genro does.
 pub(super) fn tag_of(label: &str) -> Cow<'_, str> {
     let fits = |char: char| char.is_ascii_alphanumeric() || matches!(char, '_' | '.');
     let starts = |char: char| char.is_ascii_alphabetic() || char == '_';
@@ -69,8 +69,8 @@ pub(super) fn tag_of(label: &str) -> Cow<'_, str> {
     })
 }
 
-/// Adds a text to XML. White space other than spaces is spelled out in attributes, where readers
-/// would make spaces of it, and so is a carriage return anywhere.
+/// Appends an escaped string. In attributes, white space other than spaces is escaped, because readers would convert it
+/// to spaces. A carriage return is always escaped.
 pub(super) fn push_escaped(out: &mut String, text: &str, in_attribute: bool) {
     for char in text.chars() {
         match char {

@@ -1,4 +1,4 @@
-//! What the text of a document may hold, and what is said of the rest.
+//! Validation of the text of a document, and its error messages.
 
 use std::{io, sync::Arc};
 
@@ -22,7 +22,7 @@ pub(super) fn bad_attribute(cause: ParsePathError) -> FormatError {
     FormatError::new(Kind::BadLabel, format!("attribute: {cause}"))
 }
 
-// The text without a line end at its beginning and one at its end.
+// Strips one leading and one trailing line break from the text.
 pub(super) fn without_edges(text: &str) -> &str {
     let text = text.strip_prefix('\n').unwrap_or(text);
     text.strip_suffix('\n').unwrap_or(text)
@@ -33,21 +33,23 @@ pub(super) fn check_name(name: &str) -> Result<(), FormatError> {
         true => Ok(()),
         false => Err(FormatError::new(
             Kind::Syntax,
-            format!("`{name}` is no name in XML"),
+            format!("`{name}` is not a valid XML name"),
         )),
     }
 }
 
-// A document type is not followed, and nothing that it names is fetched.
+// Checks a document type declaration. The declaration is never applied, and nothing that it refers to is fetched.
 pub(super) fn check_document_type(text: &str) -> Result<(), FormatError> {
     let refused = |detail| Err(FormatError::new(Kind::Refused, detail));
     if text.contains("<!ENTITY") {
-        return refused("a document type that declares entities, which could be bombs");
+        return refused(
+            "a document type must not declare entities, because they could expand without limit",
+        );
     }
-    // Published documents name public addresses; a file of this machine is what an attack asks for.
+    // Published documents refer to public URLs. A reference to a local file suggests an attack.
     let lower = text.to_ascii_lowercase();
     if lower.contains("\"file:") || lower.contains("'file:") {
-        return refused("a document type that names a file of this machine");
+        return refused("a document type must not refer to a local file");
     }
     Ok(())
 }
@@ -57,7 +59,7 @@ pub(super) fn check_characters(text: &str) -> Result<(), FormatError> {
         true => Ok(()),
         false => Err(FormatError::new(
             Kind::Syntax,
-            "a character that XML does not have",
+            "found a character that XML does not allow",
         )),
     }
 }
@@ -72,7 +74,9 @@ pub(super) fn resolved(reference: &BytesRef<'_>) -> Result<String, FormatError> 
         .ok_or_else(|| {
             FormatError::new(
                 Kind::Refused,
-                format!("the entity `{name}`; only those of XML itself are read"),
+                format!(
+                    "the entity `{name}` is not supported; use only the predefined XML entities"
+                ),
             )
         })
 }
@@ -82,7 +86,7 @@ pub(super) fn syntax(cause: quick_xml::Error) -> FormatError {
         quick_xml::Error::Io(cause) if cause.kind() == io::ErrorKind::FileTooLarge => {
             FormatError::new(
                 Kind::TooLarge,
-                format!("a tag or a text of more than {XML_EVENT_BYTES_MAX} bytes"),
+                format!("a tag or a text must not have more than {XML_EVENT_BYTES_MAX} bytes"),
             )
         }
         quick_xml::Error::Io(cause) => FormatError::io(match Arc::try_unwrap(cause) {

@@ -1,4 +1,4 @@
-//! Labels of elements, and elements of labels.
+//! Converts between element names and labels.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,14 @@ use dhlrs_path::ParsePathError;
 
 use crate::{Attributes, Label, Value};
 
-/// The attribute that has the other name of a node: in a document the label, where that is not the name of the element;
-/// in a tree the name of the element, where plain XML would otherwise give it another.
+/// The attribute used when label and element name differ. In an XML document, the attribute holds the label. In a tree,
+/// the attribute holds the element name, if that name cannot be derived from the label.
 pub(super) const OTHER_NAME: &str = "_tag";
 
-/// The label of text beside elements.
+/// The label of a node that holds text between elements.
 pub(super) const RUN: &str = "_";
 
-/// The labels in an element, each with the number that its next double gets.
+/// The child labels used within an element. Each label maps to the numeric suffix that its next duplicate will get.
 #[derive(Debug, Default)]
 pub(super) struct Labels {
     next: BTreeMap<Label, u64>,
@@ -28,7 +28,8 @@ impl Labels {
         self.next.entry(label).or_insert(1);
     }
 
-    /// The label of the next element or text that is called `name`: that, or the first free one of `name_1`, `name_2` ….
+    /// Returns the label for the next element or text called `name`: `name` itself, or the first unused of `name_1`,
+    /// `name_2` ….
     pub(super) fn take(&mut self, name: &str) -> Result<Label, ParsePathError> {
         let label = Label::new(name)?;
         while let Some(number) = self.next.get_mut(name) {
@@ -43,7 +44,8 @@ impl Labels {
         Ok(label)
     }
 
-    /// The name of the element that a label says: `a` of an `a_2` behind an `a`, else the label.
+    /// Returns the element name for a label, which is usually the label itself. A numbered duplicate loses its suffix:
+    /// `a_2` becomes `a` if an earlier sibling is `a`.
     pub(super) fn element_of<'l>(&self, label: &'l str) -> &'l str {
         match doubled(label) {
             Some(name) if self.has(name) => name,
@@ -52,12 +54,12 @@ impl Labels {
     }
 }
 
-/// Whether a label says that its node is text beside elements.
+/// Whether a label denotes text between elements.
 pub(super) fn is_run(label: &str) -> bool {
     label == RUN || doubled(label) == Some(RUN)
 }
 
-// `a` of `a_2`.
+// Strips the suffix of a duplicate: `a_2` becomes `a`.
 fn doubled(label: &str) -> Option<&str> {
     let (name, number) = label.rsplit_once('_')?;
     let is_number = number.bytes().all(|byte| byte.is_ascii_digit());

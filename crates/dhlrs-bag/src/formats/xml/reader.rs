@@ -1,4 +1,4 @@
-//! XML as rows.
+//! Reads XML as rows.
 
 use std::{
     borrow::Cow,
@@ -31,10 +31,10 @@ use crate::{
     },
 };
 
-/// The most bytes of one tag, with its attributes, or of one run of text.
+/// The maximum size in bytes of one tag, with its attributes, or of one run of text.
 pub const XML_EVENT_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-// The most bytes of all the text in one element. A value of 256 KiB fits with every byte escaped.
+// The maximum number of bytes of all the text in one element. A value of 256 KiB fits with every byte escaped.
 const TEXT_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 const BYTE_ORDER_MARK: &str = "\u{feff}";
@@ -42,16 +42,16 @@ const BYTE_ORDER_MARK: &str = "\u{feff}";
 /// The meaning of the root element of a document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum XmlRoot {
-    /// The bag itself.
+    /// The root element represents the bag itself.
     Bag,
-    /// A node in the bag, as Genro reads it; `GenRoBag` is still the bag itself. The spelling of an attribute gives its
-    /// type, also in an untyped document, and a text has no line end at its beginning and its end.
+    /// The root element becomes a node in the bag, as in Genro, unless it is named `GenRoBag`. An attribute's type is
+    /// inferred from its text, even in an untyped document. Leading and trailing line breaks are trimmed from text.
     Node,
 }
 
-/// Reads XML 1.0 in UTF-8 as rows, while it comes in; [`Utf8Reader`](crate::formats::Utf8Reader) makes UTF-8 of other
-/// encodings. See [`Bag::from_xml`](crate::Bag::from_xml) for the mapping to bag nodes. An element whose label would have
-/// more than 255 bytes is an error that [skips](FormatError::skipped_nodes) it.
+/// Reads XML 1.0 in UTF-8 as a stream of rows. [`Utf8Reader`](crate::formats::Utf8Reader) converts other encodings to
+/// UTF-8. See [`Bag::from_xml`](crate::Bag::from_xml) for the mapping to bag nodes. An element whose label would have
+/// more than 255 bytes is an error that [skips](FormatError::skipped_nodes) the element.
 #[derive(Debug)]
 pub struct XmlReader<R: Read> {
     reader: quick_xml::Reader<BufReader<Fuse<R>>>,
@@ -76,29 +76,30 @@ pub struct XmlReader<R: Read> {
 struct Skipping {
     error: FormatError,
     nodes: u64,
-    // How many elements are open, it included.
+    // The number of open elements, including the skipped element.
     depth: usize,
 }
 
 #[derive(Debug)]
 struct Open {
-    // `None` for a root that is the bag.
+    // The element's label; `None` for a root element that represents the bag itself.
     label: Option<Label>,
     attributes: Attributes,
     resolver: Option<ResolverRef>,
     code: Option<String>,
     text: String,
     is_bag: bool,
-    // Whether text stands beside its elements, so that white space counts.
+    // Whether the element has mixed content, in which white space is significant.
     is_mixed: bool,
-    // Runs of white space with a line end between its elements. They are layout, unless text comes later.
+    // Counts the line-breaking white space sequences between child elements. They are treated as indentation unless
+    // text follows later.
     line_ends: u64,
     labels: Labels,
 }
 
 impl<R: Read> XmlReader<R> {
-    /// Reads `input`. With a `key`, an element with such an attribute has its value as label; a document that ends
-    /// without any such element is an error, `MissingKey`.
+    /// Creates a reader for `input`. If `key` is set, an element that has an attribute of that name is labelled with
+    /// the attribute's value. If no element has the attribute, reading ends with a `MissingKey` error.
     pub fn new(input: R, root: XmlRoot, key: Option<String>) -> Self {
         Self::with_limits(input, root, key, ReadLimits::STREAM)
     }
@@ -133,7 +134,8 @@ impl<R: Read> XmlReader<R> {
         }
     }
 
-    /// The name of the root element, once it was read, if it is the bag itself and not `GenRoBag`.
+    /// Returns the name of the root element once it has been read. Returns `None` if the root is `GenRoBag` or does not
+    /// represent the bag itself.
     pub fn root_name(&self) -> Option<&str> {
         self.root_name.as_deref()
     }
@@ -162,7 +164,7 @@ impl<R: Read> XmlReader<R> {
         }
     }
 
-    // Whether there was one.
+    // Processes the next XML event. Returns whether there was an event.
     fn event(&mut self) -> Result<bool, FormatError> {
         let mut buffer = std::mem::take(&mut self.buffer);
         buffer.clear();
@@ -194,7 +196,10 @@ impl<R: Read> XmlReader<R> {
             Event::Text(text) => {
                 let text = text.xml10_content();
                 if text.contains("]]>") {
-                    return Err(FormatError::new(Kind::Syntax, "`]]>` in a text"));
+                    return Err(FormatError::new(
+                        Kind::Syntax,
+                        "`]]>` is not allowed in text",
+                    ));
                 }
                 self.text(&text)?;
             }
@@ -208,11 +213,11 @@ impl<R: Read> XmlReader<R> {
                 self.notes.comments += 1;
             }
             Event::DocType(_) => {
-                let detail = "a document type that does not stand before the root element";
+                let detail = "a document type must precede the root element";
                 return Err(FormatError::new(Kind::Syntax, detail));
             }
             Event::Decl(_) if has_begun => {
-                let detail = "a declaration that is not at the very beginning";
+                let detail = "the XML declaration must be at the very beginning";
                 return Err(FormatError::new(Kind::Syntax, detail));
             }
             Event::Decl(declaration) => {
@@ -223,7 +228,7 @@ impl<R: Read> XmlReader<R> {
                     {
                         return Err(FormatError::new(
                             Kind::Refused,
-                            format!("the encoding {encoding}; only UTF-8 is read"),
+                            format!("the encoding {encoding} is not supported; use UTF-8"),
                         ));
                     }
                 }
@@ -231,20 +236,24 @@ impl<R: Read> XmlReader<R> {
             Event::Comment(_) | Event::PI(_) => self.notes.comments += 1,
             Event::Eof if self.has_ended => {
                 if let Some(key) = self.key.take().filter(|_| !self.was_keyed) {
-                    let detail =
-                        format!("no element has an attribute `{key}`, so it labels nothing");
+                    let detail = format!(
+                        "no element has an attribute `{key}`, so it cannot be used as the key"
+                    );
                     return Err(FormatError::new(Kind::MissingKey, detail));
                 }
                 return Ok(false);
             }
-            Event::Eof => return Err(FormatError::new(Kind::Syntax, "it ends in the middle")),
+            Event::Eof => return Err(FormatError::new(Kind::Syntax, "unexpected end of input")),
         }
         Ok(true)
     }
 
     fn start(&mut self, tag: &BytesStart<'_>) -> Result<(), FormatError> {
         if self.has_ended {
-            return Err(FormatError::new(Kind::Syntax, "a second root element"));
+            return Err(FormatError::new(
+                Kind::Syntax,
+                "a second root element is not allowed",
+            ));
         }
         let name = tag.name();
         let name: &str = name.as_ref();
@@ -276,7 +285,10 @@ impl<R: Read> XmlReader<R> {
         for attribute in tag.attributes() {
             let attribute = attribute.map_err(|cause| syntax(cause.into()))?;
             if attribute.value.contains('<') {
-                return Err(FormatError::new(Kind::Syntax, "`<` in an attribute"));
+                return Err(FormatError::new(
+                    Kind::Syntax,
+                    "`<` is not allowed in an attribute",
+                ));
             }
             let text = attribute
                 .normalized_value(XmlVersion::Explicit1_0)
@@ -303,7 +315,8 @@ impl<R: Read> XmlReader<R> {
                         wanted = Cow::Owned(text.to_string());
                         self.was_keyed = true;
                     }
-                    // Others write texts there, `1.10` or `fe80::B`; only Genro means values.
+                    // Only Genro encodes typed values in attributes. In other documents, `1.10` and `fe80::B` are
+                    // strings.
                     let value = if self.is_typed || self.root == XmlRoot::Node {
                         let code = text.rsplit_once("::").map(|(_, code)| code);
                         self.notes.kept_as_text += u64::from(code.is_some_and(stays_text));
@@ -355,12 +368,12 @@ impl<R: Read> XmlReader<R> {
         Ok(())
     }
 
-    // Whether a plain document is read, that is to be written again as it was.
+    // Whether this is a plain document that must round-trip unchanged.
     fn keeps_all(&self) -> bool {
         !self.is_typed && self.root == XmlRoot::Bag
     }
 
-    // The depth of a row in the innermost open element.
+    // Returns the depth of a row in the innermost open element.
     fn depth(&self) -> usize {
         let root_is_bag = self.open.first().is_some_and(|root| root.label.is_none());
         self.open.len() - usize::from(root_is_bag)
@@ -372,7 +385,7 @@ impl<R: Read> XmlReader<R> {
         self.limits.check_nodes(self.nodes)
     }
 
-    // A label that its bag has not yet.
+    // Returns a label that is not yet used in the bag.
     fn label(&mut self, text: &str) -> Result<Label, FormatError> {
         match self.open.last_mut() {
             Some(parent) => parent.labels.take(text),
@@ -384,7 +397,7 @@ impl<R: Read> XmlReader<R> {
         })
     }
 
-    // The innermost open element is a bag: hands it out, and the text that stood before its next child or its end.
+    // Emits the innermost open element as a bag. Then emits the text that precedes the element's next child or end tag.
     fn open_parent(&mut self, is_end: bool) -> Result<(), FormatError> {
         let (depth, keeps_all, open) = (self.depth(), self.keeps_all(), self.open.len());
         let Some(parent) = self.open.last_mut() else {
@@ -495,7 +508,7 @@ impl<R: Read> XmlReader<R> {
                 true => Ok(()),
                 false => Err(FormatError::new(
                     Kind::Syntax,
-                    "text beside the root element",
+                    "text is not allowed outside the root element",
                 )),
             };
         };

@@ -1,4 +1,4 @@
-//! An element that is being written, with what it says about those in it.
+//! An element that is being written, with the context for its children.
 
 use dhlrs_path::Path;
 
@@ -12,15 +12,16 @@ use crate::{Attributes, Label, Value, branch::RowRef};
 #[derive(Debug, Default)]
 pub(super) struct Scope {
     pub(super) tag: String,
-    // The prefixes of namespaces that it declares.
+    // The namespace prefixes that the element declares.
     prefixes: Vec<String>,
-    // The labels that a reader gives to what is in it.
+    // The labels that a reader would assign to the children.
     labels: Labels,
     has_elements: bool,
     has_text: bool,
-    // Whether there is text that is more than white space: only then a reader keeps spaces between elements.
+    // Whether the element contains text other than white space. Only then does a reader keep spaces between
+    // elements.
     has_words: bool,
-    // The first spaces that were written before any other text.
+    // The path of the first white space node that was written before any other text.
     spaces: Option<Path<'static>>,
     ends_in_text: bool,
 }
@@ -34,7 +35,7 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// The text of a row that can stand beside elements.
+    /// Returns the row's text if the row can be written as text between elements.
     pub(super) fn text_of<'r>(row: RowRef<'r>) -> Option<&'r str> {
         let is_bare = is_run(row.label) && row.attributes.is_empty() && row.resolver.is_none();
         let text = row.value.filter(|_| is_bare).and_then(Value::as_text);
@@ -56,12 +57,13 @@ impl Scope {
         }
     }
 
-    /// Whether white space between its elements counts, because text stands there.
+    /// Whether the element has mixed content, in which white space is significant.
     pub(super) fn is_mixed(&self) -> bool {
         self.has_text
     }
 
-    /// Whether a text can come next, and would be read as a node of its own if other text comes too.
+    /// Returns whether `text` would be read back as a separate node if it were written next. Assumes that the element
+    /// also contains other text.
     pub(super) fn takes_run(&mut self, text: &str, path: impl Fn() -> Path<'static>) -> bool {
         let is_blank = text.trim_matches([' ', '\t', '\n', '\r']).is_empty();
         let is_layout = is_blank && !self.has_words;
@@ -72,34 +74,34 @@ impl Scope {
             self.spaces.get_or_insert_with(path);
         }
         self.has_words |= !is_blank;
-        // Fails for labels of more than 255 bytes alone.
+        // This fails only for labels longer than 255 bytes.
         drop(self.labels.take(RUN));
         self.ends_in_text = true;
         true
     }
 
-    /// The spaces that a reader leaves out, as no other text has come.
+    /// Returns the path of white space that a reader would drop because the element contains no other text.
     pub(super) fn lost_spaces(&mut self) -> Option<Path<'static>> {
         self.spaces.take().filter(|_| !self.has_words)
     }
 
-    /// Takes note of text that is written now. Whether it is the first, and elements stand before it.
+    /// Records that text is being written. Returns whether it is the first text and follows elements.
     pub(super) fn begin_run(&mut self) -> bool {
         !std::mem::replace(&mut self.has_text, true) && self.has_elements
     }
 
-    /// Takes note of an element that is written now. Whether text stands before it.
+    /// Records that an element is being written. Returns whether text precedes it.
     pub(super) fn begin_element(&mut self) -> bool {
         (self.has_elements, self.ends_in_text) = (true, false);
         self.has_text
     }
 
-    /// The name of the element that a label says.
+    /// Returns the element name for a label.
     pub(super) fn element_of<'l>(&self, label: &'l str) -> &'l str {
         self.labels.element_of(label)
     }
 
-    /// Takes note of a child. Whether a reader finds its label, if it has to find it by the name of the element.
+    /// Records a child. Returns `false` if a reader would not derive `label` from the element name `name`.
     pub(super) fn add(&mut self, label: &Label, name: Option<&str>) -> bool {
         let is_found =
             name.is_none_or(|name| (self.labels.take(name)).is_ok_and(|read| read == *label));
@@ -108,7 +110,7 @@ impl Scope {
     }
 }
 
-/// Whether an element can have this name, with these attributes of its own and below these elements.
+/// Whether `name` is a valid element name, given the namespaces declared by its attributes and its ancestors.
 pub(super) fn is_element(name: &str, own: &Attributes, open: &[Scope]) -> bool {
     let is_declared = |prefix: &str| {
         let mut above = open.iter().flat_map(|scope| &scope.prefixes);
@@ -123,7 +125,7 @@ pub(super) fn is_element(name: &str, own: &Attributes, open: &[Scope]) -> bool {
         }
 }
 
-/// Whether an attribute can have this name, as one of these, in an element below these.
+/// Whether `name` is a valid attribute name, given the attributes and the ancestors of its element.
 pub(super) fn is_attribute(name: &str, own: &Attributes, open: &[Scope]) -> bool {
     match name.strip_prefix("xmlns:") {
         Some(prefix) => is_xml_name(prefix) && declares(own, prefix),

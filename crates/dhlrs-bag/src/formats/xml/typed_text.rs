@@ -1,4 +1,4 @@
-//! Values as text with a type code, `1.50::N`, as Genro has them in XML.
+//! Encodes values as text with a type code, such as `1.50::N`, as in Genro's XML.
 
 use super::characters::is_xml_text;
 use crate::{
@@ -8,7 +8,7 @@ use crate::{
     },
 };
 
-/// The code of a value's type and how it is spelled; `None` for a Text, which needs neither.
+/// Returns a value's type code and string form; `None` for a Text, which is written unchanged.
 pub(super) fn coded(value: &Value) -> Option<(&'static str, String)> {
     Some(match value {
         Value::Text(text) if is_xml_text(text) => return None,
@@ -20,12 +20,12 @@ pub(super) fn coded(value: &Value) -> Option<(&'static str, String)> {
         Value::Bytes(_) => ("RAW", value.to_string()),
         Value::Timestamp(_) => ("DHZ", value.to_string()),
         Value::Decimal(_) => ("N", value.to_string()),
-        // What XML cannot spell, JSON can.
+        // Values that XML cannot represent are written as JSON.
         Value::Text(_) | Value::List(_) => ("JS", escaped(value_to_json(value))),
     })
 }
 
-// JSON leaves the two characters alone that are neither controls nor XML.
+// Escapes the two noncharacters that JSON allows but XML forbids.
 fn escaped(json: String) -> String {
     match is_xml_text(&json) {
         true => json,
@@ -35,7 +35,8 @@ fn escaped(json: String) -> String {
     }
 }
 
-/// An attribute in the typed form: Text as it is where that reads as Text again.
+/// Formats an attribute in the typed form. A Text is left unchanged if it would be read back as a
+/// Text.
 pub(super) fn attribute(value: &Value) -> String {
     match (coded(value), value.as_text()) {
         (None, Some(text)) => match attribute_value(text) {
@@ -47,7 +48,7 @@ pub(super) fn attribute(value: &Value) -> String {
     }
 }
 
-/// What an attribute means. `Err` says what is wrong with a typed one.
+/// Parses the value of an attribute. `Err` describes an invalid typed value.
 pub(super) fn attribute_value(text: &str) -> Result<Value, String> {
     if let Some((text, code)) = text.rsplit_once("::")
         && let Some(value) = decoded(text, code)
@@ -55,13 +56,13 @@ pub(super) fn attribute_value(text: &str) -> Result<Value, String> {
         return value.map_err(|error| error.to_string());
     }
     Ok(match spelled_in_json(text) {
-        // JSON's null is no attribute at all; Genro leaves it out too.
+        // A JSON null means that the attribute is absent. Genro omits it too.
         Some(value) => value,
         None => Value::from(text),
     })
 }
 
-// A number, a truth value, a string in quotes or a flat list of such, as JSON spells it.
+// Parses a JSON number, boolean or quoted string, or a flat list of these types.
 fn spelled_in_json(text: &str) -> Option<Value> {
     let first = text.trim_start().bytes().next()?;
     match first {

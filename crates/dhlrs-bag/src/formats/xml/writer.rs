@@ -1,4 +1,4 @@
-//! Rows as XML.
+//! Writes rows as XML.
 
 use std::{
     borrow::Cow,
@@ -19,7 +19,7 @@ use crate::{
     formats::{LossKind, Losses, attributes_to_json, losses::Trail, resolver_to_json},
 };
 
-/// Which XML.
+/// The XML dialect to write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum XmlForm {
     /// Values as text, for programs that know nothing of bags.
@@ -28,38 +28,40 @@ pub enum XmlForm {
     Typed,
 }
 
-/// Writes elements while the rows come in.
+/// Writes XML elements incrementally, row by row.
 ///
-/// The plain form gives a document back that [`XmlReader`](super::XmlReader) has read: an `a_2` behind an `a` is another
-/// element `a`, a Text `_` beside elements is text between them, and an attribute `_tag` names the element of its node.
+/// The plain form reproduces a document that [`XmlReader`](super::XmlReader) has read. A node `a_2` after a node `a`
+/// becomes another element `a`. A Text labelled `_` becomes text between its sibling elements. An attribute `_tag`
+/// specifies the node's element name.
 ///
-/// A label that is no name in XML, or has the prefix of a namespace that is not declared, stands in the attribute `_tag`.
-/// The typed form has types in `_T`, resolvers in `_resolver`, and in `_attr` the attributes whose names XML cannot spell.
+/// A label is written to the attribute `_tag` if it is not a valid XML name, or has an undeclared namespace prefix. The
+/// typed form stores types in `_T` and resolvers in `_resolver`. It uses `_attr` for attributes whose names XML cannot
+/// represent.
 #[derive(Debug)]
 pub struct XmlWriter<W> {
     out: W,
     form: XmlForm,
-    // The root and the bags above the next row.
+    // The open ancestor elements of the next row, including the root.
     open: Vec<Scope>,
-    // The last bag has no child yet, so that its tag is not closed.
+    // Whether the most recent bag has no child yet, so that its start tag is still unfinished.
     is_empty: bool,
-    // Text at the beginning of the last bag, until something follows it there.
+    // Text at the beginning of the most recent bag, held back until a sibling follows.
     run: Option<Run>,
-    // Kept for its memory.
+    // A buffer, kept to reuse its allocation.
     text: String,
     losses: Losses,
     trail: Trail,
 }
 
-// What a reader of the typed form takes for its own.
+// Attribute names that are reserved in the typed form.
 const RESERVED: [&str; 4] = ["_T", OTHER_NAME, "_resolver", "_attr"];
 
 impl<W: Write> XmlWriter<W> {
-    /// Begins a document with the element `root` (in the typed form `GenRoBag`), whose attributes
-    /// are those of the bag.
+    /// Begins a document. The root element is named `root`, or `GenRoBag` in the typed form, and gets the attributes of
+    /// the bag.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn begin(out: W, form: XmlForm, root: &str, attributes: &Attributes) -> io::Result<Self> {
         let mut writer = Self {
             out,
@@ -86,10 +88,10 @@ impl<W: Write> XmlWriter<W> {
         Ok(writer)
     }
 
-    /// A whole document that is one value.
+    /// Writes a complete document that consists of a single value.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn value(
         out: W,
         form: XmlForm,
@@ -115,7 +117,7 @@ impl<W: Write> XmlWriter<W> {
     /// Writes the next row, in pre-order.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn row(&mut self, row: &Row) -> io::Result<()> {
         self.write(row.into())
     }
@@ -143,7 +145,7 @@ impl<W: Write> XmlWriter<W> {
     /// Ends the document, and returns the output and its losses.
     ///
     /// # Errors
-    /// When `out` does not take it.
+    /// Returns an error if writing to `out` fails.
     pub fn finish(mut self) -> io::Result<(W, Losses)> {
         self.close_to(0);
         self.text.push('\n');
@@ -152,7 +154,7 @@ impl<W: Write> XmlWriter<W> {
         Ok((self.out, self.losses))
     }
 
-    // Whether a row is text beside elements, which is written or waits now.
+    // Returns whether the row is text between elements. If so, the text has been written or buffered.
     fn is_run(&mut self, row: RowRef<'_>, path: impl Fn() -> Path<'static>) -> bool {
         let Some((text, scope)) = Run::text_of(row).zip(self.open.last_mut()) else {
             return false;
@@ -178,7 +180,7 @@ impl<W: Write> XmlWriter<W> {
         }
         let is_top = self.open.len() == 1;
         if let Some(scope) = self.open.last_mut() {
-            // The elements of the root stand on lines of their own, until text shows that this matters.
+            // Each child of the root is written on its own line, until text in the root makes white space significant.
             if scope.begin_run() && is_top {
                 self.losses.list(LossKind::Space, Path::default);
             }
@@ -187,7 +189,7 @@ impl<W: Write> XmlWriter<W> {
         push_escaped(&mut self.text, &replaced(text), false);
     }
 
-    // The element of a row in the plain form, and whether the label has to stand in it.
+    // Returns the row's element name in the plain form, and whether the label must also be written as an attribute.
     fn plain_tag<'r>(
         &mut self,
         row: RowRef<'r>,
@@ -268,7 +270,7 @@ impl<W: Write> XmlWriter<W> {
 
     fn close_to(&mut self, open: usize) {
         while self.open.len() > open {
-            // Text alone would make its bag a Text.
+            // An element that contains only text would be read back as a Text instead of a bag.
             if let Some(run) = self.run.take() {
                 let value = Value::from(run.text.as_str());
                 let row = Row::value(0, run.label, value);
@@ -284,7 +286,7 @@ impl<W: Write> XmlWriter<W> {
                 self.losses.list(LossKind::Label, || path);
             }
             if std::mem::take(&mut self.is_empty) {
-                // An element without children is a Text, unless it says that it is a bag.
+                // An element without children is read back as a Text, unless it is marked as a bag.
                 let is_root = self.open.is_empty();
                 match self.form {
                     XmlForm::Typed if !is_root => self.text.push_str(" _T=\"BAG\"/>"),
@@ -371,7 +373,7 @@ impl<W: Write> XmlWriter<W> {
     }
 }
 
-// The two characters that JSON leaves alone and XML lacks.
+// Handles the two noncharacters that JSON allows but XML forbids.
 fn in_xml(json: String) -> String {
     match is_xml_text(&json) {
         true => json,

@@ -1,4 +1,4 @@
-//! Base camp, two teams and a courier: a process each, all with a copy of one store.
+//! The demo's processes: a base camp, two teams and a courier, each with a replica of the same store.
 
 use std::{
     collections::BTreeMap,
@@ -20,37 +20,37 @@ use super::{PATIENCE, check_failed};
 use crate::client::identity_file;
 use crate::error::{Failure, FailureKind};
 
-/// The store that all of them have.
+/// The name of the replicated store.
 const STORE: &str = "field";
-/// The file with the key of its root.
+/// The file name of the store's root key.
 const ROOT_KEY: &str = "root.key";
 const ANY_PORT: &str = "ws://127.0.0.1:0";
 
-/// What a process is for.
+/// The role of a process in the demo.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
-    /// Where the records are imported, and where the teams set out from.
+    /// The base camp, which imports the records and gives the teams their initial data.
     Base,
-    /// A team; the one that is killed.
+    /// The team whose process is killed.
     North,
-    /// Another team. It is never connected to the first.
+    /// The other team, which never connects to the north team.
     South,
-    /// Goes from one to the other, and is switched off on the way.
+    /// Carries changes between the other nodes, and is switched off between visits.
     Courier,
 }
 
-/// The processes, and the directory that they keep their copies in.
+/// The running processes and the directory that holds their data.
 #[derive(Debug)]
 pub(super) struct Camp {
     running: BTreeMap<Role, Serving>,
-    // Of the store's root; the base has the file.
+    // The store's public root key. The base camp holds the secret key.
     root: PublicKey,
-    // Dropped last, when nobody writes to it any more.
+    // The temporary directory. It is dropped last, after all processes that write to it.
     scratch: Scratch,
 }
 
 impl Camp {
-    /// Nobody yet.
+    /// Creates the directory and the root key, without starting any process.
     pub(super) fn new() -> Result<Self, Failure> {
         let scratch = Scratch::new()?;
         let root = identity_file::load_or_make(&scratch.path().join(ROOT_KEY))?;
@@ -61,12 +61,13 @@ impl Camp {
         })
     }
 
-    /// Starts a process, with what it has kept if it was there before; it connects to another one, or to nobody.
+    /// Starts a process, reusing its data from any earlier run. If `meets` is set, the process connects to the node
+    /// with that role.
     pub(super) async fn start(&mut self, role: Role, meets: Option<Role>) -> Result<(), Failure> {
         self.start_at(role, &["--listen", ANY_PORT], meets).await
     }
 
-    /// Starts the base with `--http`, and returns the URL of that.
+    /// Starts the base camp's node with `--http`, and returns its HTTP URL.
     pub(super) async fn start_base_with_http(
         &mut self,
         address: SocketAddr,
@@ -83,7 +84,7 @@ impl Camp {
         self.running.get(&role).ok_or_else(|| not_running(role))
     }
 
-    /// Stops a process; what it keeps stays.
+    /// Stops a process, and keeps its data.
     pub(super) async fn leave(&mut self, role: Role) -> Result<(), Failure> {
         let serving = self.running.remove(&role);
         serving.ok_or_else(|| not_running(role))?.stop().await;
@@ -104,7 +105,7 @@ impl Camp {
         Ok(killed)
     }
 
-    /// Starts a process again that was killed, on its port and its data, and says how long that took.
+    /// Restarts a killed process with the same port and data. Returns the startup time.
     pub(super) async fn restart(&mut self, killed: &Killed) -> Result<Duration, Failure> {
         let began = Instant::now();
         self.start_at(killed.role, &["--listen", &killed.url], None)
@@ -112,12 +113,12 @@ impl Camp {
         Ok(began.elapsed())
     }
 
-    /// What the copy of a process takes on disk.
+    /// Returns the disk usage of a process's replica, in bytes.
     pub(super) fn disk_bytes(&self, role: Role) -> u64 {
         let mut bytes = 0;
         let mut dirs = vec![self.scratch.path().join(role.process())];
         while let Some(dir) = dirs.pop() {
-            // What is tidied up meanwhile takes no place.
+            // Ignore files that are deleted during the scan.
             for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
                 match entry.metadata() {
                     Ok(found) if found.is_dir() => dirs.push(entry.path()),
@@ -129,7 +130,7 @@ impl Camp {
         bytes
     }
 
-    /// Does a step of the story, unless a process ends meanwhile or it takes too long.
+    /// Runs one step of the demo. Fails if the step times out or a process exits.
     pub(super) async fn during<T>(
         &mut self,
         what: &str,
@@ -146,7 +147,7 @@ impl Camp {
         }
     }
 
-    /// Stops whoever still runs, and removes what they kept.
+    /// Stops all remaining processes, and deletes their data.
     pub(super) async fn stop(self) {
         let Self {
             running, scratch, ..
@@ -157,7 +158,7 @@ impl Camp {
         drop(scratch);
     }
 
-    // The first process that ends, which none should.
+    // Waits until any process exits unexpectedly.
     async fn ended(&mut self) -> Failure {
         if self.running.is_empty() {
             return future::pending().await;
@@ -173,10 +174,13 @@ impl Camp {
         for serving in self.running.values() {
             let last_words = serving.last_words();
             if !last_words.is_empty() {
-                text.push_str(&format!("\n{} said last:\n{last_words}", serving.name()));
+                text.push_str(&format!(
+                    "\nlast output of {}:\n{last_words}",
+                    serving.name()
+                ));
             }
         }
-        check_failed(text).hint("run it again; RUST_LOG=info makes the processes say more")
+        check_failed(text).hint("run the command again; RUST_LOG=info makes the processes log more")
     }
 
     async fn start_at(
@@ -214,7 +218,7 @@ impl Camp {
     }
 }
 
-/// What is left of a process that was killed.
+/// The details needed to restart a killed process.
 #[derive(Debug)]
 pub(super) struct Killed {
     role: Role,
@@ -223,10 +227,10 @@ pub(super) struct Killed {
 }
 
 impl Role {
-    /// All that work on the records.
+    /// The roles that write records: all except the courier.
     pub(super) const ALL: [Self; 3] = [Self::Base, Self::North, Self::South];
 
-    /// The last part of its name.
+    /// Returns the PROCESS part of the node name `MACHINE/PROCESS`.
     pub(super) const fn process(self) -> &'static str {
         match self {
             Self::Base => "base",
@@ -240,13 +244,13 @@ impl Role {
         NodeName::new("demo", self.process()).map_err(bug)
     }
 
-    /// Its copy.
+    /// The address of this role's replica.
     pub(super) fn store(self) -> Result<StoreAddress, Failure> {
         Ok(StoreAddress::new(self.name()?, STORE.parse().map_err(bug)?))
     }
 }
 
-// Whatever a step runs into, the outcome of the demo is that it failed; unless the person can mend it.
+// Converts a failure to the kind `CheckFailed`, except for errors that the user can fix.
 fn negative(failure: Failure) -> Failure {
     match failure.kind() {
         FailureKind::BadInput
@@ -260,7 +264,7 @@ fn negative(failure: Failure) -> Failure {
 fn not_running(role: Role) -> Failure {
     Failure::new(
         FailureKind::Bug,
-        format!("demo/{} does not run", role.process()),
+        format!("demo/{} is not running", role.process()),
     )
 }
 

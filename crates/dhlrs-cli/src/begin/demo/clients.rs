@@ -1,4 +1,4 @@
-//! Clients of the processes.
+//! Clients that connect to the demo's processes.
 
 use dhlrs::{Error, Node, RefusalKind, StoreHandle, wire::FeedsStatus};
 use tokio::time::{Duration, sleep, timeout};
@@ -8,12 +8,13 @@ use super::camp::Role;
 use crate::error::{Failure, FailureKind};
 
 const GOODBYE_MS_MAX: u64 = 1_000;
-/// The pause before somebody who is not reached is asked again.
+/// The delay before retrying a request to an unreachable node.
 const ASK_AGAIN_MS: u64 = 10;
-/// The pause before copies are compared again; to look at all of their events takes a moment.
+/// The delay between comparisons of the replicas. It is longer than `ASK_AGAIN_MS` because each comparison scans all
+/// events.
 const COMPARE_AGAIN_MS: u64 = 100;
 
-/// A connection to one process, and the copy that it has.
+/// A connection to one process, with a handle to its replica.
 #[derive(Debug)]
 pub(super) struct Client {
     node: Node,
@@ -22,7 +23,7 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// Connects to the process at this URL, as the client of this name.
+    /// Connects to the process at `url`, using `name` as the client's process name.
     pub(super) async fn connect(role: Role, url: &str, name: &str) -> Result<Self, Failure> {
         let name = dhlrs::NodeName::new("demo", name)
             .map_err(|cause| Failure::new(FailureKind::Bug, cause.to_string()).caused_by(cause))?;
@@ -37,19 +38,19 @@ impl Client {
         Ok(Self { node, role, store })
     }
 
-    /// What the copy holds of each feed.
+    /// Returns how far the replica has received and applied each feed (per-writer event log).
     pub(super) async fn feeds(&self) -> Result<FeedsStatus, Failure> {
         awaited(|| self.store.feeds()).await
     }
 
-    /// Says goodbye.
+    /// Closes the connection gracefully.
     pub(super) async fn close(self) {
-        // What was acknowledged is safe without it.
+        // Acknowledged writes are safe even if the shutdown fails.
         let _ = timeout(Duration::from_millis(GOODBYE_MS_MAX), self.node.shutdown()).await;
     }
 }
 
-/// What the copies come to, if all have reduced the same events.
+/// Returns the replicas' shared status, or `None` if the replicas have not all applied the same events.
 pub(super) async fn equal(clients: &[&Client]) -> Result<Option<FeedsStatus>, Failure> {
     let mut all = Vec::new();
     for client in clients {
@@ -62,7 +63,7 @@ pub(super) async fn equal(clients: &[&Client]) -> Result<Option<FeedsStatus>, Fa
         .filter(|last| is_same(last) && all.iter().all(is_same)))
 }
 
-/// Waits until all have reduced the same events, and says what these come to.
+/// Waits until all replicas have applied the same events, and returns their common status.
 pub(super) async fn until_equal(clients: &[&Client]) -> Result<FeedsStatus, Failure> {
     loop {
         match equal(clients).await? {
@@ -72,7 +73,7 @@ pub(super) async fn until_equal(clients: &[&Client]) -> Result<FeedsStatus, Fail
     }
 }
 
-/// Asks until the way is there: names travel from process to process, and that takes a moment.
+/// Retries `ask` until a route to the target node exists. Routes take a moment to propagate between processes.
 pub(super) async fn awaited<T, A>(ask: impl Fn() -> A) -> Result<T, Failure>
 where
     A: IntoFuture<Output = Result<T, Error>>,

@@ -1,4 +1,4 @@
-//! Both teams write the same fields of the same records while they are apart.
+//! Both teams write the same fields of the same records while they are disconnected.
 
 use dhlrs::{Path, Value};
 use tokio::time::{Duration, sleep};
@@ -8,17 +8,17 @@ use super::records::Field;
 use super::{PATIENCE, check_failed};
 use crate::error::Failure;
 
-/// Longer than the step of a clock, so that it is certain which of two writes is the later one.
+/// The pause between two competing writes. It exceeds a clock tick, so that their order is unambiguous.
 const PAUSE_MS: u64 = 3;
 
-/// A field that two have written, and what the later one wrote.
+/// A field that both teams wrote, with the value of the later write.
 #[derive(Debug)]
 pub(super) struct Contested {
     pub(super) path: Path<'static>,
     pub(super) later: Value,
 }
 
-/// Lets both write each field, now one last, now the other.
+/// Writes each field from both teams, alternating which team writes last.
 pub(super) async fn contest(
     teams: [&Client; 2],
     fields: &[Field],
@@ -42,7 +42,7 @@ pub(super) async fn contest(
     Ok(contested)
 }
 
-/// What one copy has, held against who was last.
+/// Checks that, on one replica, each field written by both teams has the value of the later write.
 pub(super) async fn judge(client: &Client, contested: &[Contested]) -> Result<(), Failure> {
     for Contested { path, later } in contested {
         let reading = client.store.get(path).timeout(PATIENCE).await?;

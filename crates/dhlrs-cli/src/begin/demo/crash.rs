@@ -1,4 +1,4 @@
-//! A team's process is killed while others write to it, and nothing that it acknowledged is gone.
+//! Kills a team's process under write load, and checks that no acknowledged write is lost.
 
 use dhlrs::{Revision, StoreHandle};
 use dhlrs_path::Path;
@@ -13,30 +13,30 @@ use super::writes::{Fate, Load, NOTES, Tried};
 use super::{PATIENCE, check_failed};
 use crate::error::Failure;
 
-/// Writers at each of the three places.
+/// The number of concurrent writers in each of the demo's three writer groups.
 const WRITERS: u16 = 16;
-/// Acknowledged writes of each team before the kill, at least.
+/// The minimum number of acknowledged writes per team before the north team's process is killed.
 const BEFORE_KILL_MIN: u64 = 400;
-/// Acknowledged writes of those who went on, after the restart, at least.
+/// The minimum number of writes that must be acknowledged to the surviving writers after the killed process restarts.
 const AFTER_RESTART_MIN: u64 = 200;
 const GLANCE_MS: u64 = 1;
 
-/// Writers at work with both teams.
+/// The write load on both teams.
 pub(super) struct Storm {
-    // Whose client goes with the process.
+    // Writers whose client is dropped when the process is killed.
     near: Load,
     near_client: Client,
-    // Whose session goes on.
+    // Writers whose session survives the restart.
     far: Load,
     south: Load,
     before: Revision,
 }
 
-/// What is left after the kill.
+/// The state of the writers after the north team's process has been killed.
 pub(super) struct Aftermath {
     far: Load,
     south: Load,
-    // What the writers know whose client went with the process.
+    // The writes attempted through the client that was dropped.
     tried: Vec<Tried>,
     before: Revision,
     killed: Killed,
@@ -72,13 +72,13 @@ impl Storm {
         Ok(storm)
     }
 
-    /// Kills the process of the team in the north.
+    /// Kills the north team's process.
     pub(super) async fn strike(self, camp: &mut Camp) -> Result<Aftermath, Failure> {
         let revision_before = self.near.revision().max(self.far.revision());
         let in_flight = self.near.in_flight() + self.far.in_flight();
         let killed = camp.kill(Role::North).await?;
         self.near.stop();
-        // Its calls end with it; nobody will ask again what became of them.
+        // Dropping the client cancels its requests, so they are never retried.
         drop(self.near_client);
         Ok(Aftermath {
             far: self.far,
@@ -105,8 +105,8 @@ impl Aftermath {
         self.revision_before
     }
 
-    /// Lets those who wait for the process go on for a while, then holds what its writers know against what is there.
-    /// Gives what was written in the north, and in the south.
+    /// Lets the surviving writers continue for a while, then checks the recorded outcomes against the store. Returns the crash
+    /// statistics, and the writes of the north and south teams.
     pub(super) async fn settle(
         self,
         north: &Client,
@@ -138,7 +138,7 @@ impl Aftermath {
             ));
         }
         let grown = revision_at_last.number.saturating_sub(self.before.number);
-        // A write makes one revision, also if it comes a second time after a restart.
+        // Each write creates exactly one revision, even if it is retried after the restart.
         if complaints.is_empty() && grown != verdict.applied() {
             complaints.push(format!(
                 "{} writes are there, but revisions have grown by {grown}",
@@ -168,7 +168,7 @@ impl Aftermath {
     }
 }
 
-/// Holds what all writers know against one copy: who was told that a write was done finds it there.
+/// Checks that one replica contains every acknowledged write.
 pub(super) async fn judge(
     client: &Client,
     tried: &[Tried],
@@ -188,7 +188,7 @@ pub(super) async fn judge(
     }
 }
 
-// The store's present revision, as soon as somebody answers.
+// Waits until the store is reachable, and returns its current revision.
 async fn revision(store: &StoreHandle) -> Result<Revision, Failure> {
     let reading = awaited(|| store.get("")).await?;
     match reading {

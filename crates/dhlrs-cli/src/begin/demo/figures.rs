@@ -1,8 +1,8 @@
-//! The figures of the story, for programs.
+//! The demo's measurements, for `--json`.
 
 use serde_json::{Value, json};
 
-/// What came out, step by step.
+/// The measurements of each step.
 #[derive(Debug, Default)]
 pub(super) struct Figures {
     pub(super) pids: [u32; 3],
@@ -28,7 +28,7 @@ pub(super) struct Figures {
     pub(super) took_ms: f64,
 }
 
-/// What became of writes while a process was killed.
+/// Statistics about the writes made around the crash.
 #[derive(Debug, Default)]
 pub(super) struct Crash {
     pub(super) killed_pid: u32,
@@ -46,7 +46,7 @@ pub(super) struct Crash {
 }
 
 impl Figures {
-    /// One object; a run that failed prints an error in its place.
+    /// Formats the measurements as one JSON object. A failed run prints an error instead.
     pub(super) fn to_json(&self) -> Value {
         let Crash {
             killed_pid,

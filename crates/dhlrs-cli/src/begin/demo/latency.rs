@@ -1,8 +1,8 @@
-//! How long things took.
+//! Latency statistics.
 
 use tokio::time::Duration;
 
-/// Many durations of one kind.
+/// Latency samples of one operation.
 #[derive(Debug, Default)]
 pub(super) struct Latency {
     micros: Vec<u64>,
@@ -18,7 +18,7 @@ impl Latency {
         self.micros.len()
     }
 
-    /// The smallest that at least `percent` of a hundred stay within, in milliseconds.
+    /// Returns the nearest-rank percentile, in milliseconds.
     pub(super) fn percentile_ms(&self, percent: usize) -> f64 {
         let mut sorted = self.micros.clone();
         sorted.sort_unstable();

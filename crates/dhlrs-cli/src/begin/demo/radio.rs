@@ -1,4 +1,4 @@
-//! While the teams are in reach of the base: what one writes is seen there at once.
+//! Measures the replication latency while the teams are connected to the base camp.
 
 use std::time::Instant;
 
@@ -8,10 +8,10 @@ use super::watcher::Watcher;
 use super::{CALLS, PATIENCE};
 use crate::error::Failure;
 
-/// Calls of each team.
+/// The number of writes per team.
 pub(super) const TEAM_CALLS: u32 = 30;
 
-/// Writes at each team in turn, each value once the one before was seen at the base.
+/// Writes to each team's replica in turn. Each write starts after the previous write has replicated to the base camp.
 pub(super) async fn check(teams: [&Client; 2], at_base: &mut Watcher) -> Result<Latency, Failure> {
     let mut latency = Latency::default();
     for team in teams {

@@ -1,4 +1,4 @@
-//! A directory of this run alone, which goes with it.
+//! A temporary directory that is deleted when the demo ends.
 
 use std::{
     env, fs,
@@ -7,7 +7,7 @@ use std::{
 
 use crate::error::{Failure, FailureKind};
 
-/// A new directory below the one for temporary files. Dropping it removes everything in it.
+/// A new directory inside the system's temporary directory. Dropping it deletes its content.
 #[derive(Debug)]
 pub(super) struct Scratch {
     path: PathBuf,
@@ -19,7 +19,9 @@ impl Scratch {
         getrandom::fill(&mut random).map_err(|cause| {
             Failure::new(
                 FailureKind::File,
-                format!("the system gives no random bytes for the name of a directory: {cause}"),
+                format!(
+                    "cannot get random bytes from the system for the name of a directory: {cause}"
+                ),
             )
             .hint("check that /dev/urandom exists")
         })?;
@@ -29,9 +31,9 @@ impl Scratch {
         #[cfg(unix)]
         std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
         builder.create(&path).map_err(|cause| {
-            Failure::new(FailureKind::File, format!("cannot be made: {cause}"))
+            Failure::new(FailureKind::File, format!("cannot be created: {cause}"))
                 .at(path.display())
-                .hint("TMPDIR names the directory that temporary ones are made in")
+                .hint("set TMPDIR to choose where temporary directories are created")
                 .caused_by(cause)
         })?;
         Ok(Self { path })
@@ -44,7 +46,7 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // What cannot be removed now is the business of whoever cleans that directory.
+        // On failure, leave the files to the system's clean-up of temporary files.
         let _ = fs::remove_dir_all(&self.path);
     }
 }

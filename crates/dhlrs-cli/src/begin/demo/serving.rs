@@ -1,4 +1,4 @@
-//! One child process that serves.
+//! A child process that runs `dhlrs serve`.
 
 use std::{
     ffi::OsString,
@@ -17,30 +17,30 @@ use tokio::{
 
 use crate::error::{Failure, FailureKind};
 
-/// How much of what a process writes to standard error is kept.
+/// The number of trailing bytes kept from a child's standard error.
 const TAIL_BYTES_MAX: usize = 4 * 1024;
-/// How many lines of that are told.
+/// The number of trailing lines of standard error quoted in a failure.
 const TAIL_LINES_MAX: usize = 6;
-/// The longest line that says `ready`.
+/// The maximum length of a `ready` line.
 const READY_BYTES_MAX: u64 = 4 * 1024;
-/// How long a process may take to stop by itself.
+/// The time allowed for a graceful shutdown.
 const GOODBYE_MS_MAX: u64 = 2_000;
 
-/// A `serve` of this very program, which ends with this process in any case.
+/// A `serve` child process of the current executable. The child always exits when the parent exits.
 #[derive(Debug)]
 pub(super) struct Serving {
     name: NodeName,
     child: Child,
     pid: u32,
     ready: Ready,
-    // Apart from the child, because to wait for that closes it.
+    // The child's stdin pipe. It is stored outside `child`, because `Child::wait` would close the pipe.
     stdin: ChildStdin,
-    // Held open, because a process that writes to a closed one fails.
+    // The child's stdout pipe. It stays open, because the child would fail when writing to a closed pipe.
     stdout: BufReader<ChildStdout>,
     stderr: Tail,
 }
 
-/// What the line `ready` says.
+/// The fields of a `ready` line.
 #[derive(Debug, Clone)]
 struct Ready {
     key: PublicKey,
@@ -48,7 +48,7 @@ struct Ready {
 }
 
 impl Serving {
-    /// Starts the program with these arguments behind `serve --name NAME`, and waits until it is ready.
+    /// Runs `serve --name NAME` with these additional arguments, and waits until it is ready.
     pub(super) async fn start(name: &NodeName, arguments: &[OsString]) -> Result<Self, Failure> {
         let cannot = |cause: io::Error| {
             Failure::new(
@@ -63,7 +63,7 @@ impl Serving {
             .arg("serve")
             .args(["--name", name.as_str()])
             .args(arguments)
-            // It ends when this closes, and that the system sees to, whatever ends this process.
+            // The OS closes the child's stdin pipe no matter how the parent exits, so the child is never orphaned.
             .arg("--until-stdin-ends")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -96,7 +96,7 @@ impl Serving {
             }),
             None if said => Err(Failure::new(
                 FailureKind::Bug,
-                format!("{name} said `{}` in place of `ready`", line.trim_end()),
+                format!("{name} printed `{}` instead of `ready`", line.trim_end()),
             )),
             None => {
                 let status = child.wait().await.map_err(cannot)?;
@@ -105,7 +105,7 @@ impl Serving {
         }
     }
 
-    /// The URL of the next line `ready`. A process prints one for each listener.
+    /// Reads the URL from the next `ready` line. A process prints one such line per listener.
     pub(super) async fn next_url(&mut self) -> Result<String, Failure> {
         let mut line = String::new();
         let read = (&mut self.stdout)
@@ -126,7 +126,7 @@ impl Serving {
         self.pid
     }
 
-    /// Where it listens, with its port.
+    /// The listen URL, including the port.
     pub(super) fn url(&self) -> &str {
         &self.ready.url
     }
@@ -135,29 +135,29 @@ impl Serving {
         self.ready.key
     }
 
-    /// The same with its key, so that nobody else is taken for it.
+    /// Returns the listen URL with the node's key pinned, so that clients cannot reach another node by mistake.
     pub(super) fn keyed_url(&self) -> String {
         format!("{}?key={}", self.ready.url, self.ready.key)
     }
 
-    /// Waits until the process has ended, which it should not.
+    /// Waits until the process exits unexpectedly.
     pub(super) async fn ended(&mut self) -> Failure {
         match self.child.wait().await {
             Ok(status) => ended(&self.name, self.pid, status, &self.stderr.lines()),
             Err(cause) => Failure::new(
                 FailureKind::CheckFailed,
-                format!("{} cannot be waited for: {cause}", self.name),
+                format!("cannot wait for {}: {cause}", self.name),
             )
             .caused_by(cause),
         }
     }
 
-    /// What it has said last, for whoever waits for it in vain.
+    /// Returns the last lines of the child's standard error, for timeout messages.
     pub(super) fn last_words(&self) -> String {
         self.stderr.lines()
     }
 
-    /// Ends it at once, as SIGKILL does: nothing in it gets a turn any more.
+    /// Kills the process immediately (SIGKILL), without letting it clean up.
     pub(super) fn kill(&mut self) -> Result<(), Failure> {
         self.child.start_kill().map_err(|cause| {
             Failure::new(
@@ -168,13 +168,13 @@ impl Serving {
         })
     }
 
-    /// Waits until nothing is left of it after [`kill`](Self::kill).
+    /// Waits for the process to exit after [`kill`](Self::kill).
     pub(super) async fn gone(mut self) {
-        // An error says that there is nothing to wait for.
+        // An error means that the process is already gone.
         let _ = self.child.wait().await;
     }
 
-    /// Asks it to stop, and does not ask twice.
+    /// Requests a graceful shutdown, and kills the process on timeout.
     pub(super) async fn stop(self) {
         let Self {
             mut child, stdin, ..
@@ -182,7 +182,7 @@ impl Serving {
         drop(stdin);
         let limit = Duration::from_millis(GOODBYE_MS_MAX);
         if timeout(limit, child.wait()).await.is_err() {
-            // It fails only if the process has ended by now.
+            // This fails only if the process has already exited.
             let _ = child.kill().await;
         }
     }
@@ -198,15 +198,15 @@ impl Ready {
 }
 
 fn ended(name: &NodeName, pid: u32, status: ExitStatus, last_words: &str) -> Failure {
-    let mut what = format!("{name} (process {pid}) has ended with {status}");
+    let mut what = format!("{name} (process {pid}) has exited with {status}");
     if !last_words.is_empty() {
-        what.push_str("; it said last:\n");
+        what.push_str("; its last output was:\n");
         what.push_str(last_words);
     }
     Failure::new(FailureKind::CheckFailed, what)
 }
 
-/// The end of what a process writes to standard error.
+/// The most recent output on a child's standard error.
 #[derive(Debug)]
 struct Tail {
     bytes: Arc<Mutex<Vec<u8>>>,
@@ -219,7 +219,7 @@ impl Tail {
         let kept = bytes.clone();
         let task = tokio::spawn(async move {
             let mut piece = [0; 1024];
-            // Also if it cannot be read, there is no more.
+            // Treat a read error as the end of the stream.
             while let Ok(length @ 1..) = stderr.read(&mut piece).await {
                 let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
                 kept.extend_from_slice(piece.get(..length).unwrap_or_default());
@@ -238,10 +238,10 @@ impl Tail {
         lines.get(first..).unwrap_or_default().join("\n")
     }
 
-    // Of a process that has ended.
+    // Returns the final output of a process that has exited.
     async fn finish(mut self) -> String {
         let limit = Duration::from_millis(GOODBYE_MS_MAX);
-        // Somebody else may hold the pipe; then what is there must do.
+        // Another process may still hold the pipe open. On timeout, use the output read so far.
         let _ = timeout(limit, &mut self.task).await;
         self.lines()
     }

@@ -1,4 +1,4 @@
-//! `demo --http`: after the story, the nodes stay connected and the teams keep writing.
+//! `demo --http`: after the scenario, the nodes stay connected and the teams keep writing.
 
 use std::convert::Infallible;
 use std::io;
@@ -14,7 +14,7 @@ use crate::output::Output;
 const WRITE_PAUSE_MS: u64 = 500;
 const WELLS: i64 = 3;
 
-/// Refuses an address before the story, so that its user does not wait for a failure.
+/// Checks the address before the demo starts, so that an unusable address fails early.
 pub(super) fn check(address: SocketAddr) -> Result<(), Failure> {
     let free = match address.ip().is_loopback() {
         true => std::net::TcpListener::bind(address).map(drop),
@@ -24,7 +24,7 @@ pub(super) fn check(address: SocketAddr) -> Result<(), Failure> {
     };
     free.map_err(|cause| {
         Failure::new(FailureKind::Usage, format!("--http {address}: {cause}"))
-            .hint("name a free port of loopback: --http 127.0.0.1:7480")
+            .hint("choose a free loopback port: --http 127.0.0.1:7480")
     })
 }
 
@@ -63,7 +63,7 @@ pub(super) async fn stay(
                 team.store.add("live.readings", 1).await?;
                 Ok(())
             };
-            // A visitor may have put a value in the way, and may take it away again.
+            // A user may have temporarily replaced a parent bag with a value, so a failed write is not fatal.
             match camp.during("writing", async { Ok(writes.await) }).await? {
                 Ok(()) => {}
                 Err::<(), dhlrs::Error>(cause) => {

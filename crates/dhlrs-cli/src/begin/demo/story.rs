@@ -1,4 +1,4 @@
-//! The story on standard output, line by line, and the progress beside it.
+//! The demo's output and progress spinner.
 
 use std::io::{self, IsTerminal};
 
@@ -11,7 +11,7 @@ use crate::output::Output;
 
 const TICK_MS: u64 = 100;
 
-/// Tells people line by line, programs at the end.
+/// Prints one line per step or, with `--json`, one object at the end.
 #[derive(Debug)]
 pub(super) struct Story<'a> {
     json: bool,
@@ -31,12 +31,12 @@ impl<'a> Story<'a> {
         Self { json, out, spinner }
     }
 
-    /// What happens now, for whoever waits.
+    /// Shows the current step in the spinner.
     pub(super) fn begins(&self, what: &'static str) {
         self.spinner.set_message(what);
     }
 
-    /// What has happened.
+    /// Prints the result of a step.
     pub(super) fn tells(&mut self, what: &str, facts: &str) -> Result<(), Failure> {
         if self.json {
             return Ok(());
@@ -44,7 +44,7 @@ impl<'a> Story<'a> {
         self.say(&format!("{what:<10} {facts}"))
     }
 
-    /// The last word.
+    /// Prints the final line.
     pub(super) fn ends(mut self, figures: &Figures) -> Result<(), Failure> {
         self.spinner.finish_and_clear();
         if self.json {
@@ -68,7 +68,7 @@ impl Drop for Story<'_> {
     }
 }
 
-/// Milliseconds, for figures.
+/// Converts to milliseconds, rounded to two decimal places.
 pub(super) fn ms(time: Duration) -> f64 {
     (time.as_secs_f64() * 1e5).round() / 1e2
 }

@@ -1,4 +1,4 @@
-//! What was acknowledged, held against what is there.
+//! Compares the acknowledged writes with the content of a replica.
 
 use std::collections::BTreeMap;
 
@@ -7,22 +7,22 @@ use dhlrs::Value;
 use super::records::Records;
 use super::writes::{Fate, Tried};
 
-/// How many of a kind are named one by one.
+/// The maximum number of examples listed for each kind of failure.
 const NAMED_MAX: usize = 3;
 
-/// What is there, in one copy.
+/// The content found in one replica.
 #[derive(Debug, Default)]
 pub(super) struct There {
-    /// The writes, by path.
+    /// The values that the demo's writes left in the replica, keyed by path.
     pub(super) writes: BTreeMap<String, Option<Value>>,
-    /// How many records.
+    /// The number of records.
     pub(super) records: u64,
-    /// How many bag nodes they are made of.
+    /// The total number of bag nodes in the records.
     pub(super) nodes: u64,
 }
 
 impl There {
-    /// What of the imported records is not there, a clause each.
+    /// Returns one message for each way in which the replica differs from the imported records.
     pub(super) fn lacks(&self, records: &Records) -> Vec<String> {
         [
             ("records", records.count, self.records),
@@ -39,17 +39,17 @@ impl There {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Verdict {
     pub(super) acknowledged: u64,
-    /// Unknown to their writer, and there.
+    /// The number of writes that got no response but were applied.
     pub(super) unknown_there: u64,
-    /// Unknown to their writer, and not there.
+    /// The number of writes that got no response and were not applied.
     pub(super) unknown_gone: u64,
-    /// Acknowledged, and not there, or with another value.
+    /// Acknowledged writes that are missing or have a different value.
     pub(super) missing: Vec<String>,
-    /// Applied a second time.
+    /// Writes that were applied twice.
     pub(super) doubled: Vec<String>,
-    /// Refused, and why.
+    /// Refused writes, with the reason.
     pub(super) refused: Vec<String>,
-    /// There, though nobody wrote them.
+    /// Values in the replica that no writer wrote.
     pub(super) strange: Vec<String>,
 }
 
@@ -82,12 +82,12 @@ impl Verdict {
         verdict
     }
 
-    /// Writes that have taken effect.
+    /// Returns the number of writes that have taken effect.
     pub(super) fn applied(&self) -> u64 {
         self.acknowledged + self.unknown_there
     }
 
-    /// What is wrong, a clause each.
+    /// Returns one message for each kind of failure that the comparison found.
     pub(super) fn complaints(&self) -> Vec<String> {
         let of = self.acknowledged;
         [

@@ -1,4 +1,4 @@
-//! Somebody who watches a store and notes what comes.
+//! Watches a store and records its changes.
 
 use std::{collections::BTreeMap, time::Instant};
 
@@ -11,7 +11,7 @@ use super::writes::NOTES;
 use super::{CALLS, PATIENCE, check_failed};
 use crate::error::Failure;
 
-/// A watch of a whole store, read by a task of its own until this is dropped.
+/// A watch on a whole store. A background task consumes the changes until the `Watcher` is dropped.
 #[derive(Debug)]
 pub(super) struct Watcher {
     store: String,
@@ -19,16 +19,16 @@ pub(super) struct Watcher {
     task: JoinHandle<()>,
 }
 
-/// What has come so far.
+/// The changes received so far.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
-    /// Changes of any kind.
+    /// The total number of changes.
     pub(super) changes: u64,
-    /// How often each of our writes was seen, by its path, and when first.
+    /// For each path that the demo wrote: how often it changed, and when the first change arrived.
     pub(super) writes: BTreeMap<String, (u64, Instant)>,
-    /// Revisions that it was too slow for.
+    /// The number of revisions missed because the watch lagged.
     pub(super) missed: u64,
-    // Why nothing more comes.
+    // The reason why the watch ended. `None` while the watch is running.
     ended: Option<String>,
 }
 
@@ -43,7 +43,7 @@ impl Watcher {
         })
     }
 
-    /// Waits until what has come is enough.
+    /// Waits until the received changes satisfy `enough`.
     pub(super) async fn until(&mut self, enough: impl Fn(&Seen) -> bool) -> Result<(), Failure> {
         let done = |seen: &Seen| seen.ended.is_some() || enough(seen);
         let why = match self.seen.wait_for(done).await {
@@ -58,7 +58,7 @@ impl Watcher {
         )))
     }
 
-    /// Waits until each of these writes was seen, and sees to it that none is seen twice.
+    /// Waits until each of these writes has been seen, and fails if any was seen twice.
     pub(super) async fn has_seen_once(&mut self, paths: &[&str]) -> Result<(), Failure> {
         self.until(|seen| {
             seen.missed > 0 || paths.iter().all(|path| seen.writes.contains_key(*path))
@@ -80,14 +80,14 @@ impl Watcher {
                 self.store
             ))),
             Some(first) => Err(check_failed(format!(
-                "the watch of {} has told of {} writes more than once ({first})",
+                "the watch of {} has reported {} writes more than once ({first})",
                 self.store,
                 often.len()
             ))),
         }
     }
 
-    /// Takes a look at what has come so far.
+    /// Inspects the changes received so far.
     pub(super) fn look<T>(&self, look: impl FnOnce(&Seen) -> T) -> T {
         look(&self.seen.borrow())
     }
@@ -127,7 +127,8 @@ impl Seen {
                 ] => bag == RECORDS && notes == NOTES,
                 _ => false,
             };
-            // Any kind: what is applied a second time need not be an insert.
+            // Count all kinds of change, because a write that is applied twice may appear as an update instead of an
+            // insert.
             if is_ours {
                 let path = change.path.to_string();
                 self.writes.entry(path).or_insert((0, now)).0 += 1;

@@ -1,4 +1,4 @@
-//! Many writes on their way at once, and what became of each.
+//! Generates concurrent writes, and records the outcome of each.
 
 use std::sync::{
     Arc,
@@ -12,12 +12,12 @@ use super::records::RECORDS;
 use super::{PATIENCE, check_failed};
 use crate::error::Failure;
 
-/// The bag in each record that takes them; both teams make it.
+/// The label of the child bag, in each record, that the workers write to. Both teams create this bag.
 pub(super) const NOTES: &str = "demo_notes";
-/// So many that a list of them stays small, and more than there is time for.
+/// The maximum number of writes per worker, to bound the memory for recorded outcomes. It is not normally reached.
 const WRITES_OF_WORKER_MAX: u32 = 20_000;
 
-/// Workers that write until they are told to stop, each one thing after the other.
+/// A group of workers, each of which writes sequentially until it is stopped.
 #[derive(Debug)]
 pub(super) struct Load {
     workers: JoinSet<Vec<Tried>>,
@@ -29,12 +29,12 @@ struct Counts {
     begun: AtomicU64,
     over: AtomicU64,
     acknowledged: AtomicU64,
-    // The newest of the acknowledged revisions.
+    // The highest acknowledged revision.
     revision: AtomicU64,
     stop: AtomicBool,
 }
 
-/// A write, and what its writer knows of it.
+/// An attempted write and its outcome.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Tried {
     pub(super) path: String,
@@ -42,14 +42,14 @@ pub(super) struct Tried {
     pub(super) fate: Fate,
 }
 
-/// What a writer knows of a write.
+/// The outcome of a write, as seen by the writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Fate {
     /// Acknowledged, at this revision.
     Acknowledged(u64),
-    /// Sent, and nothing came back.
+    /// Sent, but no response arrived.
     Unknown,
-    /// Found to be there already, though nobody else writes it.
+    /// Refused because the path already existed. Paths are unique, so the write must have been executed twice.
     Doubled,
     /// Refused for any other reason.
     Refused(String),
@@ -85,9 +85,9 @@ impl Load {
         self.counts.revision.load(Ordering::Relaxed)
     }
 
-    /// Writes that wait for their answers.
+    /// The number of writes awaiting a response.
     pub(super) fn in_flight(&self) -> u64 {
-        // In this order, so that none counts as over that does not count as begun.
+        // Load the finished count (`over`) before the started count (`begun`), so that `over` cannot exceed `begun`.
         let over = self.counts.over.load(Ordering::Acquire);
         self.counts
             .begun
@@ -95,12 +95,12 @@ impl Load {
             .saturating_sub(over)
     }
 
-    /// Lets no worker begin another write.
+    /// Stops the workers from starting new writes.
     pub(super) fn stop(&self) {
         self.counts.stop.store(true, Ordering::Relaxed);
     }
 
-    /// Waits for the answers that are still to come, and tells what became of every write.
+    /// Waits for outstanding responses, and returns the outcome of every write.
     pub(super) async fn finish(mut self) -> Result<Vec<Tried>, Failure> {
         self.stop();
         let mut tried = Vec::new();
@@ -129,7 +129,7 @@ impl Worker {
                 break;
             }
             let label = format!("{}-{number}", self.name);
-            // The labels of records are no longer than those of any path.
+            // This should not fail: record labels are valid path labels.
             let Ok(path) = Path::from_labels([RECORDS, record.as_str(), NOTES, &label]) else {
                 break;
             };
@@ -137,7 +137,7 @@ impl Worker {
             self.counts.begun.fetch_add(1, Ordering::Release);
             let fate = self.write(&path, value).await;
             self.counts.over.fetch_add(1, Ordering::Release);
-            // Its client is gone, and the write was never sent.
+            // The client was dropped before the write was sent.
             let Some(fate) = fate else { break };
             let goes_on = match &fate {
                 Fate::Acknowledged(revision) => {
@@ -157,7 +157,7 @@ impl Worker {
         tried
     }
 
-    // Only if it is missing, so that a write that is applied twice is found out.
+    // Writes one value, using `if_missing` to detect a write that is applied twice.
     async fn write(&self, path: &Path<'static>, value: i64) -> Option<Fate> {
         let written = self
             .store

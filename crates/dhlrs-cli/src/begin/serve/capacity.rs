@@ -1,14 +1,14 @@
-//! The numbers of links and event streams that `serve` takes.
+//! The limits on the links and event streams that `serve` accepts.
 
 use crate::command::ServeArgs;
 
-/// The least defaults. With them, one key or token has as many places as the releases had in all.
+/// Lower bounds of the defaults. They give one key or token as many slots as earlier releases had in total.
 const LINKS_MIN: u64 = 1_280;
 const STREAMS_MIN: u64 = 320;
-/// A status names each link, and has to fit one message.
+/// The status lists every link, and must fit in one message.
 const DEFAULT_LINKS_MAX: u64 = 6_000;
 const DEFAULT_STREAMS_MAX: u64 = 100_000;
-/// The open files of a system that does not tell its limit.
+/// The assumed open-file limit if the system reports none.
 const USUAL_FILES_MAX: u64 = 20_000;
 
 #[derive(Clone, Copy, Debug)]
@@ -18,7 +18,7 @@ pub(super) struct Capacity {
 }
 
 impl Capacity {
-    /// Raises the process's limit of open files as far as it may.
+    /// Raises the open-file limit as far as permitted, and derives the defaults from it.
     pub(super) fn claim(args: &ServeArgs) -> Self {
         let files = raise_files_max().unwrap_or(USUAL_FILES_MAX);
         let (links, streams) = (
@@ -27,7 +27,7 @@ impl Capacity {
         );
         if links.unwrap_or(0) + streams.unwrap_or(0) > files / 10 * 9 {
             tracing::warn!(
-                "the process may open {files} files, too few for --links-max and --streams-max beside its stores: raise `ulimit -Hn`, or LimitNOFILE of systemd"
+                "the process may open {files} files, too few for --links-max and --streams-max in addition to its stores: raise `ulimit -Hn`, or LimitNOFILE of systemd"
             );
         }
         Self {
@@ -43,7 +43,7 @@ fn raise_files_max() -> Option<u64> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
     let limit = getrlimit(Resource::Nofile);
-    // macOS refuses its own hard limit, which is none.
+    // On macOS the hard limit is unlimited, but an unlimited soft limit is rejected.
     let current = limit
         .maximum
         .or(limit.current.map(|files| files.max(10_240)));

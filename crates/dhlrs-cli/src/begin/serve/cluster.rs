@@ -14,10 +14,11 @@ use crate::output::Output;
 use crate::output::notes::note;
 use crate::process::second_signal;
 use crate::process::signals::Stop;
+use crate::process::systemd;
 
-/// Runs a member until it is told to stop, or cannot go on.
+/// Runs a member until it receives a stop signal or fails.
 pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    // Asked for first, so that a signal that comes early is not lost.
+    // Registered first, so that an early signal is not lost.
     let stop = Stop::new()?;
     second_signal::ends_the_process()?;
     let args = std::sync::Arc::new(args);
@@ -42,6 +43,8 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         return Err(failure);
     }
     node.report_commit(version::commit()).await;
+    // Waiting for a quorum would block `systemctl start` on the first member, before the operator can start the others.
+    systemd::notify_ready("waiting to join the cluster");
     let ended = tokio::select! {
         never = http.serve(node.clone()) => match never {},
         never = files.follow(node.clone()) => match never {},
@@ -61,6 +64,7 @@ async fn run(
     if let Err(error) = cluster.ready().await {
         return error.into();
     }
+    systemd::notify_ready("joined the cluster");
     let url = cluster.url().unwrap_or_default();
     if let Ok(node) = cluster.node() {
         say_who_may_connect(args, &node, &[]);

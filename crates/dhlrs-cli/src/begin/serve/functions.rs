@@ -16,14 +16,15 @@ use crate::begin::serve::topics::credentials;
 use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
 use crate::process::children::{find_program, input_file};
+use crate::process::systemd::NOTIFY_SOCKET;
 
-/// The most bytes of what a program answers, and of what it says of an error.
+/// The maximum number of bytes read from a program's output, and from its error output.
 const ANSWER_BYTES_MAX: u64 = 256 << 10;
-/// The exit code by which a program says that no such call will ever succeed, as `sysexits.h` has it for bad data.
+/// The exit code for a permanent failure, which is not retried: `EX_DATAERR` in `sysexits.h`.
 const BAD_DATA: i32 = 65;
-/// The same, as servers say it.
+/// The HTTP statuses for a permanent failure.
 const BAD_REQUESTS: [u16; 3] = [400, 413, 422];
-/// The time in ms before the timeout at which the body of an answer is no longer awaited, so that its status counts.
+/// Reading a response body stops this many ms before the timeout, so that the status still decides the outcome.
 const BODY_MARGIN_MS: u64 = 100;
 
 struct Program {
@@ -32,13 +33,13 @@ struct Program {
     kills_group: bool,
 }
 
-/// A running program. If its call is given up, it is killed.
+/// A running program. It is killed if its call is cancelled.
 struct Running {
     child: Child,
     kills_group: bool,
 }
 
-/// Registers the functions that are named.
+/// Registers the functions of `--function`.
 pub(super) fn with_functions(
     mut builder: NodeBuilder,
     args: &ServeArgs,
@@ -62,7 +63,7 @@ pub(super) fn with_functions(
             let program = Arc::new(Program {
                 file: program(target)?,
                 arguments,
-                // A child of an attempt that has timed out would deliver it after later calls.
+                // Otherwise, a child process of a timed-out attempt could deliver its call out of order.
                 kills_group: kills_group || settings.is_some_and(|settings| settings.is_ordered),
             });
             builder = builder.function_with(&function.name, options, move |call| {
@@ -73,7 +74,7 @@ pub(super) fn with_functions(
         if kills_group || !arguments.is_empty() {
             let why = format!("the function {} is a URL", function.name);
             return Err(Failure::new(FailureKind::Usage, why)
-                .hint("--function-arg and kill-group are for programs"));
+                .hint("--function-arg and kill-group apply only to programs"));
         }
         let usage = |why: String| {
             Failure::new(FailureKind::Usage, why)
@@ -103,8 +104,8 @@ fn check_names(args: &ServeArgs) -> Result<(), Failure> {
         .find(|function| !known.insert(&function.name))
     {
         return usage(
-            format!("--function names {} twice", twice.name),
-            "give one of them another name",
+            format!("--function specifies {} twice", twice.name),
+            "give each function a different name",
         );
     }
     if let Some(twice) = args
@@ -113,7 +114,7 @@ fn check_names(args: &ServeArgs) -> Result<(), Failure> {
         .find(|settings| !set_up.insert(&settings.name))
     {
         return usage(
-            format!("--function-options names {} twice", twice.name),
+            format!("--function-options specifies {} twice", twice.name),
             "join its options with commas",
         );
     }
@@ -131,8 +132,8 @@ fn check_names(args: &ServeArgs) -> Result<(), Failure> {
     set_up.extend(args.function_arg.iter().map(|given| &given.name));
     match set_up.difference(&known).next() {
         Some(name) => usage(
-            format!("there is no function `{name}` to set up"),
-            "name it with --function NAME=PROGRAM",
+            format!("there is no function `{name}` to configure"),
+            "define the function with --function NAME=PROGRAM",
         ),
         None => Ok(()),
     }
@@ -145,19 +146,19 @@ fn trusting(post: HttpPost, file: &Path) -> Result<HttpPost, Failure> {
             format!("--tls-ca cannot be used: {cause}"),
         )
         .at(file.display())
-        .hint("name a PEM file with the certificates of authorities")
+        .hint("specify a PEM file with CA certificates")
     };
     let pem = std::fs::read(file).map_err(|cause| unusable(&cause))?;
     post.also_trusting(&pem).map_err(|cause| unusable(&cause))
 }
 
-// Found now, so that a mistyped name does not wait for the first alarm.
+// Looked up at startup, so that a typo is reported before the first call.
 fn program(name: &str) -> Result<PathBuf, Failure> {
     find_program(name.as_ref()).ok_or_else(|| {
         Failure::new(FailureKind::File, "there is no such program")
             .at(name)
             .hint(
-                "--function NAME=PROGRAM wants a program in PATH, or a path with a slash: ./sms.sh; --function-arg gives it arguments",
+                "--function NAME=PROGRAM needs a program in PATH, or a path with a slash: ./sms.sh; --function-arg gives it arguments",
             )
     })
 }
@@ -182,8 +183,10 @@ async fn run(program: Arc<Program>, call: FunctionCall) -> Result<String, Functi
     let child = command
         .args(&program.arguments)
         .env("TRACEPARENT", traceparent)
-        // The state belongs to the trace in which this process was started.
+        // The inherited trace state belongs to the trace that started the node.
         .env_remove("TRACESTATE")
+        // systemd would attribute the program's notifications to the node.
+        .env_remove(NOTIFY_SOCKET)
         .stdin(input)
         .stdout(written.0)
         .stderr(written.1)
@@ -197,7 +200,7 @@ async fn run(program: Arc<Program>, call: FunctionCall) -> Result<String, Functi
             .metadata()
             .is_ok_and(|file| file.len() > ANSWER_BYTES_MAX);
         if is_cut {
-            tracing::warn!("the answer of {name} is cut at {ANSWER_BYTES_MAX} bytes");
+            tracing::warn!("the answer of {name} was truncated at {ANSWER_BYTES_MAX} bytes");
         }
         return Ok(text(output).await.map_err(failed)?.trim_end().to_owned());
     }
@@ -214,10 +217,10 @@ impl Drop for Running {
     fn drop(&mut self) {
         use rustix::process::{Pid, Signal, kill_process_group};
 
-        // The child has an id until it is awaited, so no other group can have got that id.
+        // The child keeps its process id until it is reaped, so the id cannot belong to another group.
         let id = self.child.id().filter(|_| self.kills_group);
         if let Some(group) = id.and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
-            // The group may have ended by itself.
+            // The process group may have exited already.
             let _ = kill_process_group(group, Signal::KILL);
         }
     }
@@ -248,8 +251,8 @@ async fn send(
         200..300 => {
             if delivery.is_cut {
                 tracing::warn!(
-                    "the call {} has succeeded, but its answer is cut after {} bytes: \
-                     it is too large, too slow or broken off",
+                    "the call {} has succeeded, but its answer was truncated after {} bytes: it is \
+                     too large, too slow or interrupted",
                     call.key,
                     answer.body.len()
                 );
@@ -270,7 +273,7 @@ fn explained(error: &(dyn std::error::Error + 'static)) -> String {
     texts.join(": ")
 }
 
-/// What the file of `--credentials` has for the server.
+/// Looks up the server in the file of `--credentials`.
 fn login(args: &ServeArgs, target: &str) -> Result<Option<HttpLogin>, Failure> {
     let server = target.split('/').take(3).collect::<Vec<_>>().join("/");
     let Ok(url) = server.parse::<TransportUrl>() else {

@@ -12,7 +12,7 @@ use crate::client::tls_failure;
 use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
 
-/// An open port that waits for its node. Without `--http`, it has no port and does nothing.
+/// An HTTP listener that is bound before its node starts. Without `--http`, it does nothing.
 #[derive(Debug)]
 pub(super) struct Server(Option<(Listener, Options, usize)>);
 
@@ -24,7 +24,8 @@ impl Server {
         let has_tls = args.tls_cert.is_some() && !args.web.http_plain;
         if !address.ip().is_loopback() {
             let exposed = |lacks| {
-                let message = format!("other machines reach --http {address}, so it needs {lacks}");
+                let message =
+                    format!("other machines can reach --http {address}, so it needs {lacks}");
                 Failure::new(FailureKind::Usage, message)
             };
             if args.web.http_tokens.is_none() && args.web.http_jwt.is_none() {
@@ -40,7 +41,7 @@ impl Server {
         {
             return Err(Failure::new(
                 FailureKind::Usage,
-                "--access and --http-tokens name one file, so public keys would be access tokens",
+                "--access and --http-tokens must be different files, or public keys would be access tokens",
             )
             .hint("give the access tokens a file of their own"));
         }
@@ -61,7 +62,7 @@ impl Server {
                 FailureKind::Node(kind),
                 format!("cannot serve HTTP at {address}: {cause}"),
             )
-            .hint("choose a free port of this machine with --http; port 0 takes any")
+            .hint("choose a free port of this machine with --http; port 0 picks a free one")
         })?;
         if has_tls {
             listener = listener.tls(files.web_socket.acceptor().map_err(tls_failure)?);
@@ -78,7 +79,7 @@ impl Server {
         self.0.as_ref().map(|(listener, ..)| listener.url())
     }
 
-    /// The node knows the callers of the server as soon as this returns.
+    /// Registers the server's callers with the node immediately, and returns the future that serves requests.
     pub(super) fn serve(self, node: NodeHandle) -> impl Future<Output = Infallible> {
         let server = self.0.map(|(listener, options, streams)| {
             (
@@ -111,17 +112,17 @@ fn options(args: &ServeArgs, files: &Reloading) -> Options {
     }
 }
 
-/// Refuses a folder that would publish data or a secret.
+/// Rejects an `--http-files` directory that would expose data or a secret.
 fn check_public(folder: &Path, args: &ServeArgs) -> Result<(), Failure> {
     let refusal = |why: &str| {
         Failure::new(
             FailureKind::Usage,
             format!("--http-files {} {why}", folder.display()),
         )
-        .hint("everybody can read these files: name a folder that has only the application")
+        .hint("everybody can read these files: specify a directory that contains only the application")
     };
     if !folder.is_dir() {
-        return Err(refusal("is no folder"));
+        return Err(refusal("is not a directory"));
     }
     let private = [
         ("--data", &args.data),
@@ -140,7 +141,7 @@ fn check_public(folder: &Path, args: &ServeArgs) -> Result<(), Failure> {
                 return Err(refusal(&format!("contains {option} {}", path.display())));
             }
             Some(path) if public.starts_with(&path) => {
-                return Err(refusal(&format!("lies in {option} {}", path.display())));
+                return Err(refusal(&format!("is inside {option} {}", path.display())));
             }
             _ => {}
         }
@@ -148,7 +149,7 @@ fn check_public(folder: &Path, args: &ServeArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The absolute path without symbolic links, also of a file that does not exist yet.
+/// Returns the canonical path, even if the file does not exist yet.
 fn resolved(path: &Path) -> PathBuf {
     let mut resolved = PathBuf::new();
     for component in std::path::absolute(path)

@@ -1,4 +1,4 @@
-//! The certificate and the tokens of `serve`, which it reads again when they change, and on SIGHUP.
+//! Reloads certificates and tokens when their files change, and on SIGHUP. SIGHUP also checks the configuration file.
 
 use std::{
     convert::Infallible,
@@ -12,6 +12,8 @@ use dhlrs::{
     websocket::{Pem, WebSocketTransport},
 };
 
+#[cfg(unix)]
+use crate::arguments::config::changes::StartupConfig;
 use crate::begin::serve::capacity::Capacity;
 use crate::client::tls_failure;
 use crate::command::ServeArgs;
@@ -27,15 +29,22 @@ pub(super) struct Reloading {
     jwt_watch: FileWatch,
     #[cfg(unix)]
     hangups: tokio::signal::unix::Signal,
+    #[cfg(unix)]
+    config: Option<StartupConfig>,
 }
 
 impl Reloading {
-    /// From now on, SIGHUP does not end the process.
+    /// Reads the files. After this call, SIGHUP no longer terminates the process.
     pub(super) fn open(args: &ServeArgs) -> Result<Self, Failure> {
         let (file, capacity) = (&args.web.http_tokens, Capacity::claim(args));
         Ok(Self {
             #[cfg(unix)]
             hangups: crate::process::signals::listen_for(tokio::signal::unix::SignalKind::hangup())?,
+            #[cfg(unix)]
+            config: args
+                .config
+                .as_deref()
+                .and_then(|path| StartupConfig::read(path, std::env::args_os().collect())),
             certificate_watch: FileWatch::new(
                 args.tls_cert.iter().chain(&args.tls_key).cloned().collect(),
             ),
@@ -48,7 +57,7 @@ impl Reloading {
         })
     }
 
-    /// Refuses the lines of tokens that only the stores of the node show to be slips.
+    /// Rejects mistakes in the token file that can be detected only once the node's stores are known.
     pub(super) fn check_tokens(&self, node: &NodeHandle) -> Result<(), Failure> {
         self.tokens.iter().try_for_each(|(tokens, file)| {
             tokens
@@ -71,7 +80,7 @@ impl Reloading {
                 tokens.warn_of_lacking_stores(&node);
                 if let Err(cause) = Tokens::read(file) {
                     tracing::warn!(
-                        "{}: {cause}, so the next start fails: add a new token",
+                        "{}: {cause}, so the next start will fail: add a new token",
                         file.display()
                     );
                 }
@@ -92,6 +101,10 @@ impl Reloading {
             #[cfg(unix)]
             while hangups.recv().await.is_some() {
                 node.reload();
+                if let Some(config) = self.config.clone() {
+                    // The task only logs, so its failure must not stop the node.
+                    let _ = tokio::task::spawn_blocking(move || config.log_changes()).await;
+                }
             }
             pending::<()>().await;
         };
@@ -108,7 +121,7 @@ fn tokens(file: &Path) -> Result<Tokens, Failure> {
 fn bad_tokens(file: &Path, cause: &dhlrs::http::TokensError) -> Failure {
     Failure::new(FailureKind::BadConfig, cause.to_string())
         .at(file.display())
-        .hint("the file has mode 0600 (`chmod 600 FILE`), and lines `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]...`")
+        .hint("the file must have mode 0600 (`chmod 600 FILE`; in Kubernetes, `defaultMode: 0440` with `fsGroup`), and lines `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]...`")
 }
 
 fn jwt(args: &ServeArgs) -> Result<Option<(Jwt, PathBuf)>, Failure> {
@@ -118,7 +131,7 @@ fn jwt(args: &ServeArgs) -> Result<Option<(Jwt, PathBuf)>, Failure> {
     let mut jwt = Jwt::read(file).map_err(|cause| {
         Failure::new(FailureKind::BadConfig, cause.to_string())
             .at(file.display())
-            .hint("the file has mode 0600 (`chmod 600 FILE`), and the lines that `dhlrs serve --help` lists for --http-jwt")
+            .hint("the file must have mode 0600 (`chmod 600 FILE`; in Kubernetes, `defaultMode: 0440` with `fsGroup`), and the lines that `dhlrs serve --help` lists for --http-jwt")
     })?;
     // A pipe can be read only once. The transport reads it, and reports a file that is unusable.
     if let Some(authorities) = args.tls_ca.as_ref().filter(|path| path.is_file())

@@ -16,7 +16,7 @@ use crate::values::binding::{
 
 const DEFAULT_STORE: &str = "main";
 
-/// The options that hold for all stores.
+/// The options that apply to all stores.
 pub(super) fn with_limits(args: &ServeArgs) -> impl Fn(StoreOptions) -> StoreOptions + use<> {
     let &ServeArgs {
         gossip_interval,
@@ -54,7 +54,8 @@ pub(super) fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptio
         };
         if known != *kind || args.store.iter().any(differs) {
             let why = format!("store {name} is given twice, with different options");
-            return Err(Failure::new(FailureKind::Usage, why).hint("name it once with --store"));
+            return Err(Failure::new(FailureKind::Usage, why)
+                .hint("specify the store only once with --store"));
         }
     }
     let strong: Option<StoreName> = args
@@ -90,12 +91,12 @@ pub(super) fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptio
         return Err(Failure::new(
             FailureKind::Usage,
             format!(
-                "{flag} names store {store}, but the options give only {}",
+                "{flag} refers to store {store}, but the options define only {}",
                 known.join(", ")
             ),
         )
         .hint(format!(
-            "add --store {store}, with its kind, also if the data directory has it"
+            "add --store {store}, with its kind, even if the store exists in the data directory"
         )));
     }
     kinds
@@ -104,7 +105,7 @@ pub(super) fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptio
         .collect()
 }
 
-/// A store that the rules in a file make.
+/// Configures a rule store from its rule file.
 fn ruled(node: &NodeName, name: &StoreName, rules: &RulesOption) -> Result<StoreOptions, Failure> {
     let file = rules.file.display();
     let text = rule_file::text(&rules.file, None)?;
@@ -151,7 +152,7 @@ fn store(
         _ if let Some(mirror) = mirror => mirrored(name, mirror),
         StoreKind::Owned => match rules {
             Some(rules) => ruled(node, name, rules)?,
-            // The default store may be in the data directory as another kind.
+            // The default store may already exist in the data directory, with a different kind.
             None if args.store.is_empty() => StoreOptions::found(name.as_str()),
             None => StoreOptions::owned(name.as_str()),
         },

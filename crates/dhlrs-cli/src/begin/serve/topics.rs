@@ -1,4 +1,4 @@
-//! What `serve` checks before it uses the topics of brokers.
+//! Validates the broker options of `serve`, and adds their transports.
 
 use dhlrs::{
     NodeBuilder,
@@ -9,14 +9,14 @@ use crate::client::brokers;
 use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
 
-/// The brokers that a build can have a transport for: the scheme, the feature, and whether this build has it.
+/// For each supported broker: its URL scheme, its Cargo feature, and whether the feature is enabled.
 const BROKERS: [(&str, &str, bool); 3] = [
     ("nats", "nats", cfg!(feature = "nats")),
     ("redis", "redis", cfg!(feature = "redis")),
     ("kafka", "kafka", cfg!(feature = "kafka")),
 ];
 
-/// Adds the transports of the brokers that are named.
+/// Adds a transport for each broker that the options refer to.
 pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<NodeBuilder, Failure> {
     let topics = || args.publish.iter().chain(&args.consume);
     let replicated = args.store.iter().flat_map(|store| &store.topics);
@@ -25,15 +25,15 @@ pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<Nod
         .chain(replicated)
         .try_for_each(|url| check_scheme(url, &BROKERS))?;
     if topics().next().is_some() && args.data.is_none() && args.member.cluster.is_none() {
-        let why = "--publish and --consume need --data: a store in memory is empty after each start, and so would its \
-                   topics be";
+        let why = "--publish and --consume need --data: a store in memory is empty after each start, and would empty \
+                   its topics too";
         return Err(Failure::new(FailureKind::Usage, why)
-            .hint("name a directory with --data DIR, which is made if it is not there"));
+            .hint("specify a directory with --data DIR, which is created if it is missing"));
     }
     brokers::register(builder, &credentials(args)?, args.tls_ca.as_deref())
 }
 
-/// What the file of `--credentials` says.
+/// Reads the file of `--credentials`.
 pub(super) fn credentials(args: &ServeArgs) -> Result<Credentials, Failure> {
     brokers::credentials(args.credentials.as_deref())
 }
@@ -49,8 +49,9 @@ fn check_scheme(url: &TransportUrl, brokers: &[(&str, &str, bool)]) -> Result<()
             format!("build it with `cargo install --path crates/dhlrs-cli --features {feature}`"),
         ),
         None => usage(
-            format!("{url}: there are no topics at {scheme}:// URLs"),
-            "name a broker: nats://HOST/TOPIC, redis://HOST/TOPIC or kafka://HOST/TOPIC".to_owned(),
+            format!("{url}: topics are not supported for {scheme}:// URLs"),
+            "specify a broker: nats://HOST/TOPIC, redis://HOST/TOPIC or kafka://HOST/TOPIC"
+                .to_owned(),
         ),
     }
 }

@@ -1,4 +1,4 @@
-//! The command of `lock`, which must not outlive the lock.
+//! The child process of `lock`, which must not outlive the lock.
 
 #[cfg(not(unix))]
 pub(super) use other::Job;
@@ -7,31 +7,39 @@ pub(super) use unix::Job;
 
 #[cfg(unix)]
 mod unix {
-    use std::{fs::File, io, os::unix::process::ExitStatusExt, process::Stdio, time::Duration};
+    use std::{fs::File, io, os::unix::process::ExitStatusExt, time::Duration};
 
-    use rustix::process::{Pid, Signal, kill_process, kill_process_group, test_kill_process_group};
+    use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
     use tokio::{
         process::{Child, Command},
         signal::unix::{self, SignalKind, signal},
         time::{sleep, timeout},
     };
 
-    /// The time for which the children of a command may outlive it, after a signal was passed on.
+    use crate::write::lock::{family::Family, watchdog::Watchdog};
+
+    /// How long the command's children may keep running after a forwarded signal has made the command exit.
     const CLEAN_UP_TIME: Duration = Duration::from_secs(10);
     const LOOK_PAUSE: Duration = Duration::from_millis(20);
 
     pub(crate) struct Job {
         child: Child,
-        /// Its own process group. `None` at a terminal, which only the foreground group can read.
+        /// The command's process group. `None` on a terminal, where the command must stay in the foreground group to
+        /// read input.
         group: Option<Pid>,
-        /// A shell that kills the command when its input ends, which is when this process dies. `None`: the system has no shell.
-        guard: Option<Child>,
+        /// The command's descendants. They are tracked individually on a terminal, where the command has no process
+        /// group of its own.
+        family: Family,
+        /// `None`: no shell is available.
+        watchdog: Option<Watchdog>,
         interrupt: unix::Signal,
         terminate: unix::Signal,
     }
 
     impl Job {
-        pub(crate) fn start(mut command: Command) -> io::Result<Self> {
+        /// Starts the command. `mark` is the random end of an environment variable, which identifies the job's
+        /// processes.
+        pub(crate) fn start(mut command: Command, mark: String) -> io::Result<Self> {
             let (interrupt, terminate) = (
                 signal(SignalKind::interrupt())?,
                 signal(SignalKind::terminate())?,
@@ -40,34 +48,28 @@ mod unix {
             if has_group {
                 command.process_group(0);
             }
+            let mut watchdog = Watchdog::start(&mark, has_group).ok();
             let child = command.spawn()?;
-            let guard = child.id().and_then(|id| {
-                let target = format!("{}{id}", if has_group { "-" } else { "" });
-                Command::new("/bin/sh")
-                    .args(["-c", r#"read line; kill -s KILL -- "$0""#, &target])
-                    .process_group(0)
-                    .stdin(Stdio::piped())
-                    .stdout(Stdio::null())
-                    .stderr(Stdio::null())
-                    .spawn()
-                    .ok()
-            });
+            if let (Some(watchdog), Some(id)) = (&mut watchdog, child.id()) {
+                watchdog.watch(id);
+            }
             Ok(Self {
                 group: id_of(&child).filter(|_| has_group),
+                family: Family::new(id_of(&child), mark),
                 child,
-                guard,
+                watchdog,
                 interrupt,
                 terminate,
             })
         }
 
-        /// Passes signals on until the command ends. Returns its code, as a shell shows it.
+        /// Forwards signals until the command exits. Returns its exit code, as a shell would report it.
         pub(crate) async fn wait(&mut self) -> io::Result<i32> {
             let mut was_signalled = false;
             let status = loop {
                 tokio::select! {
                     status = self.child.wait() => break status?,
-                    // A terminal sends it to the command too.
+                    // On a terminal, the command receives SIGINT directly.
                     _ = self.interrupt.recv(), if self.group.is_some() => self.send(Signal::INT),
                     _ = self.terminate.recv() => self.send(Signal::TERM),
                 }
@@ -82,7 +84,7 @@ mod unix {
                 .unwrap_or(1))
         }
 
-        /// Asks the command to end, and kills what is left after `patience`.
+        /// Sends SIGTERM, and kills any remaining processes after `patience`.
         pub(crate) async fn end(&mut self, patience: Duration) {
             self.send(Signal::TERM);
             self.kill_after(patience).await;
@@ -91,33 +93,39 @@ mod unix {
         async fn kill_after(&mut self, patience: Duration) {
             let all_end = async {
                 let _ = self.child.wait().await;
-                while self
-                    .group
-                    .is_some_and(|group| test_kill_process_group(group).is_ok())
-                {
+                while self.is_running() {
                     sleep(LOOK_PAUSE).await;
                 }
             };
             if timeout(patience, all_end).await.is_err() {
+                // Suspend all processes before killing them, so that no process can fork a child that the kill would
+                // miss.
+                self.send(Signal::STOP);
                 self.send(Signal::KILL);
             }
             let _ = self.child.wait().await;
         }
 
-        fn send(&self, signal: Signal) {
-            // An error means that it has ended.
-            let _ = match (self.group, id_of(&self.child)) {
-                (Some(group), _) => kill_process_group(group, signal),
-                (None, Some(id)) => kill_process(id, signal),
-                (None, None) => Ok(()),
+        fn is_running(&mut self) -> bool {
+            match self.group {
+                Some(group) => test_kill_process_group(group).is_ok(),
+                None => self.family.is_running(),
+            }
+        }
+
+        fn send(&mut self, signal: Signal) {
+            let Some(group) = self.group else {
+                return self.family.send(signal);
             };
+            // An error means that the group has already exited.
+            let _ = kill_process_group(group, signal);
         }
     }
 
     impl Drop for Job {
         fn drop(&mut self) {
-            if let (Some(guard), None) = (&mut self.guard, self.child.id()) {
-                let _ = guard.start_kill();
+            if let (Some(watchdog), None) = (&mut self.watchdog, self.child.id()) {
+                watchdog.cancel();
             }
         }
     }
@@ -136,7 +144,7 @@ mod other {
     pub(crate) struct Job(Child);
 
     impl Job {
-        pub(crate) fn start(mut command: Command) -> io::Result<Self> {
+        pub(crate) fn start(mut command: Command, _: String) -> io::Result<Self> {
             command.kill_on_drop(true).spawn().map(Self)
         }
 

@@ -1,7 +1,8 @@
-//! `set --stdin --batch`: the ready lines are one transaction.
+//! `set --stdin --batch`: sends the input lines read so far as one transaction.
 //!
-//! A refused transaction is sent again in halves, down to single lines. So each line has the meaning and the refusal that it has
-//! alone, at any release of the node. No later line may overtake those halves, so one write is in flight at a time.
+//! A refused transaction is split in half and retried, down to single lines. Each line therefore has the same effect or error as
+//! if it were sent alone, whichever release the node runs. Later lines must not overtake these retries, so only one write is in
+//! flight at a time.
 
 use std::pin::pin;
 use std::time::Instant;
@@ -24,9 +25,9 @@ use crate::values::literal;
 use crate::values::target::StoreTarget;
 use crate::write::set::remark_replaced;
 
-/// Batches with fewer lines are slower than single lines, of which many are in flight.
+/// Batches with fewer lines than this are slower than pipelined single writes.
 const USEFUL_LINES_MIN: usize = 32;
-/// The number of such batches that leads to a note.
+/// The number of undersized batches after which a note is printed.
 const SMALL_BATCHES_NOTED: u64 = 100;
 
 pub(super) async fn set_batches(
@@ -56,12 +57,12 @@ struct Batches<'a> {
     input: Lines,
     at_end: bool,
     next: Gathering,
-    /// The number of batches that their paths have kept below [`USEFUL_LINES_MIN`].
+    /// The number of batches that ended with fewer than [`USEFUL_LINES_MIN`] lines because of overlapping paths.
     small_batches: u64,
 }
 
 impl Batches<'_> {
-    /// Waits for one line, and for no further one.
+    /// Returns the input lines read so far. Waits for input only if no line is available.
     async fn next_batch(&mut self) -> Option<Vec<Line>> {
         loop {
             self.gather_ready();
@@ -78,7 +79,7 @@ impl Batches<'_> {
         }
     }
 
-    /// Writes and reports all lines, and gathers the next batch meanwhile. `false`: the node is gone.
+    /// Writes a batch and reports each line, while gathering the next batch. Returns `false` if the node stays unreachable.
     async fn write(&mut self, batch: &[Line]) -> Result<bool, Failure> {
         let mut parts = vec![batch];
         while let Some(part @ [first, ..]) = parts.pop() {
@@ -127,7 +128,7 @@ impl Batches<'_> {
     ) -> Result<(), Failure> {
         for (index, bag) in done.replaced().enumerate() {
             let more = match index + 1 == FIRST_SKIPPED_MAX {
-                true => "; further bags of this revision are not named",
+                true => "; further bags of this revision are not listed",
                 false => "",
             };
             remark_replaced(
@@ -206,7 +207,8 @@ impl Batches<'_> {
     }
 }
 
-/// Whether a part of the refused batch may succeed. The only condition of a batch is `--if-locked`, which all lines share.
+/// Whether retrying part of the refused batch may succeed. It cannot after a failed precondition, because the only
+/// precondition, `--if-locked`, applies to all lines.
 fn may_concern_one_line(cause: &Error) -> bool {
     use RefusalKind::{NoStore, PreconditionFailed};
     let concerns_all =

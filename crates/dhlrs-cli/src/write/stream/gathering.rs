@@ -10,9 +10,10 @@ use dhlrs_wire::EXTRAS_MAX;
 use crate::values::target::PathTarget;
 
 const BATCH_LINES_MAX: usize = 1_000;
-/// Each deadline is an option of the write, as are `--confirm` and `--if-locked`.
+/// The maximum number of lines with a TTL per batch. A write carries at most `EXTRAS_MAX` options, and each TTL counts
+/// as one. Some options are reserved for `--confirm` and `--if-locked`.
 const EXPIRING_LINES_MAX: usize = EXTRAS_MAX - 6;
-/// The most bytes of the lines of a batch, unless it has only one.
+/// The maximum size of a batch in bytes. A batch that consists of a single line may be larger.
 const BATCH_BYTES_MAX: usize = 64 << 10;
 
 pub(super) struct Line {
@@ -27,9 +28,9 @@ pub(super) struct Gathering {
     lines: Vec<Line>,
     lines_max: usize,
     bytes: usize,
-    /// The paths of the lines and of the bags above them, by their hashes. A collision only ends a batch early.
+    /// The hashes of the written paths and their ancestors. A hash collision merely ends a batch early.
     paths: HashMap<u64, PathUse>,
-    /// The line that has ended this batch, and begins the next.
+    /// The line that could not join this batch. It starts the next batch.
     held: Option<Line>,
 }
 
@@ -55,13 +56,14 @@ impl Gathering {
         self.held.is_none()
     }
 
-    /// The number of lines, if a path or a store has ended the batch before its limits.
+    /// Returns the batch's number of lines if an overlapping path or a different store ended the batch before it was
+    /// full.
     pub(super) fn cut_at(&self) -> Option<usize> {
         let held = self.held.as_ref()?;
         self.fits(held).then_some(self.lines.len())
     }
 
-    /// Call it only while the batch [has room](Self::has_room).
+    /// Adds a line. The batch must [have room](Self::has_room).
     pub(super) fn push(&mut self, line: Line) {
         let is_apart = self.claim(&line.target.path);
         let joins = self.lines.first().is_none_or(|first| {
@@ -93,7 +95,8 @@ impl Gathering {
         self.lines.len() < self.lines_max && self.bytes + line.bytes <= BATCH_BYTES_MAX
     }
 
-    /// Returns whether no earlier line is at, above or below the path. A forward sends only the last value of a revision.
+    /// Records the path, and returns `false` if it overlaps the path of an earlier line. Overlapping writes need separate
+    /// batches, because a forward sends only the last value of each revision.
     fn claim(&mut self, path: &Path<'_>) -> bool {
         let text = path.as_str();
         let mut insert = |path: &str, path_use| {
@@ -106,7 +109,7 @@ impl Gathering {
     }
 }
 
-/// Whether another path may name the same bag node.
+/// Whether a different path could refer to the same bag node.
 fn has_alias(path: &Path<'_>) -> bool {
     path.as_str().contains('#') && path.steps().any(|step| step.label().is_none())
 }

@@ -7,16 +7,17 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader, Stdin};
 use crate::error::{Failure, FailureKind};
 use crate::values::target::PathTarget;
 
-/// The most bytes of a line: an address, and the longest spelling of the largest value.
+/// The maximum line length: an address, plus the largest value in its most verbose encoding.
 const LINE_BYTES_MAX: usize = 8 * VALUE_BYTES_MAX + 2 * PATH_BYTES_MAX;
 
-/// The bytes that are read at once. Each read goes through another thread.
+/// The size of the read buffer. It is large because each read is handed to another thread.
 const BLOCK_BYTES_MAX: usize = 256 << 10;
 
-/// Some editors write it at the start of a file.
+/// Some editors write this marker at the start of a file.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// A line, or why it is no text. `None`: the input has ended. After the outer failure, nothing more can be read.
+/// The next line, or `None` at the end of the input. An inner `Err` means that one line is not valid text. An outer
+/// `Err` ends the input.
 pub(super) type NextLine = Result<Option<Result<String, Failure>>, Failure>;
 
 pub(super) struct Lines {
@@ -35,7 +36,7 @@ impl Lines {
         }
     }
 
-    /// Dropping the future loses nothing: a partly read line stays.
+    /// Reads the next line. This method is cancel-safe: a partly read line stays in the buffer.
     pub(super) async fn next(&mut self) -> NextLine {
         let room = (LINE_BYTES_MAX + 1).saturating_sub(self.line.len());
         (&mut self.input)
@@ -47,7 +48,7 @@ impl Lines {
                     FailureKind::File,
                     format!("standard input cannot be read: {cause}"),
                 )
-                .hint("send the lines after the last acknowledged one again")
+                .hint("resend the lines that follow the last acknowledged line")
                 .caused_by(cause)
             })?;
         if self.line.is_empty() {
@@ -82,12 +83,12 @@ impl Lines {
     }
 }
 
-/// The address of a line, and the text of its value.
+/// Splits a line into its address and its unparsed value.
 pub(super) fn split(text: &str) -> Result<(PathTarget, &str), Failure> {
     let (address, value) = text.split_once('\t').ok_or_else(|| {
         Failure::new(
             FailureKind::BadInput,
-            "there is no tab between address and value",
+            "expected a tab between address and value",
         )
         .hint("write ADDRESS, a tab, VALUE: printf '%s\\t%s\\n' ADDRESS VALUE")
     })?;

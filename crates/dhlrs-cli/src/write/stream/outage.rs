@@ -1,4 +1,4 @@
-//! Writes that find their node away before they have a session.
+//! Retries writes if the node is unreachable before a request session is open.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use dhlrs_wire::RefusalKind;
 use crate::client::Client;
 use crate::values::target::StoreTarget;
 
-/// The pause before such a write is sent again.
+/// The delay between retries.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-/// Whether the store is at the node of `--via`. Only that node is waited for.
+/// Whether the store is on the `--via` node. The command waits out an outage of that node, but not of other nodes.
 pub(super) fn is_near(client: &Client, store: &StoreTarget) -> bool {
     store.node.as_ref().is_none_or(|node| node == client.via())
 }

@@ -1,4 +1,4 @@
-//! The acknowledgements, refusals and notes of lines.
+//! Prints acknowledgements, errors and notes for the input lines.
 
 use std::fmt::Display;
 
@@ -15,12 +15,13 @@ use crate::render::written;
 use crate::write::set::{not_written, remark_dots, remark_spelling};
 
 pub(super) struct Report<'a> {
-    /// `None`: the output is closed. That does not stop the writes: `| head` must not cut an import short.
+    /// Standard output, or `None` once it is closed. The writes continue even then, because `| head` must not cut an
+    /// import short.
     out: Option<&'a mut Output>,
     pub(super) json: bool,
     condition: Option<Condition>,
     pub(super) worst: Exit,
-    /// Whether a line was not answered in time. Nothing more is sent until the node is there.
+    /// Whether a write has timed out. Sending pauses until the node is connected again.
     pub(super) was_cut_off: bool,
     has_noted_dots: bool,
     has_noted_spelling: bool,
@@ -39,7 +40,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// Notes a path or a value that is stored in another way than it looks, once for each kind.
+    /// Prints a note if a path or a value is probably not interpreted as the user intended. Each kind of note is
+    /// printed once.
     pub(super) fn remark(&mut self, path: &Path<'_>, value: &str) {
         self.has_noted_dots = self.has_noted_dots || remark_dots(path, self.json);
         self.has_noted_spelling = self.has_noted_spelling || remark_spelling(value, self.json);
@@ -72,7 +74,8 @@ impl<'a> Report<'a> {
         tell(&failure, self.json);
     }
 
-    /// Waits for the node after an overdue answer. If it stays away, this names the lines after `last_sent`, and returns `false`.
+    /// Waits to reconnect after a timeout. If the node stays unreachable, reports the lines after `last_sent` as unsent
+    /// and returns `false`.
     pub(super) async fn reconnects(&mut self, client: &Client, last_sent: u64) -> bool {
         self.was_cut_off = false;
         let Err(cause) = client.node().connected(client.timeout()).await else {

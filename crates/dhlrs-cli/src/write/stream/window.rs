@@ -1,16 +1,17 @@
-//! The number of lines that may wait for their acknowledgement.
+//! The send window: the number of unacknowledged lines allowed.
 //!
-//! A wide window keeps both the command and the node busy. But the timeout of a line runs while it waits behind others, so the
-//! window grows only while answers are quick.
+//! A large window keeps both the command and the node busy. However, time spent queued counts towards a line's timeout, so the
+//! window grows only while responses are fast.
 
 use std::time::Duration;
 
 const LINES_MIN: usize = 64;
-/// Half of the writes that a node lets wait. Those that have timed out count there too.
+/// The maximum window size. It is half of a node's limit on pending writes, because timed-out writes also count towards
+/// that limit.
 const LINES_MAX: usize = 512;
-/// The bytes up to which more than the least number of lines wait.
+/// The limit on bytes in flight. This limit never shrinks the window below its minimum number of lines.
 const BYTES_MAX: usize = 256 << 10;
-/// An answer is quick within this part of the timeout.
+/// A response counts as fast if it arrives within `timeout / QUICK_PART`.
 const QUICK_PART: u32 = 50;
 
 pub(super) struct Window {
@@ -61,7 +62,7 @@ impl Window {
 mod tests {
     use super::*;
 
-    /// The lines in flight after many answers that each took so long.
+    /// Returns the steady-state window size when every response takes `answer_ms`.
     fn settled(fixed: Option<u16>, line_bytes: usize, answer_ms: u64) -> usize {
         let mut window = Window::new(fixed, Duration::from_secs(5));
         for _ in 0..2_000 {

@@ -149,7 +149,7 @@ fn one_command_shuts_a_node_out_and_the_log_names_its_admin() {
         office
             .run("revoke //prices idle")
             .err
-            .contains("still reads prices")
+            .contains("can still read prices")
     );
     office.run("grant //prices idle refused").fails(3);
     office
@@ -210,8 +210,15 @@ fn a_linked_copy_learns_that_it_is_shut_out() {
     until("the grant is there", || {
         office.at(&van, "set //prices/tea 3").code == 0
     });
+    // The office sends no control record while it waits for the van's first state.
+    office.run("wait //prices/tea 3 --timeout 60s").ok();
+    office.run("sync //prices --timeout 60s").ok();
     let done = office.run("access rm van --revoke");
-    assert_eq!(done.err.matches("revoked for good").count(), 1, "{done:?}");
+    assert_eq!(
+        done.err.matches("revoked permanently").count(),
+        1,
+        "{done:?}"
+    );
     done.ok();
     until("the copy has both problems", || {
         let status = office.at(&van, "status").out;

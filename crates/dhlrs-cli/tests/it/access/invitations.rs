@@ -20,7 +20,7 @@ impl Office {
     }
 
     #[track_caller]
-    fn refuses(&self, dir: &str, invitation: &str, why: &str) {
+    pub(super) fn refuses(&self, dir: &str, invitation: &str, why: &str) {
         let done = self.world.dhlrs(&[
             "serve",
             "--listen",
@@ -112,7 +112,7 @@ fn a_used_an_expired_and_a_damaged_invitation_each_say_so() {
     office.refuses(
         "a",
         &office.invite("second --write prices"),
-        "is for a new key",
+        "needs a new key",
     );
     until("it has expired", || {
         !office.run("access list").ok().contains("late")
@@ -197,7 +197,9 @@ fn a_revoked_key_does_not_use_up_an_invitation() {
     office.run("access rm shop").ok();
     office.run(&format!("revoke //prices {key}")).ok();
     let invitation = office.invite("shop --write prices");
-    office.refuses("found", &invitation, "revoked for good");
+    // If the directory still had its replica, the node would generate a new key.
+    fs::remove_dir_all(office.world.path("found/stores/prices")).unwrap();
+    office.refuses("found", &invitation, "revoked permanently");
     let shop = office.world.serve(&[
         "--data",
         "new",

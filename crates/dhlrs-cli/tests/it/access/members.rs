@@ -29,7 +29,7 @@ fn a_returning_member_takes_removals_and_a_push_ends_other_differences() {
     });
     drop(c);
     until("the member is away", || {
-        run(&a, "access push").out.contains("it is away")
+        run(&a, "access push").out.contains("it is unreachable")
     });
     for edit in [
         "rm gone",
@@ -41,7 +41,7 @@ fn a_returning_member_takes_removals_and_a_push_ends_other_differences() {
         says(
             &run(&a, &format!("access {edit}")),
             1,
-            &["some members lack"],
+            &["some members have not received"],
         );
     }
 
@@ -72,6 +72,27 @@ fn a_returning_member_takes_removals_and_a_push_ends_other_differences() {
         .file("b", text.replace(&format!("{new} read shop\n"), ""));
     run(&b, "access push").ok();
     assert_eq!([lines(&a), lines(&c)], [kept.clone(), kept]);
+}
+
+#[test]
+fn all_members_get_the_new_key_of_a_returning_copy() {
+    let site = Site::new();
+    let ([a, b, _c], _) = members_that_list_kim(&site);
+    let run = |member: &Member, line: &str| site.dhlrs_at(member, &words(line)).ok();
+    let root = site.world.dhlrs(&words("key --identity root")).ok();
+    let line = format!("--name van/main --data van --store log=replicated,root={root}");
+    let old = site.world.serve(&words(&line));
+    let old_key = old.key.clone();
+    old.terminate();
+    run(&a, &format!("access add {old_key}=van read shop"));
+    let invitation = run(&a, "invite van --read shop");
+    let van = site
+        .world
+        .serve(&["--data", "van", "--join", invitation.trim()]);
+    until("the key is replaced", || {
+        let listed = run(&b, "access list");
+        listed.contains(&van.key) && !listed.contains(&old_key)
+    });
 }
 
 /// Members with the files `a`, `b` and `c`, and the line that all of them have.
@@ -128,10 +149,14 @@ fn a_removal_holds_at_a_member_that_cannot_write_its_file() {
     let site = Site::new();
     let ([a, _b, c], line) = members_that_list_kim(&site);
     let run = |member: &Member, line: &str| site.dhlrs_at(member, &words(line));
-    // Unlike a mode, a folder in the place of the draft also stops root.
+    // Unlike a file mode, a directory at the temporary file's path blocks root too.
     fs::create_dir(site.world.path("c.dhlrs-draft")).unwrap();
-    says(&run(&a, "access rm kim"), 1, &["some members lack"]);
-    c.says("its removals hold here");
+    says(
+        &run(&a, "access rm kim"),
+        1,
+        &["some members have not received"],
+    );
+    c.says("its removals apply here");
     assert!(!admits_kim(&site, &c));
 
     site.world.file("c", line.replace("read", "write"));
@@ -150,6 +175,6 @@ fn only_a_member_pushes() {
     says(
         &Office::new().run("access push"),
         3,
-        &["no member of a cluster"],
+        &["not a member of a cluster"],
     );
 }

@@ -63,7 +63,7 @@ fn require_auth_refuses_options_that_admit_all_or_none() {
     let cluster = format!("--cluster shop --peer {}", site.peers()[0]);
     for (options, said) in [
         ("", "add --access"),
-        ("--allow any", "cannot stand beside"),
+        ("--allow any", "cannot be combined with"),
         (&cluster, "DHLRS_SECRET"),
     ] {
         let line = format!("serve --require-auth --listen {} {options}", site.url(0));
@@ -87,6 +87,10 @@ fn with_require_auth_a_cluster_admits_only_its_secret() {
         .env_remove("DHLRS_IDENTITY")
         .envs(secret);
     Done::of(set.spawn().unwrap()).ok();
+    set.env("DHLRS_SECRET", "f".repeat(32));
+    let wrong = Done::of(set.spawn().unwrap());
+    assert_ne!(wrong.code, 0);
+    assert!(wrong.err.contains("from $DHLRS_SECRET"), "{wrong:?}");
 }
 
 #[test]
@@ -261,7 +265,7 @@ fn a_removal_names_the_rights_that_it_cannot_end() {
         says(&remove(rest), 1, &["token ole keeps", "--http-tokens"]);
         is_unlisted(&run(&world, &node, "status --identity ole"));
     }
-    says(&remove("jwt:ida"), 1, &["JWT", "at the login"]);
+    says(&remove("jwt:ida"), 1, &["JWT", "at the identity provider"]);
 }
 
 #[test]

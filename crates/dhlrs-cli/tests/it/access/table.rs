@@ -23,9 +23,9 @@ const PLACES: [(&str, &str, &str); 5] = [
     ("far", "other", "ida"),
 ];
 
-/// The lines of a caller, and a letter for each place: it reads or writes there. In capitals, that holds for the whole store.
-/// With `m`, it writes there and reads the whole store. The last letter is for the node: it has `p`laces, sees all `s`tores, is
-/// `u`nlimited, or is an `a`dmin.
+/// A caller's access lines, and one letter per scope: `r` for read, `w` for write. A capital letter means that the right covers
+/// the whole store. `m` means write in the scope and read in the whole store. The last letter is the node-level access: limited
+/// to scopes (`p`), all stores (`s`), unlimited (`u`), or admin (`a`).
 const RIGHTS: &[(&str, &str, char)] = &[
     ("read", "RRR--", 's'),
     ("write", "WWW--", 's'),
@@ -89,6 +89,11 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("append", "POST ~/@/list 1", WRITES),
     ("expire", "POST ~/@/new?expire=1h", WRITES),
     (
+        "lock",
+        r#"PUT ~/@/gate?acquire&ttl=1h {"holder-1":""}"#,
+        WRITES,
+    ),
+    (
         "transaction",
         r#"POST ^ [{"op":"set","path":"@.n","value":1}]"#,
         WRITES,
@@ -112,6 +117,7 @@ const NODE_REQUESTS: &[(&str, &str, &str)] = &[
     ("why", "GET /v2/stores/main/ida?why", "sua"),
     ("report", "", "psua"),
     ("topics", "", "psua"),
+    ("roster", "", "psua"),
     ("welcome", "", "psua"),
     ("drain", "", "ua"),
     ("repair", "", "a"),
@@ -121,7 +127,9 @@ const NODE_REQUESTS: &[(&str, &str, &str)] = &[
     ("add line", "", "a"),
     ("remove line", "", "a"),
     ("add store", "", "a"),
+    ("add replica", "", "a"),
     ("invite", "", "a"),
+    ("enrol again", "", ""),
     ("push", "", "a"),
     ("replace", "", "a"),
 ];
@@ -138,7 +146,7 @@ const OF_REPLICAS: &[&str] = &[
     "checkpoint",
     "drop drafts",
 ];
-const OF_OWNED_STORES: &[&str] = &["ttl", "expire", "expiring paths"];
+const OF_OWNED_STORES: &[&str] = &["ttl", "expire", "expiring paths", "lock"];
 /// These requests may fail behind the check of rights, because the nodes have no disk, rules, resolver, root key, forward or cluster.
 const FUTILE: &[&str] = &[
     "checkpoint",

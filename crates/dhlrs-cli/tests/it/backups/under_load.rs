@@ -9,7 +9,7 @@ use dhlrs_bag::{Edit, Value};
 use crate::world::{Done, World};
 
 const PATIENCE: Duration = Duration::from_secs(60);
-/// The changes of one write. A Mark is due after 1,000.
+/// The number of changes per write. A compaction point is due after 1,000.
 const WIDTH: usize = 40;
 /// The least writes between two backups.
 const GAP: i64 = 20;

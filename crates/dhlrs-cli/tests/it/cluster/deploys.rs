@@ -16,7 +16,7 @@ const PLACES: usize = 6;
 
 struct Deploy {
     site: Site,
-    /// For each place its port for members, then for each its port for HTTP.
+    /// The cluster port of each slot, followed by the HTTP port of each slot.
     ports: [u16; 2 * PLACES],
     members: [Option<Member>; PLACES],
 }

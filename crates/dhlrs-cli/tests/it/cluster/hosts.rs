@@ -6,7 +6,7 @@ use super::member::Member;
 use crate::world::{Done, World, text};
 
 const SECRET: &str = "a secret of more than thirty-two characters";
-/// The place of the namespace with the bridge and the name server.
+/// The index of the namespace with the bridge and the name server.
 pub(crate) const HUB: usize = 3;
 
 pub(crate) struct Network {

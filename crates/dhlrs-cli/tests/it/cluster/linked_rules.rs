@@ -223,6 +223,6 @@ fn a_new_leader_goes_on_with_a_fresh_mirror_and_a_minority_feeds_no_mirror() {
     until("the mirror is refused", || {
         status(&site.world, &edge, "//copy")["last_error"]
             .to_string()
-            .contains("no majority")
+            .contains("no quorum")
     });
 }

@@ -7,9 +7,9 @@ use dhlrs_process_testkit::{TestNode, poll};
 
 use crate::world::{Done, World};
 
-const PATIENCE: Duration = Duration::from_secs(90);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
 
-/// A folder, and four ports for the members that start in it.
+/// A directory, and four ports for the members that start in it.
 pub(crate) struct Site {
     pub(crate) world: World,
     ports: [u16; 4],

@@ -1,4 +1,4 @@
-//! What a member says about its cluster, and about mistakes.
+//! The status and error messages of a cluster member.
 
 use std::process::Command;
 
@@ -92,14 +92,14 @@ fn a_wrong_secret_is_reported_once_and_does_not_join() {
         site.spawn(command)
     };
     let (right, wrong) = (with_secret("a"), with_secret("b"));
-    wrong.says("has another secret");
+    wrong.says("has a different secret");
     let other = with_secret("a");
     right.ready();
     other.ready();
     let printed = wrong.printed();
     let reports: Vec<&str> = printed
         .lines()
-        .filter(|line| line.contains("has another secret"))
+        .filter(|line| line.contains("has a different secret"))
         .collect();
     assert!(
         !printed.contains("ready")

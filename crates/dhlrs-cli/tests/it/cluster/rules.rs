@@ -21,7 +21,7 @@ rule "turn" when l: Lamp(state == "on") then set l.state = "off" set l.turns = l
 fn reacts(kills: usize) {
     let site = Site::new();
     site.world.file("desk.rules", RULES);
-    // So slow that calls are under way when their leader dies.
+    // Slow enough that calls are in flight when the leader dies.
     let hook = Hook::new(|_| {
         sleep(Duration::from_millis(300));
         response(200, "")

@@ -44,7 +44,7 @@ fn a_drained_leader_has_handed_its_vote_to_a_learner() {
     assert!(
         site.dhlrs(&["cluster", "drain", "nobody"])
             .err
-            .contains("is no member")
+            .contains("is not a member")
     );
 
     let heir = site.start();

@@ -54,7 +54,7 @@ fn shows_nothing(recording: &[u8], log: &str) {
             .windows(text.len())
             .any(|bytes| bytes == text.as_bytes())
     };
-    // The seal does not hide names, so the recording has the greetings.
+    // Link encryption does not hide node names, so the recording contains the handshakes.
     assert!(has("hubname/main") && recording.len() > 2_000);
     for secret in PATH.split('.').chain([VALUE]) {
         assert!(!has(secret), "{secret}");

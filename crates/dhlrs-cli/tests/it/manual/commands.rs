@@ -6,11 +6,11 @@ use crate::world::World;
 
 pub(super) const PAGE: &str = "docs/reference/commands.md";
 const OPENING: &str = "\
-<!-- `DHLRS_WRITE_PAGES=1 cargo test -p dhlrs-cli --test it manual::commands` makes this page. -->
+<!-- `DHLRS_WRITE_PAGES=1 cargo test -p dhlrs-cli --test it manual::commands` generates this page. -->
 
 # Commands
 
-This is the output of `--help` for each command. [The command line](cli.md) has addresses, formats and rare cases.
+This is the output of `--help` for each command. [The command line](cli.md) covers addresses, output formats and edge cases.
 ";
 
 fn help(world: &World, line: &str) -> String {
@@ -75,8 +75,10 @@ fn the_page_is_the_help_of_the_program() {
         .iter()
         .filter(|(_, command)| !command.is_hide_set())
     {
-        let text =
-            help(&world, line).replace(&connection, "It takes the options of the connection.\n\n");
+        let text = help(&world, line).replace(
+            &connection,
+            "Also accepts the options listed under Connection.\n\n",
+        );
         let text = text.replace(&format!("Options:\n{}", everywhere.concat()), "");
         page += &section(
             line,

@@ -43,10 +43,10 @@ fn a_file_in_the_place_of_a_name_draws_a_note_and_the_node_runs() {
         &node.stop(),
         0,
         &[
-            "`cluster.toml` is taken as the name of a cluster",
+            "`cluster.toml` is interpreted as the name of a cluster",
             "NAME=rules:FILE",
-            "`$SITE` is taken",
-            "shop.db as a folder",
+            "`$SITE` is interpreted",
+            "shop.db as a directory",
         ],
     );
     says(
@@ -91,12 +91,12 @@ fn home_is_expanded_unless_a_folder_of_that_name_has_the_data() {
     says(
         &run("var/${SITE}/x"),
         0,
-        &["a folder that is called `${SITE}`"],
+        &["a directory that is called `${SITE}`"],
     );
     says(
         &world.dhlrs(&["backup", "x", "~/copy"]),
         0,
-        &["`~` is taken as the name of a folder"],
+        &["`~` is interpreted as the name of a folder"],
     );
 }
 
@@ -139,20 +139,23 @@ fn rights_for_a_missing_store_draw_a_warning_at_the_start_and_after_an_edit() {
     let mut node = start(&world, "--http 0 --access keys --http-tokens tokens");
     logs(
         &mut node,
-        &["file names the store mian", "token names the store mian"],
+        &[
+            "file refers to the store mian",
+            "token refers to the store mian",
+        ],
     );
     write("perhaps-a-secret-token");
     logs(
         &mut node,
         &[
-            "file names the store perhaps-a-",
-            "token names the store perh…,",
+            "file refers to the store perhaps-a-",
+            "token refers to the store perh…,",
         ],
     );
     says(
         &start(&world, "--http 0 --access keys --http-tokens ./keys").end(),
         2,
-        &["name one file"],
+        &["must be different files"],
     );
 }
 
@@ -168,11 +171,15 @@ fn a_forward_or_resolver_to_a_missing_store_of_the_node_draws_a_warning() {
         &done,
         0,
         &[
-            "forward names the store kopy",
-            "resolver names the store cpoy",
+            "forward refers to the store kopy",
+            "resolver refers to the store cpoy",
         ],
     );
-    assert_eq!(done.err.matches("this node lacks").count(), 2, "{done:?}");
+    assert_eq!(
+        done.err.matches("does not exist on this node").count(),
+        2,
+        "{done:?}"
+    );
 }
 
 #[test]
@@ -199,12 +206,12 @@ fn a_wrong_url_gets_no_advice_to_rebuild() {
 fn a_text_without_quotes_is_named_as_such() {
     let desk = Desk::new();
     for (test, value, hint) in [
-        ("s == paid", "1", "a text needs double quotes"),
-        ("s == in stock", "1", "a text needs double quotes"),
-        ("s == very good", "1", "a text needs double quotes"),
-        ("s == on-hold", "1", "a text needs double quotes"),
-        ("s in [paid]", "1", "a text needs double quotes"),
-        ("s == 1", "paid", "\"paid\" for a text"),
+        ("s == paid", "1", "a string needs double quotes"),
+        ("s == in stock", "1", "a string needs double quotes"),
+        ("s == very good", "1", "a string needs double quotes"),
+        ("s == on-hold", "1", "a string needs double quotes"),
+        ("s in [paid]", "1", "a string needs double quotes"),
+        ("s == 1", "paid", "\"paid\" for a string"),
     ] {
         let text = format!(
             "fact O(s) at \"main/o.*\"\nfact D(s)\nrule \"r\" when O({test}) then emit D(s: {value})"
@@ -235,7 +242,7 @@ fn numbers_that_are_texts_come_back_from_a_table() {
     says(
         &desk.run("export //main/t --format csv --decimal-comma"),
         0,
-        &["the point stays in 2 texts"],
+        &["the decimal point is kept in 2 texts"],
     );
     desk.import("u.csv", "a,b,c,d\n-1+A1,+49,-inf,-E1\n", "//main/u")
         .ok();

@@ -1,4 +1,4 @@
-//! Mistakes with the topics of brokers that are told before a broker is asked.
+//! Errors in broker topic options that are detected before connecting to the broker.
 
 use super::alone;
 use crate::world::World;
@@ -38,7 +38,7 @@ fn one_topic_for_two_uses() {
     alone(
         &World::new(),
         &words,
-        (2, "config", "named twice", "one use"),
+        (2, "config", "specified twice", "one use"),
     );
 }
 
@@ -64,7 +64,7 @@ fn secrets_that_others_may_read_or_that_are_misspelled() {
     alone(
         &world,
         &serve(&words),
-        (2, "file", "others may read", "chmod 600"),
+        (2, "file", "other users can read", "chmod 600"),
     );
     fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
     alone(

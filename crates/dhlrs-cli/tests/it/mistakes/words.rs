@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::{alone, asked, tells};
 use crate::world::{Done, World};
 
-/// What a command that did its work remarks on standard error: kind, a part of the message, a part of the hint.
+/// Checks the notes of a successful command. Each is given as its kind, part of its message and part of its hint.
 #[track_caller]
 fn remarks(done: &Done, wanted: &[(&str, &str, &str)]) {
     assert_eq!(done.code, 0, "{done:?}");
@@ -47,7 +47,7 @@ fn words_of_other_programs() {
             "--via ws://",
         ),
         (&["ls", "--host=far"], "--host", "--via ws://"),
-        (&["ls", "--static"], "--static", "name a store"),
+        (&["ls", "--static"], "--static", "specify a store"),
         (
             &["import", "//main", "a.csv", "--sep", ";"],
             "--sep",
@@ -102,7 +102,7 @@ fn a_value_in_the_place_of_a_branch() {
         let told: Json = serde_json::from_str(&done.out).unwrap();
         assert_eq!(told["revision"], json!(2), "the answer stays as it was");
 
-        // What has no nodes in it is no loss, and can be written with the flag too.
+        // A bag node without children has nothing to lose, so the flag allows the write.
         for words in [["set", &bag, "2"], ["set", &deep, "3"]] {
             let words = [&words[..], &["--keep-branch", "--json"]].concat();
             match words[1] == deep {
@@ -134,7 +134,7 @@ fn dots_that_were_meant_as_part_of_a_label() {
     ] {
         let address = format!("//main/{path}");
         let done = server.dhlrs(&world, &["set", &address, "1", "--json"]);
-        remarks(&done, &[("dots", "a bag node of its own", remedy)]);
+        remarks(&done, &[("dots", "a separate bag node", remedy)]);
     }
     let lines = "//main/a.1.2.3.4\t1\n//main/a.1.2.3.5\t1\n//main/b\t1\n";
     let words = server.words(&["set", "--stdin", "--json"]);

@@ -150,5 +150,5 @@ async fn nothing_is_lost_or_applied_twice_while_each_rnsd_is_killed() {
         log.contains(&format!("not listening at {own_url}")),
         "{log}"
     );
-    assert!(!log.contains("no transport node"), "{log}");
+    assert!(!log.contains("not a transport node"), "{log}");
 }

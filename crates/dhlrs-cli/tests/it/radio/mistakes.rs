@@ -1,4 +1,4 @@
-//! Messages that say what to do.
+//! Error messages and hints for radio links.
 
 use std::{io::Write, net::TcpStream, thread::sleep, time::Duration};
 
@@ -65,7 +65,10 @@ fn rnsd_is_no_transport_node_and_an_address_has_never_announced() {
         assert!(done.fails(4).contains(advice), "{done:?}");
     }
     let warning = first_warning(&mut node);
-    assert!(warning.contains("rnsd is no transport node"), "{warning}");
+    assert!(
+        warning.contains("rnsd is not a transport node"),
+        "{warning}"
+    );
 }
 
 /// A request for the path to `address`, framed for a TCP interface. `rnsd` ignores one whose `tag` it has seen.

@@ -14,10 +14,10 @@ use tempfile::TempDir;
 use super::until;
 use crate::world::World;
 
-/// Names the folder with the virtual environments `meshlogd-VERSION-venv`.
+/// The variable that specifies the directory with the virtual environments `meshlogd-VERSION-venv`.
 const VENVS: &str = "DHLRS_VENVS";
 
-/// The `bin` folder of a virtual environment with `rns` and this version of meshlogd. `None`: the test is skipped.
+/// The `bin` directory of a virtual environment with `rns` and this version of meshlogd. `None`: the test is skipped.
 pub(super) fn environment(meshlogd: &str) -> Option<PathBuf> {
     let bin = env::var_os(VENVS)
         .map(|folder| Path::new(&folder).join(format!("meshlogd-{meshlogd}-venv/bin")))

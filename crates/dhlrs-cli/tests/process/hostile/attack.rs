@@ -1,4 +1,4 @@
-//! What is tried, and the answer that each try deserves.
+//! The invalid inputs, and the expected response to each.
 
 use std::io::{Read, Write};
 use std::net::Shutdown;
@@ -17,7 +17,7 @@ use super::peer::{Attacker, Attempt};
 const AUTH: u8 = 2;
 const DOTS: usize = 10_000;
 const HUGE_BYTES: u64 = 2 << 20;
-/// What the path of a request is before it is spoiled.
+/// The path of a request before it is corrupted.
 const PLACEHOLDER: &str = "placeholder";
 
 #[derive(Clone, Copy)]

@@ -1,4 +1,4 @@
-//! One end of a link, driven by hand, so that any frame can be spoiled on its way out.
+//! A manually driven end of a link, which can corrupt any outgoing frame.
 
 use std::io::Read;
 use std::net::{SocketAddr, TcpStream};
@@ -21,7 +21,7 @@ const LINK: LinkId = LinkId::new(1);
 /// No answer may take longer.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Who attacks: a name and a key of its own.
+/// A hostile peer with its own name and key.
 pub(crate) struct Attacker {
     name: String,
     signer: Arc<Ed25519Signer>,
@@ -33,13 +33,13 @@ pub(crate) struct Attacker {
 pub(crate) struct Attempt {
     socket: WebSocket<TcpStream>,
     links: Links,
-    /// What the link says first, until it is said.
+    /// The link's initial output, until it is sent.
     greeting: Vec<LinkOutput>,
     peer: Option<Arc<Peer>>,
     ending: Option<Ending>,
 }
 
-/// Whoever answers is believed: it is the other side that is tested.
+/// Accepts any peer, because only the other side is under test.
 struct Gullible;
 
 impl Verifier for Gullible {
@@ -111,8 +111,7 @@ impl Attacker {
         }
     }
 
-    /// Greets as the protocol says, until both sides are up or one has ended it; `spoil` may change
-    /// what is sent.
+    /// Runs the handshake until both sides are up or one closes the link. `spoil` may modify outgoing frames.
     pub(crate) fn greet(&self, spoil: impl Fn(Bytes) -> Bytes) -> Attempt {
         let mut attempt = self.knock();
         let greeting = std::mem::take(&mut attempt.greeting);
@@ -125,7 +124,7 @@ impl Attacker {
 }
 
 impl Attempt {
-    /// Sends a message in the frame that the link makes of it, or what `spoil` makes of that.
+    /// Sends a message, passing its frame through `spoil`.
     pub(crate) fn send(&mut self, message: Vec<u8>, spoil: impl Fn(Bytes) -> Bytes) {
         let peer = self.peer.clone().expect("the greeting was taken");
         let mut outputs = Vec::new();
@@ -135,7 +134,7 @@ impl Attempt {
         self.carry_out(outputs, &spoil);
     }
 
-    /// Says one thing of many, and hears what comes back when the link takes no more.
+    /// Sends one message of a series, and reads responses whenever the link applies backpressure.
     pub(crate) fn say(&mut self, message: &dhlrs_wire::Message) {
         let message = Bytes::from(message.encode().unwrap());
         let peer = self.peer.clone().expect("the greeting was taken");
@@ -165,7 +164,7 @@ impl Attempt {
         self.socket.send(Message::binary(frame)).unwrap();
     }
 
-    /// The socket below the WebSocket, to send what no WebSocket is.
+    /// The underlying TCP socket, for sending bytes that are not valid WebSocket frames.
     pub(crate) fn raw(&mut self) -> &mut TcpStream {
         self.socket.get_mut()
     }

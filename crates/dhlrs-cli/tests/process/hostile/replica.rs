@@ -18,19 +18,19 @@ use crate::mesh::{feeds, replica, until_equal};
 use crate::served::Served;
 
 const STORE: &str = "field";
-/// What comes too early in all, among other tests: more than twice of what may wait.
+/// The total size of out-of-order events in the short run: more than twice the buffer limit.
 const FLOOD_MIB: usize = 40;
-/// Authors that nobody knows, among other tests.
+/// The number of unknown authors in the short run.
 const AUTHORS: usize = 500;
-/// What a replica takes with `--authors-max 10000`.
+/// The number of feeds that a replica accepts with `--authors-max 10000`.
 const FEEDS_MAX: usize = 11_000;
 /// A payload of an event that waits for others.
 const EARLY_BYTES: usize = 60_000;
 /// Such events of one made-up author.
 const EARLY_OF_ONE: usize = 20;
-/// What a feed of one event may take of a replica's memory.
+/// The memory that a replica may use for a feed with one event.
 const FEED_BYTES_MAX: u64 = 6 * 1024;
-/// Farther from now than what is reduced at once.
+/// Far enough in the future that an event is held instead of applied.
 const FAR_MS: u64 = 5_000 * 365 * 86_400_000;
 
 struct Liar {
@@ -56,7 +56,7 @@ impl Liar {
         }
     }
 
-    /// Somebody whom nobody knows, who begins to write now.
+    /// Creates a new, unknown author.
     fn author(&mut self) -> Author {
         self.authors += 1;
         author(self.authors, self.wall_ms)
@@ -98,7 +98,7 @@ fn standing_of(state: &Json, author: &Author) -> Json {
     row.unwrap_or(&Json::Null).clone()
 }
 
-/// Waits until a replica shows what it should, for as long as it gets on.
+/// Waits until the replica's status satisfies `holds`, for as long as it makes progress.
 fn until(victim: &Served, mut holds: impl FnMut(&Json) -> bool) -> Json {
     let mut last = (Json::Null, Instant::now());
     loop {
@@ -165,7 +165,7 @@ fn a_replica_refuses_its_lying_neighbour_says_so_and_keeps_its_bounds() {
         kind: Text::from("flood"),
         bytes: vec![0x5a; EARLY_BYTES],
     };
-    // One author that is known to the replica, and many that are not; what each says first never comes.
+    // One known author and many unknown ones. The first event of each is never sent.
     let mut known_author = liar.author();
     liar.tells(&mut known_author, Payload::Seen);
     known_author.write(early()).unwrap();
@@ -214,7 +214,7 @@ fn a_replica_refuses_its_lying_neighbour_says_so_and_keeps_its_bounds() {
     let state = until(&victim, |state| {
         let are_there = state["feeds"].as_array().unwrap().len() >= most;
         if !are_there {
-            // What comes while its disk is busy is dropped: who wants to be heard says it again.
+            // The replica drops events while its disk is busy, so send them again.
             told.iter().for_each(|bytes| liar.says(bytes.clone()));
             liar.attempt.finish();
         }

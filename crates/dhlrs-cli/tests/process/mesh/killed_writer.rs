@@ -1,4 +1,4 @@
-//! A replica that is killed again and again while others write to it, and its neighbour takes what it signs.
+//! Repeatedly kills a replica under write load, while its peer receives the events that it signs.
 
 use std::collections::BTreeMap;
 use std::thread::sleep;
@@ -12,7 +12,7 @@ use super::{feeds, replica, until_equal};
 use crate::asked;
 use crate::served::Served;
 
-/// Writes on their way when the process is killed, at most.
+/// The maximum number of writes in flight when the process is killed.
 const BURST_MAX: u64 = 48;
 /// Time between the last acknowledgement that is waited for and the kill: before others, or about when a run is signed.
 const PAUSES_MS_MAX: [u64; 2] = [4, 70];

@@ -17,9 +17,9 @@ use crate::served::Served;
 
 /// Sets at each end among other tests.
 const SETS: usize = 1_000;
-/// What may pass over a wire, in percent of what the runs take that have to.
+/// The allowed traffic on a link, as a percentage of the size of the event runs that must cross it.
 const WIRE_PERCENT_MAX: u64 = 130;
-/// The same among other tests: a busy machine cuts shorter runs, and what is sent twice is still found out.
+/// The traffic limit for the short test. A busy machine produces shorter runs, but duplicate transfers still exceed this limit.
 const WIRE_PERCENT_MAX_OF_FEW: u64 = 180;
 
 /// Distinct values at distinct paths, many at once.
@@ -31,7 +31,7 @@ fn write(node: &Served, name: &str, sets: usize) {
     assert_eq!(acknowledged.lines().count(), sets);
 }
 
-/// The copy of a process that has ended.
+/// Opens the replica of a process that has exited.
 fn opened(dir: &Path) -> Store {
     let key = PublicKey::from_bytes([1; 32]);
     let keys = Keys {

@@ -11,14 +11,18 @@ use dhlrs_cluster::{Cluster, ClusterConfig};
 use dhlrs_process_testkit::ChildProcess;
 use tempfile::TempDir;
 
-pub(super) const SESSION_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The time for which a test waits for the next line of a worker.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// Five times a sync on a busy disk. With the default, members on such a disk elect no leader.
+const ELECTION_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// A session needs commits within two fifths of this. On a busy disk, a commit can take over a second.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
+/// The time for which a test waits for the next line of a worker, and for an answer.
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// The variable with a worker's number.
 const WORKER: &str = "DHLRS_TEST_WORKER";
 
 fn config() -> ClusterConfig {
     ClusterConfig::new("crew")
+        .election_timeout(ELECTION_TIMEOUT)
         .session_timeout(SESSION_TIMEOUT)
         .report(|_| {})
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use dhlrs_cluster::{Cluster, ClusterErrorKind};
 use dhlrs_process_testkit::repetitions;
 
-use super::crew::{Crew, SESSION_TIMEOUT, note, numbers, signal, test_with};
+use super::crew::{Crew, PATIENCE, note, numbers, signal, test_with};
 
 /// At each multiple of this, the holder is stopped between its read and its write. Halfway, a member is killed.
 fn stop_every() -> u64 {
@@ -26,10 +26,14 @@ async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
         if to > total {
             return note(&format!("done {}", to - 1));
         }
-        if to % stop_every() == 0 && File::create_new(format!("stop-{to}")).is_ok() {
+        // The kill before a stop must not hit the stopped holder.
+        while to % stop_every() == 0 && File::open(format!("killed-before-{to}")).is_err() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        let stops = to % stop_every() == 0 && File::create_new(format!("stop-{to}")).is_ok();
+        if stops {
+            // The test sends both signals, so that SIGSTOP cannot come after SIGCONT.
             note(&format!("stop {} {to}", std::process::id()));
-            signal(std::process::id(), "-STOP");
-            // Another thread takes the signal, and this one runs until that one has had its turn.
             while File::open(format!("go-{to}")).is_err() {
                 std::thread::sleep(Duration::from_millis(10));
             }
@@ -37,7 +41,7 @@ async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
         note(&format!("try {to} {token}"));
         let written = loop {
             if is_fenced {
-                break map.insert(0, to).fenced(&guard).await;
+                break map.insert(0, to).fenced(&guard).timeout(PATIENCE).await;
             }
             // The lost update shows only if the stale write is known to be applied.
             if let Ok(old) = map.insert(0, to).await {
@@ -49,40 +53,42 @@ async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
             Err(error) if error.kind() == ClusterErrorKind::OutcomeUnknown => {}
             Err(_) => note(&format!("refused {to} {token}")),
         }
+        if stops {
+            note(&format!("resumed {to}"));
+        }
     }
 }
 
 /// Returns the journal, and the number at the end.
 async fn disturb(mut crew: Crew) -> (String, u64) {
     let cluster = crew.start(3).await;
-    let (mut continued, mut kills) = (0, 0);
+    let (mut stops, mut continued, mut kills) = (0, 0, 0);
     loop {
         let journal = crew.journal().await;
+        let has_passed = |number| numbers(&journal, "try").iter().any(|add| add[0] > number);
         if let Some(stopped) = numbers(&journal, "stop").get(continued) {
+            if stops == continued {
+                signal(stopped[0] as u32, "-STOP");
+                stops += 1;
+            }
             // The lock has passed on when another client has read the holder's next number.
-            let is_overtaken = numbers(&journal, "try")
-                .iter()
-                .any(|add| add[0] > stopped[1]);
-            if is_overtaken || !numbers(&journal, "done").is_empty() {
+            if has_passed(stopped[1]) || !numbers(&journal, "done").is_empty() {
                 File::create(crew.path(&format!("go-{}", stopped[1]))).unwrap();
                 signal(stopped[0] as u32, "-CONT");
                 continued += 1;
             }
-        } else if numbers(&journal, "applied").len() as u64
-            > kills * stop_every() + stop_every() / 2
-        {
+        } else if numbers(&journal, "resumed").len() < continued {
+            // Neither a kill nor the end may come before the stale write.
+        } else if has_passed(kills * stop_every() + stop_every() / 2) {
             crew.kill(kills as usize % 3);
             kills += 1;
+            File::create(crew.path(&format!("killed-before-{}", kills * stop_every()))).unwrap();
         } else if numbers(&journal, "done").len() >= 6 {
             assert!(continued > 0 && kills > 0);
             let map = cluster.dhashmap::<u8, u64>("m").await.unwrap();
             return (
                 crew.journal().await,
-                map.get(0)
-                    .timeout(SESSION_TIMEOUT * 40)
-                    .await
-                    .unwrap()
-                    .unwrap(),
+                map.get(0).timeout(PATIENCE).await.unwrap().unwrap(),
             );
         }
     }

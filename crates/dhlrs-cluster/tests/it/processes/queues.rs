@@ -1,27 +1,37 @@
 //! Consumers are killed in the middle of jobs.
 
 use std::collections::BTreeSet;
+use std::fs::File;
+use std::time::Duration;
 
-use dhlrs_cluster::{Cluster, ClusterErrorKind};
+use dhlrs_cluster::{Cluster, ClusterErrorKind, DQueue, QueueOptions};
 use dhlrs_process_testkit::repetitions;
 
-use super::crew::{SESSION_TIMEOUT, note, numbers, signal, test_with};
+use super::crew::{PATIENCE, note, numbers, signal, test_with};
 
 /// Each job with a multiple of this number kills its first consumer.
 fn kill_every() -> u64 {
     repetitions(90, 300)
 }
 
-async fn consume(cluster: &Cluster, _: usize) {
-    let queue = loop {
-        if let Ok(queue) = cluster.dqueue::<u64>("q").await {
-            break queue;
+/// A busy machine ends sessions, and each such end uses a try. No job is to die of that.
+async fn open(cluster: &Cluster) -> DQueue<u64> {
+    let options = QueueOptions::new()
+        .tries(u32::MAX)
+        .delay(Duration::ZERO, Duration::ZERO);
+    loop {
+        if let Ok(queue) = cluster.dqueue_with("q", options).await {
+            return queue;
         }
-    };
+    }
+}
+
+async fn consume(cluster: &Cluster, _: usize) {
+    let queue = open(cluster).await;
     loop {
         let taken = queue.take().await.unwrap();
         let job = *taken;
-        if job % kill_every() == 0 && taken.tries() == 0 {
+        if job % kill_every() == 0 && File::create_new(format!("kill-{job}")).is_ok() {
             signal(std::process::id(), "-KILL");
         }
         match taken.ack().await {
@@ -37,14 +47,14 @@ async fn consume(cluster: &Cluster, _: usize) {
 fn jobs(total: u64) {
     test_with(consume, async |mut crew| {
         let cluster = crew.start(3).await;
-        let queue = cluster.dqueue::<u64>("q").await.unwrap();
+        let queue = open(&cluster).await;
         let push = async {
             // `push` has no timeout of its own; this one outlasts each failure of the test.
             for job in 1..=total {
                 let pushed = cluster
                     .store()
                     .set(format!("queues.q.ready.job{job}"), job as i64);
-                pushed.timeout(SESSION_TIMEOUT * 80).await.unwrap();
+                pushed.timeout(PATIENCE).await.unwrap();
             }
         };
         let watch = async {

@@ -9,7 +9,7 @@ use crate::requests::origin::Origin;
 pub(super) struct Entry {
     /// The write. Its `msg_id` has counter 0 until it is first sent.
     pub(super) write: OwnWrite,
-    /// The caller that waits for the answer. `None`: it no longer waits.
+    /// The caller that waits for the answer. `None`: the caller no longer waits.
     pub(super) caller: Option<Origin>,
     /// Monotonic time in ms at which the caller's timeout ends.
     pub(super) deadline_ms: u64,
@@ -17,7 +17,7 @@ pub(super) struct Entry {
     pub(super) since_ms: u64,
     /// Number of attempts that may have applied the write.
     pub(super) attempts: u32,
-    /// The size of its edits and events.
+    /// The size of the write's edits and events in bytes.
     pub(super) bytes: usize,
     /// Whether an attempt is in flight.
     pub(super) is_in_flight: bool,
@@ -44,9 +44,10 @@ impl Entry {
         self.write.extras.clear();
     }
 
-    /// Fails this write alone if it cannot reach its store: it is too large, a process denies it or cannot decode its
-    /// extras. The store may not have seen its counter then, so the entry stays and is sent again without content. The store
-    /// refuses that and uses up the counter, and later writes can go on. Returns whether the write has failed.
+    /// Fails an undeliverable write without failing its session. A write is undeliverable if it is too large, is
+    /// denied, or has extras that a process cannot decode. The store may not have seen the write's counter, so the
+    /// entry is kept and resent without content. The store refuses the empty write and consumes the counter, so that
+    /// later writes can proceed. Returns whether the write has failed.
     pub(super) fn withdraw_if_undeliverable(
         &mut self,
         refusal: &Refusal,
@@ -66,10 +67,10 @@ impl Entry {
                     _ if matches!(self.write.extras.last(), Some(Extra::Once(_))) => {
                         "has an idempotency key"
                     }
-                    _ if Extra::ttls(&self.write.extras).next().is_some() => "has a time to live",
+                    _ if Extra::ttls(&self.write.extras).next().is_some() => "has a TTL",
                     _ if self.adds() => "has an add",
                     true => "confirms its values",
-                    false => "has a guard",
+                    false => "has a precondition",
                 };
                 let message = format!("the write {what}, and {}", refusal.message());
                 self.mark(Refusal::new(RefusalKind::Unsupported, message))
@@ -85,7 +86,7 @@ impl Entry {
         true
     }
 
-    /// Notes that its attempt has ended without an outcome.
+    /// Records that this write's attempt has ended without an outcome.
     pub(super) fn take_back(&mut self, may_be_applied: bool) {
         self.is_in_flight = false;
         if !may_be_applied {
@@ -93,7 +94,7 @@ impl Entry {
         }
     }
 
-    /// Whether the caller was told that nothing was done.
+    /// Whether the caller was told that the write was not applied.
     pub(super) fn is_undone(&self) -> bool {
         self.caller.is_none() && self.is_empty() && self.never_left()
     }
@@ -120,7 +121,8 @@ impl Entry {
     }
 }
 
-/// Whether a refusal did not come from the store's request session, so that the write's counter is not used up.
+/// Whether a refusal of this kind leaves the write's counter unused, because the store's request session did not
+/// process the write.
 pub(super) fn leaves_counter_unused(kind: RefusalKind) -> bool {
     matches!(
         kind,
@@ -137,8 +139,8 @@ pub(super) fn leaves_counter_unused(kind: RefusalKind) -> bool {
     )
 }
 
-/// Whether opening a session may succeed later without a change by a person. `NoRoute` is not included: a person who
-/// mistyped an address should learn it at once.
+/// Whether opening a session may succeed later without manual intervention. `NoRoute` is not included: a person who
+/// mistyped an address should get the error immediately.
 pub(super) fn is_transient(kind: RefusalKind) -> bool {
     matches!(
         kind,

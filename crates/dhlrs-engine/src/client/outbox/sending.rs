@@ -8,9 +8,10 @@ use super::entry::Entry;
 use super::{ATTEMPT_TIMEOUT_MS, Effect, Session, State};
 use crate::requests::origin::{Attempt, AttemptKind};
 
-/// The most bytes of the writes that share a request. A larger write gains nothing from sharing.
+/// The maximum size in bytes of the writes that share a request. A larger write gains nothing from sharing.
 const BULK_BYTES_MAX: usize = 32 << 10;
-/// The speed of a thin link, about 128 kbit/s. A release gets a write again only when it cannot be in flight there.
+/// The assumed speed of a slow link, about 128 kbit/s. A write is resent to an older release only when the previous
+/// attempt would have arrived at this speed.
 const THIN_BYTES_PER_MS: usize = 16;
 
 impl Session {
@@ -19,7 +20,7 @@ impl Session {
         self.send_from(0, now, target, effects);
     }
 
-    /// Like [`send`](Self::send), if the writes before the one at `first` are in flight.
+    /// Like [`send`](Self::send), but assumes that the writes before index `first` are already in flight.
     pub(super) fn send_from(
         &mut self,
         first: usize,
@@ -80,7 +81,7 @@ fn may_follow(last: &Entry, next: &Entry) -> bool {
         && last.counter() + 1 == next.counter()
 }
 
-/// The request for these writes. It lasts as long as the most patient of their callers. `None`: there is no write.
+/// Returns the request for these writes, with the longest timeout of their callers. `None`: there are no writes.
 fn sending(
     now: Time,
     (target, generation): (&StoreAddress, u64),

@@ -50,7 +50,7 @@ impl Session {
                 self.last_refusal = None;
                 self.send(now, target, effects);
             }
-            // The members of a cluster announce its name only while they have a leader.
+            // The members of a cluster announce the cluster's name only while they have a leader.
             Err(refusal)
                 if is_transient(refusal.kind())
                     || refusal.kind() == RefusalKind::NoRoute && target.node().process() == ANY =>
@@ -58,7 +58,7 @@ impl Session {
                 self.state = State::Closed;
                 self.pause(now, &refusal);
             }
-            // No write was sent in this session yet, so the refusal answers all of them.
+            // No write was sent in this session yet, so the refusal answers all queued writes.
             Err(refusal) => {
                 self.state = State::Closed;
                 for entry in self.entries.drain(..) {
@@ -78,7 +78,7 @@ impl Session {
         }
     }
 
-    /// Takes the outcome of one write. Returns a setback if the write has not used its counter.
+    /// Records the outcome of one write. Returns a setback if the write has not used its counter.
     pub(super) fn note_outcome(
         &mut self,
         counter: u64,
@@ -142,7 +142,7 @@ impl Session {
         }
     }
 
-    /// Notes that the attempt with these counters has ended without their outcomes.
+    /// Records that the attempt with these counters has ended without their outcomes.
     pub(super) fn take_back(&mut self, counters: Range<u64>, may_be_applied: bool) {
         let entries = self.entries.iter_mut();
         for entry in entries.filter(|entry| counters.contains(&entry.counter())) {
@@ -150,8 +150,8 @@ impl Session {
         }
     }
 
-    /// Moves to a new session, because the store has forgotten this one. Only writes that were certainly not applied are
-    /// sent again. The outcome of the others is unknown, and their callers are told so.
+    /// Moves to a new session, because the store has forgotten the current session. Only writes that were certainly not
+    /// applied are sent again. The outcome of the other writes is unknown, and their callers are told so.
     fn begin_again(
         &mut self,
         generations: &mut u64,
@@ -161,7 +161,8 @@ impl Session {
         self.renumber(generations);
         let mut kept = VecDeque::new();
         for mut entry in self.entries.drain(..) {
-            // The refused attempt is no longer counted here. Earlier or later attempts may have applied the write.
+            // The refused attempt has already been subtracted from `attempts`. Earlier or later attempts may have
+            // applied the write.
             if entry.attempts == 0 {
                 entry.write.intent.msg_id.counter = 0;
                 entry.is_in_flight = false;
@@ -205,15 +206,15 @@ impl Session {
                 let result = Err(entry.mark(refusal));
                 effects.push(Effect::Answer { caller, result });
                 if entry.never_left() {
-                    // The caller was told that the write was not done, so its edits must not be sent any more. Only its
-                    // counter may be.
+                    // The caller was told that the write was not applied, so its edits must not be sent any more. Only
+                    // its counter may still be sent.
                     entry.clear();
                 }
             }
         }
         self.entries
             .retain(|entry| entry.counter() != 0 || !entry.is_undone());
-        // An undone write at the end needs no counter: the next write can use it.
+        // An unapplied write at the end of the queue can be dropped, because the next write can reuse its counter.
         while self.entries.back().is_some_and(Entry::is_undone) {
             if let Some(entry) = self.entries.pop_back()
                 && entry.counter() != 0
@@ -223,7 +224,8 @@ impl Session {
         }
     }
 
-    /// Monotonic time in ms at which the session is given up. `None`: its first write has a caller, or is in flight.
+    /// Returns the monotonic time in ms at which the session is abandoned. `None`: its first write has a caller, or is
+    /// in flight.
     pub(super) fn orphan_deadline_ms(&self) -> Option<u64> {
         let first = self.entries.front()?;
         (first.caller.is_none() && !first.is_in_flight).then(|| first.since_ms + self.orphan_ms_max)

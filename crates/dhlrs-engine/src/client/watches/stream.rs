@@ -15,24 +15,26 @@ const RETRY_MS_MAX: u64 = 5_000;
 pub(super) struct Stream {
     pub(super) target: StoreAddress,
     pub(super) watch: Watch,
-    /// The live query whose notices come in the place of the changes of `watch`.
+    /// The live query, if any, whose notices replace the changes of `watch`.
     pub(super) live: Option<Box<LiveSearch>>,
     pub(super) ends_if_away: bool,
-    /// Changes that came beyond the credit, in a revision with many.
+    /// The number of changes received in excess of the flow-control credit, because a revision was large.
     debt: u32,
     /// The first revision that was not delivered completely. `None`: the stream has not begun.
     pub(super) next: Option<Revision>,
     /// Number of changes of the revision `next` that were already delivered.
     pub(super) delivered_of_next: usize,
-    /// Number of changes of the revision `next` that the store will repeat, and that must not be delivered again.
+    /// Number of changes of the revision `next` that the store will resend, and that must not be delivered again.
     skip: usize,
-    /// The last revision that was delivered completely. A resumed stream starts with it, and the store must report the same
-    /// revision again: after a backup was restored, another revision may have its number. `None`: nothing to compare.
+    /// The last revision that was delivered completely. A resumed stream starts with this revision, and the store must
+    /// report the same revision again: after a backup was restored, another revision may have the same number. `None`:
+    /// nothing to compare.
     pub(super) seen: Option<Seen>,
-    /// Whether the resumed stream still has to repeat the revision `seen`.
+    /// Whether the resumed stream still has to resend the revision `seen`.
     pub(super) is_checking: bool,
-    /// Whether the stream ended because its pieces came faster than they could be sent. Revisions that the store has dropped
-    /// by then are reported as [`Delivery::Lagged`], as to a local reader. After a lost link they end the watch.
+    /// Whether the stream ended because its deliveries were produced faster than they could be sent. Revisions that the
+    /// store has dropped by then are reported as [`Delivery::Lagged`], as to a local reader. If the stream ended
+    /// because of a lost link instead, dropped revisions end the watch.
     pub(super) was_too_slow: bool,
     /// Monotonic time in ms of the next attempt to resume. `None`: no attempt is due.
     pub(super) retry_at_ms: Option<u64>,
@@ -46,12 +48,12 @@ pub(super) struct Seen {
     changes: usize,
 }
 
-/// How a piece of a resumed stream relates to the last delivered revision.
+/// How a delivery of a resumed stream relates to the last delivered revision.
 pub(super) enum Piece {
     New,
-    /// It repeats that revision, so it was delivered before.
+    /// The delivery repeats the last delivered revision.
     Seen,
-    /// The store has another revision under that number, or lacks it.
+    /// The store has a different revision with the last delivered number, or has no such revision.
     Other,
 }
 
@@ -96,7 +98,7 @@ impl Stream {
         self.retry_at_ms = Some(now.monotonic_ms + self.retry_delay.advance_ms());
     }
 
-    /// The request that resumes the stream.
+    /// Returns the request that resumes the stream.
     pub(super) fn resume(&mut self) -> Watch {
         self.retry_at_ms = None;
         self.skip = self.delivered_of_next;
@@ -116,8 +118,8 @@ impl Stream {
         watch
     }
 
-    /// Continues at the oldest revision that the store keeps, and returns the report about the missed ones. `None`: the
-    /// watch has to end.
+    /// Continues at the oldest revision that the store keeps, and returns the report about the missed revisions.
+    /// `None`: the watch has to end.
     pub(super) fn lag(&mut self, refused: RefusalKind) -> Option<Delivery> {
         let RefusalKind::Compacted { oldest } = refused else {
             return None;
@@ -126,8 +128,8 @@ impl Stream {
         let is_same = oldest.incarnation == next.incarnation;
         let revisions = match is_same {
             true if self.was_too_slow => oldest.number.checked_sub(next.number)?,
-            // The store has started anew, empty, so it can report all changes since. Exception: a watch that a `#` step has
-            // bound to a node. That node is gone, and another one may have its id.
+            // The store has restarted empty, so it can report all changes since the restart. Exception: a watch that a
+            // `#` step has bound to a node. That node is gone, and another node may have its id.
             false if oldest.number == 1 && self.watch.node.is_none() => {
                 next.number.saturating_sub(1)
             }
@@ -141,8 +143,8 @@ impl Stream {
         })
     }
 
-    /// Continues at revision `number`, because the store cannot report earlier ones. Returns `false` if all of those had
-    /// been delivered.
+    /// Continues at revision `number`, because the store cannot report earlier revisions. Returns `false` if all
+    /// earlier revisions had already been delivered.
     pub(super) fn passed_by(&mut self, number: u64) -> bool {
         self.is_checking = false;
         let Some(next) = self.next else { return true };
@@ -167,7 +169,7 @@ impl Stream {
             return Piece::New;
         };
         let number = piece.revision.number;
-        // Derived and resolved values do not make a revision.
+        // Derived and resolved values do not create a revision.
         if number < seen.number || !is_of_history(piece) {
             return Piece::New;
         }
@@ -184,7 +186,7 @@ impl Stream {
         self.debt = self.debt.saturating_add(changes - paid);
     }
 
-    /// Takes credit for further changes.
+    /// Adds flow-control credit for more changes.
     pub(super) fn earn(&mut self, changes: u32) {
         let paid = changes.min(self.debt);
         self.debt -= paid;
@@ -213,8 +215,8 @@ impl Stream {
             }
             self.delivered_of_next += delivered;
             if !piece.more {
-                // Older nodes also report changes around the pattern's matches. Newer nodes do not repeat those, so they
-                // cannot be compared.
+                // Older nodes also report changes around the pattern's matches. Newer nodes do not repeat such changes,
+                // so those changes cannot be compared.
                 let is_told_again = match &self.watch.selection {
                     Selection::Pattern(pattern) => piece.changes.iter().any(|change| {
                         let paths = std::iter::once(&change.path).chain(&change.old_path);
@@ -291,7 +293,7 @@ mod tests {
         }
     }
 
-    /// The paths of the changes that the caller gets.
+    /// Returns the paths of the changes that the caller gets.
     fn told(stream: &mut Stream, piece: WatchedChanges) -> Vec<String> {
         let told = stream.advance(piece).into_iter();
         let changes = told.flat_map(|piece| piece.changes);

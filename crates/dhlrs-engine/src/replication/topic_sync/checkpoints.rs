@@ -1,5 +1,5 @@
-//! Checkpoints in the topic of a store with a root. A replica that lacks older events begins at a checkpoint, and the
-//! records before it can be deleted.
+//! Checkpoints in the topic of a store with a root key. A replica that lacks older events begins at a checkpoint, and
+//! the records before the checkpoint can be deleted.
 
 use std::collections::BTreeMap;
 
@@ -11,40 +11,44 @@ use dhlrs_wire::{BlobReply, Refusal, RefusalKind};
 
 use super::{Meeting, MeetingOutput, MeetingRecord, Sought};
 
-/// A new checkpoint is due when the records after the newest one have at least 1/`SHARE` of its bytes. So the records between
-/// checkpoints add little to the size of a topic, unless much is written between two Marks.
+/// A new checkpoint is due when the records after the newest checkpoint amount to at least 1/`SHARE` of that
+/// checkpoint's size. So the records between checkpoints add little to the size of a topic, unless much is written
+/// between two compaction points.
 const SHARE: u64 = 4;
 
-/// Maximum number of different checkpoints of one Mark that are read at the same time. Some of them may be forged.
+/// Maximum number of different checkpoints of one compaction point that are read at the same time. Some of them may be
+/// forged.
 const BEGUN_MAX: usize = 8;
 
 /// The checkpoints that the topic is known to have.
 #[derive(Debug)]
 pub(super) struct Checkpoints<P> {
-    /// Checkpoints that were read in part, by the number of their Mark.
+    /// Checkpoints that were read in part, keyed by the sequence number of their compaction point.
     arriving: BTreeMap<u64, Vec<(TopicCheckpoint, Standing<P>)>>,
-    /// Checkpoints that were read completely, by the number of their Mark.
+    /// Checkpoints that were read completely, keyed by the number of their compaction point.
     whole: BTreeMap<u64, Standing<P>>,
     /// Bytes of the records after the newest checkpoint.
     since_bytes: u64,
-    /// The newest Mark for which this process has decided whether to append a checkpoint. 0: none yet.
+    /// The newest compaction point for which this process has decided whether to append a checkpoint. 0: none yet.
     decided: u64,
     /// Whether an appended checkpoint has not been read back yet.
     is_awaited: bool,
-    /// Whether the last appended checkpoint was one that the topic lacked, rather than one that was due.
+    /// Whether the last checkpoint was appended because the topic lacked it, rather than because a regular checkpoint
+    /// was due.
     was_lacked: bool,
-    /// The number of a Mark whose checkpoint the topic needs, because the local replica no longer keeps the events below the
-    /// Mark.
+    /// The sequence number of a compaction point whose checkpoint the topic needs. The local replica no longer keeps
+    /// the events before that point, so it cannot append them instead.
     pub(super) lacked: Option<u64>,
     /// The position before which all records can be deleted. `None`: nothing new to delete.
     settled: Option<P>,
-    /// Whether to read the topic again: the replica began at a checkpoint, and may accept earlier records only now.
+    /// Whether to read the topic again. The replica has resumed from a checkpoint, and may now accept records that it
+    /// had to refuse before reaching the checkpoint.
     pub(super) reads_again: bool,
-    /// Whether the current reading of the topic has come to a record that belongs to no checkpoint.
+    /// Whether the current pass over the topic has reached a record that belongs to no checkpoint.
     has_other: bool,
 }
 
-/// The place of a checkpoint in the topic.
+/// The location of a checkpoint in the topic.
 #[derive(Debug)]
 struct Standing<P> {
     outline: Outline,
@@ -78,8 +82,8 @@ impl<P> Checkpoints<P> {
         self.since_bytes += bytes as u64;
     }
 
-    /// Whether this Mark's checkpoint was already read completely. At the newest checkpoint, restarts the count of bytes
-    /// after it.
+    /// Whether this compaction point's checkpoint was already read completely. If it is the newest checkpoint, also
+    /// resets the count of bytes since that checkpoint.
     fn passes_known(&mut self, mark: u64) -> bool {
         let newest = self.whole.last_key_value();
         if newest.is_some_and(|(newest, _)| *newest == mark) {
@@ -88,14 +92,15 @@ impl<P> Checkpoints<P> {
         self.whole.contains_key(&mark)
     }
 
-    /// The Mark whose checkpoint the topic still needs. A request waits while another checkpoint is appended, and that one
-    /// answers it if it is at least as new.
+    /// Returns the compaction point whose checkpoint the topic still needs. A request waits while another checkpoint is
+    /// appended. That checkpoint satisfies the request if it is at least as new as the requested checkpoint.
     fn take_lacked(&mut self) -> Option<u64> {
         let lacked = self.lacked.take();
         lacked.filter(|mark| self.whole.range(mark..).next().is_none())
     }
 
-    /// Whether it is time to append a checkpoint of this Mark, and this process has not decided about it before.
+    /// Whether it is time to append a checkpoint of this compaction point, and this process has not already made that
+    /// decision for this point.
     fn is_due(&self, mark: u64) -> bool {
         let newest = self.whole.last_key_value();
         newest.is_none_or(|(newest, standing)| {
@@ -104,7 +109,7 @@ impl<P> Checkpoints<P> {
     }
 }
 
-/// The topic records of a checkpoint, encoded one by one. `None` if the checkpoint is too large for a topic.
+/// Returns the topic records of a checkpoint, encoded one by one. `None` if the checkpoint is too large for a topic.
 pub fn checkpoint_records(
     mark: &SignedRecord,
     bytes: Vec<u8>,
@@ -117,7 +122,8 @@ pub fn checkpoint_records(
     }))
 }
 
-/// The header of a checkpoint's record: the number of the Mark, and the record's index in the checkpoint.
+/// Returns the header of a checkpoint's record: the sequence number of the compaction point, and the record's index in
+/// the checkpoint.
 fn header(mark: u64, index: usize) -> String {
     format!("{mark}/{index}")
 }
@@ -148,7 +154,7 @@ impl<P: Clone> Meeting<P> {
         outputs: &mut Vec<MeetingOutput<P>>,
     ) {
         let passed = match numbers(header) {
-            // A known checkpoint comes again when the topic is read again.
+            // A known checkpoint is seen again when the topic is reread.
             Some((mark, _)) if self.checkpoints.passes_known(mark) => Ok(()),
             Some((mark, 0)) => self.begin_checkpoint(mark, place, body),
             Some((mark, index)) => {
@@ -167,13 +173,13 @@ impl<P: Clone> Meeting<P> {
         let checkpoint = begun.ok_or("its first record is invalid")?;
         let known = self.checkpoints.arriving.entry(mark).or_default();
         let mut same = known.iter();
-        // Two nodes may write the same checkpoint at the same time. The first copy of each record counts.
+        // Two nodes may write the same checkpoint at the same time. The first copy of each record is used.
         if same.any(|(known, _)| known.outline() == checkpoint.outline()) {
             return Ok(());
         }
         if known.len() >= BEGUN_MAX {
             return Err(format!(
-                "too many checkpoints of its Mark, limit {BEGUN_MAX}"
+                "too many checkpoints for its compaction point, limit {BEGUN_MAX}"
             ));
         }
         let begun = self.replica.begin(checkpoint.mark());
@@ -204,7 +210,7 @@ impl<P: Clone> Meeting<P> {
         let fitting = fitting.position(|(checkpoint, standing)| {
             index == standing.places.len() && checkpoint.take(body)
         });
-        // A record that fits no checkpoint is a second copy, which another node has written.
+        // A record that fits no checkpoint is a duplicate, which another node has written.
         let Some(at) = fitting else { return Ok(()) };
         if let Some((_, standing)) = arriving.get_mut(at) {
             standing.places.push(place);
@@ -247,7 +253,7 @@ impl<P: Clone> Meeting<P> {
     pub(super) fn tend(&mut self, outputs: &mut Vec<MeetingOutput<P>>) {
         let known = &mut self.checkpoints;
         outputs.extend(known.settled.take().map(MeetingOutput::Trim));
-        // The local replica repeats its request for a checkpoint until the checkpoint has been read back.
+        // The local replica resends its request for a checkpoint until the checkpoint has been read back.
         if known.is_awaited {
             return;
         }
@@ -283,7 +289,7 @@ impl<P: Clone> Meeting<P> {
         }
     }
 
-    /// Answers the local replica, which begins at a checkpoint of the topic and requests its outline or a piece.
+    /// Answers the local replica's request for the outline or a piece of a checkpoint in the topic.
     pub(super) fn asked(
         &mut self,
         id: u64,

@@ -29,7 +29,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 34;
+pub(super) const VARIANTS: usize = 36;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -68,6 +68,8 @@ pub(super) fn variant(request: &R) -> usize {
         R::SearchAgain(_) => 31,
         R::Indexes => 32,
         R::Attributions(_) => 33,
+        R::Lock(_) => 34,
+        R::Roster(_) => 35,
     }
 }
 
@@ -120,6 +122,7 @@ pub(super) fn all() -> Vec<(Need, R)> {
         (AnyLine, R::Status),
         (AnyLine, R::Topics),
         (AnyLine, R::Indexes),
+        (AnyLine, R::Roster("main".parse().unwrap())),
         (AnyLine, R::Report { with_problems: true }),
         (AnyLine, R::Names { keys: vec![key(FAR), key(OTHER)] }),
         (Admin, R::Admin(Box::new(AdminRequest::List))),
@@ -203,7 +206,7 @@ fn reads(top: &str) -> [R; 12] {
     ]
 }
 
-fn writes(top: &str) -> [R; 10] {
+fn writes(top: &str) -> [R; 11] {
     let (below, inside) = (format!("{top}.n"), || {
         intent([0; 16], set("top.mine.b", "b"))
     });
@@ -228,6 +231,13 @@ fn writes(top: &str) -> [R; 10] {
             ttl: None,
         }),
         with(Extra::Locked(path(top))),
+        R::Lock(Box::new(dhlrs_wire::LockRequest {
+            path: path(&format!("{top}.lock")),
+            label: "holder-1".to_owned(),
+            name: String::new(),
+            ttl_ms: 60_000,
+            wait_ms: 0,
+        })),
         with(Extra::Unchanged {
             path: path(top),
             revision: "1".parse().unwrap(),

@@ -1,4 +1,4 @@
-//! Finds the child of a stored bag that a row means: by its label, its place, its key or its content.
+//! Matches a row to a child of a stored bag, by label, position, key or content.
 
 use dhlrs_bag::marks::{self, Rank, Shape};
 use dhlrs_bag::{Label, Row, Value};
@@ -15,13 +15,14 @@ use crate::import::subtree::{
 pub(super) struct StoredBag {
     pub(super) children: Children,
     pub(super) kind: BagKind,
-    /// Whether each item so far has its place as its label.
+    /// Whether each item so far has its position as its label.
     pub(super) is_numbered: bool,
-    /// Whether a replacement leaves an item with another number than its place. Then numbers cannot name places.
+    /// Whether a replacing import leaves an item whose numeric label differs from its position. Numbers then cannot
+    /// identify positions.
     pub(super) has_stray_number: bool,
-    /// In a replacement, the label of the stored item for each place of the file.
+    /// For a replacing import: maps each position in the file to the label of the matching stored item.
     pub(super) sources: Option<Vec<Option<Label>>>,
-    /// So many items of a replacement get their places as their labels.
+    /// The number of items in a replacement that are labelled by their position.
     pub(super) renumbered: usize,
     /// The highest rank of the file's items so far.
     rank: Option<Rank>,
@@ -30,17 +31,17 @@ pub(super) struct StoredBag {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum BagKind {
     Object,
-    /// A list by its labels, or an empty flat list.
+    /// A bag whose numeric labels make it a list, or an empty flat list.
     NumberedList,
     MarkedList,
-    /// A list whose records have the key of the import.
+    /// A list whose records contain the import's key field.
     KeyedList,
-    /// Such a list, which a table replaces by an object.
+    /// A keyed list that a table replaces with an object.
     KeyedObject,
 }
 
 impl Aligner<'_> {
-    /// Decides how the children of a bag of the file find the stored ones.
+    /// Decides how to match the children of a bag in the file to the stored children.
     pub(super) async fn meet(
         &mut self,
         row: &mut Row,
@@ -95,7 +96,8 @@ impl Aligner<'_> {
                 }
             }
         } else if !is_keyed && are_numbers && has_stray_number {
-            // A file from before a removal has its items at their labels, and a later one has them at their places.
+            // In a file exported before a removal, item positions match the stored labels. In a
+            // later file, they match the stored positions.
             let votes = (0..)
                 .zip(sources(&stored.below, file, options.decimal_comma))
                 .filter_map(|(place, from)| {
@@ -144,7 +146,8 @@ impl StoredBag {
         Ok(None)
     }
 
-    /// A merge puts a new item last. A replacement puts each item behind the previous one of the file.
+    /// A merging import puts a new item last. A replacing import puts each item after the item that precedes it in the
+    /// file.
     pub(super) fn rank_item(&mut self, row: &mut Row, found: Option<&Subtree>, replaces: bool) {
         let rank_of = |row: &Row| Rank::of(&row.label, &row.attributes);
         match found {
@@ -181,7 +184,8 @@ impl BagKind {
             _ if !is_list(own, below) => Self::Object,
             (_, Some(_)) if keys.next().is_some() => Self::KeyedList,
             (_, Some(_)) => Self::MarkedList,
-            // As a label, such a key would name another record.
+            // A numeric key that differs from its record's label cannot be used as a label: it would refer to a
+            // different record.
             _ if !options.replace
                 && keys.any(|(key, label)| marks::is_number(&key) && key != *label) =>
             {

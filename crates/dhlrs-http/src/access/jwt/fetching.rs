@@ -1,6 +1,7 @@
 //! The task that keeps the keys of a JWKS current.
 //!
-//! Requests only ask for a fetch. So no caller can hurry one, or cancel one by hanging up.
+//! Requests only signal that a fetch is needed, so callers can neither make fetches more frequent nor cancel a fetch by
+//! disconnecting.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -36,7 +37,7 @@ impl Fetches {
         self.wanted.notify_one();
     }
 
-    /// Waits for a fetch that begins after this call. During an outage, it does not wait.
+    /// Waits for a fetch that begins after this call. During an outage, returns immediately.
     async fn next_succeeds(&self) -> bool {
         let asked = Instant::now();
         self.ask();
@@ -51,7 +52,7 @@ impl Jwt {
     /// Waits until the key of a token is known, or a new fetch has ended. `false`: that fetch has failed.
     pub(super) async fn wait_for_key(&self, header: &Header) -> bool {
         let mut trust = self.shared.trust.subscribe();
-        // After a start or a rotation, most tokens arrive during the fetch that brings their key.
+        // After start-up or a key rotation, most tokens arrive while their key is being fetched.
         tokio::select! {
             biased;
             _ = trust.wait_for(|trust| !trust.may_lack_key_of(header)) => true,
@@ -59,7 +60,8 @@ impl Jwt {
         }
     }
 
-    /// A failure leaves the keys as they are, and is a problem in the status of the node.
+    /// Keeps the keys up to date. After a failed fetch, the known keys stay valid, and the node's status reports a
+    /// problem.
     pub(crate) async fn follow_keys(self, node: NodeHandle) -> Infallible {
         let fetches = &self.shared.fetches;
         loop {
@@ -98,7 +100,7 @@ impl Jwt {
             is_news
         });
         match count {
-            0 => Err("it has no key for signatures by RSA, P-256, P-384 or Ed25519".to_owned()),
+            0 => Err("it has no signing key of type RSA, P-256, P-384 or Ed25519".to_owned()),
             _ => Ok(()),
         }
     }

@@ -1,4 +1,4 @@
-//! The keys that verify tokens: secrets, and those of a JWKS (RFC 7517).
+//! The keys that verify tokens: shared secrets, and the public keys of a JWKS (RFC 7517).
 
 use std::fs::File;
 use std::io::Read;
@@ -7,10 +7,11 @@ use std::path::Path;
 use jsonwebtoken::{Algorithm, AlgorithmFamily, DecodingKey, Header};
 use serde_json::Value;
 
-/// RFC 7518 asks for the size of the hash. With one token, a shorter secret can be guessed offline.
+/// RFC 7518 requires a secret at least as long as the hash output. A shorter secret could be guessed offline from a
+/// single token.
 const SECRET_BYTES_MIN: usize = 32;
 pub(super) const JWKS_BYTES_MAX: usize = 1 << 20;
-/// A token without a `kid` is tried with each key.
+/// Limits the work for a token without a `kid`, which is checked against every key.
 const JWKS_KEYS_MAX: usize = 64;
 
 pub(super) struct Key {
@@ -26,7 +27,7 @@ impl Key {
         let material = DecodingKey::from_secret(secret.as_bytes())
             .ok()
             .filter(|_| secret.len() >= SECRET_BYTES_MIN)
-            .ok_or("a secret has at least 32 bytes; `openssl rand -hex 32` makes one")?;
+            .ok_or("a secret must have at least 32 bytes; `openssl rand -hex 32` generates one")?;
         Ok(Self {
             id: None,
             material,
@@ -35,7 +36,7 @@ impl Key {
         })
     }
 
-    /// `None`: it is no public key for signatures, or of an unknown type.
+    /// Returns `None` if the JWK is not a public signing key, or its type is unknown.
     fn of_jwk(jwk: &Value) -> Option<Self> {
         let text = |name: &str| jwk[name].as_str();
         // Some providers pad their Base64.
@@ -72,7 +73,7 @@ impl Key {
         })
     }
 
-    /// The key decides the algorithm, so that a token cannot use a public key as a secret.
+    /// Returns the key decides the algorithm, so that a token cannot use a public key as a secret.
     pub(super) fn fits(&self, header: &Header) -> bool {
         self.algorithms.contains(&header.alg)
             && (self.id.is_none() || header.kid.is_none() || self.id == header.kid)
@@ -92,20 +93,24 @@ pub(super) fn read(file: &Path) -> Result<Vec<Key>, String> {
         .map_err(|error| error.to_string())?;
     match json.len() <= JWKS_BYTES_MAX {
         true => parse(&json),
-        false => Err(format!("it has over {JWKS_BYTES_MAX} bytes")),
+        false => Err(format!(
+            "it has more than the limit of {JWKS_BYTES_MAX} bytes"
+        )),
     }
 }
 
-/// Leaves out the keys that cannot verify a token here.
+/// Parses a JWKS, skipping the keys that this crate cannot use to verify tokens.
 pub(super) fn parse(json: &[u8]) -> Result<Vec<Key>, String> {
     let set: Value =
-        serde_json::from_slice(json).map_err(|error| format!("it is no JSON: {error}"))?;
+        serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;
     let all = set["keys"]
         .as_array()
-        .ok_or("it has no list `keys`; a provider names the right URL as `jwks_uri`")?;
+        .ok_or("it has no list `keys`; a provider publishes the right URL as `jwks_uri`")?;
     let keys = Vec::from_iter(all.iter().filter_map(Key::of_jwk));
     match keys.len() <= JWKS_KEYS_MAX {
         true => Ok(keys),
-        false => Err(format!("it has over {JWKS_KEYS_MAX} keys")),
+        false => Err(format!(
+            "it has more than the limit of {JWKS_KEYS_MAX} keys"
+        )),
     }
 }

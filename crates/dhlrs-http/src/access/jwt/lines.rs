@@ -1,6 +1,7 @@
-//! Lines of rights whose places name claims, such as `write main/users.{sub}`.
+//! Lines of rights whose scopes contain claims, such as `write main/users.{sub}`.
 //!
-//! A line is parsed before it meets a token. The value of a claim is never parsed, so it is one label whatever it contains.
+//! Lines are parsed before any token is seen. Claim values are never parsed, so each value is exactly one label,
+//! whatever it contains.
 
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_node::{ErrorKind, NodeHandle};
@@ -11,13 +12,13 @@ use serde_json::Value;
 
 use crate::response::failure::Failure;
 
-/// The most places that the claims of a token make of one place.
+/// The maximum number of scopes that a token's claims expand one scope into.
 const PLACES_MAX: usize = 1_024;
-const ONE_LABEL: &str = "a claim is a whole label of a path, as in main/users.{sub}";
+const ONE_LABEL: &str = "a claim must be a whole label of a path, as in main/users.{sub}";
 
 #[derive(PartialEq)]
 pub(super) struct Line {
-    /// The label `{N}` stands for the claim at that index.
+    /// The permit as a template, in which the label `{N}` is a placeholder for the claim with index N.
     pub(super) pattern: Permit,
     claims: Vec<String>,
 }
@@ -29,7 +30,7 @@ impl Line {
         let words = words.collect::<Result<Vec<_>, _>>()?;
         let pattern = Permit::parse(words.iter().map(String::as_str))?;
         if pattern.reaches_nodes && !claims.is_empty() {
-            return Err("a line with `nodes` has no claims");
+            return Err("a line with `nodes` cannot use claims");
         }
         let line = Self { pattern, claims };
         let is_whole = |label: &str| line.claim_at(label).is_some() || !label.contains(['{', '}']);
@@ -41,7 +42,7 @@ impl Line {
         Ok(line)
     }
 
-    /// `None`: a claim is missing or empty. A permit without places would hold for all stores.
+    /// Returns `None` if a claim is missing or empty, because a permit without scopes would apply to all stores.
     pub(super) async fn permit(
         &self,
         node: &NodeHandle,
@@ -77,12 +78,14 @@ impl Line {
             let claim = self.claim_at(label);
             let labels = claim.map_or_else(|| vec![label.into()], |name| labels_of(claims, name));
             if paths.len() * labels.len() > PLACES_MAX {
-                let message = format!("the claims of the JWT name over {PLACES_MAX} places");
+                let message =
+                    format!("the claims of the JWT expand to more than {PLACES_MAX} scopes");
                 return Err(Failure::denied(message));
             }
             let has_index = claim.is_some() && labels.iter().any(|label| is_index(label));
             for parent in std::mem::take(&mut paths) {
-                // In a list, a number names the item at that position, which can be that of another user.
+                // In a list, a numeric label selects the item at that position, and that item can belong to another
+                // user.
                 let skips_indexes = has_index && is_list(node, &store, &parent).await?;
                 let own = (labels.iter()).filter(|label| !(skips_indexes && is_index(label)));
                 paths.extend(own.filter_map(|label| parent.child(label).ok()));
@@ -97,7 +100,7 @@ impl Line {
     }
 }
 
-/// Moves the names of claims to `claims`, because they can contain dots and slashes.
+/// Replaces each claim name in `word` with its index in `claims`, because claim names can contain dots and slashes.
 fn with_indexes(mut word: &str, claims: &mut Vec<String>) -> Result<String, &'static str> {
     let mut indexed = String::new();
     while let Some((before, rest)) = word.split_once('{') {
@@ -113,7 +116,7 @@ fn with_indexes(mut word: &str, claims: &mut Vec<String>) -> Result<String, &'st
 }
 
 fn labels_of(claims: &Value, name: &str) -> Vec<String> {
-    // Many providers let a user enter any address. Some write this claim as a text.
+    // Many providers let a user enter any email address. Some providers send `email_verified` as a string.
     let verified = &claims["email_verified"];
     if name == "email" && (verified == false || verified == "false") {
         return Vec::new();
@@ -124,7 +127,7 @@ fn labels_of(claims: &Value, name: &str) -> Vec<String> {
     }
 }
 
-/// A dot belongs to the name, as in a URL, or leads into an object.
+/// Looks up a claim. A dot in `name` is either literal, as in a URL, or selects a member of a nested object.
 fn claim<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     object.get(name).or_else(|| {
         let mut dots = name.rmatch_indices('.');

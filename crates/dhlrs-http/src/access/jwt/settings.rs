@@ -1,4 +1,4 @@
-//! The file of `--http-jwt`.
+//! Parses the settings file passed to `--http-jwt`.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -11,7 +11,7 @@ use crate::access::jwt::keys::Key;
 use crate::access::jwt::lines::Line;
 use crate::access::tokens::TokensError;
 
-/// The default accepts no token.
+/// The JWT settings. The default settings reject every token.
 #[derive(Default, PartialEq)]
 pub(super) struct Settings {
     pub(super) issuer: String,
@@ -29,7 +29,7 @@ pub(super) enum Jwks {
 }
 
 impl Settings {
-    /// Relative paths begin at `folder`, or else at the working directory.
+    /// Relative paths are resolved against `folder`, or else the working directory.
     pub(super) fn parse(text: &str, folder: Option<&Path>) -> Result<Self, TokensError> {
         let mut settings = Self::default();
         for (index, words) in words_of_lines(text) {
@@ -56,19 +56,25 @@ impl Settings {
     fn add(&mut self, words: &[&str], folder: Option<&Path>) -> Result<(), &'static str> {
         match *words {
             ["read" | "write", ..] => self.lines.push(Line::parse(words)?),
-            ["admin", ..] => return Err("no JWT is an admin"),
-            [_, value] if value.starts_with(['"', '\'']) => return Err("a value has no quotes"),
+            ["admin", ..] => return Err("a JWT cannot be an admin"),
+            [_, value] if value.starts_with(['"', '\'']) => {
+                return Err("a value must not have quotes");
+            }
             ["issuer", issuer] if self.issuer.is_empty() => self.issuer = issuer.to_owned(),
             ["jwks", source] if self.jwks.is_none() => {
                 self.jwks = Some(Jwks::parse(source, folder)?);
             }
-            ["issuer" | "jwks", _] => return Err("a file has one `issuer`, and one `jwks`"),
+            ["issuer" | "jwks", _] => {
+                return Err("a file can have only one `issuer`, and one `jwks`");
+            }
             ["audience", audience] => self.audiences.push(audience.to_owned()),
             ["secret", secret] => self.secrets.push(Key::of_secret(secret)?),
             ["issuer" | "jwks" | "audience" | "secret", ..] => {
-                return Err("this line takes one value, without spaces");
+                return Err("this line must have exactly one value, without spaces");
             }
-            _ => return Err("a line begins with issuer, audience, secret, jwks, read or write"),
+            _ => {
+                return Err("a line must begin with issuer, audience, secret, jwks, read or write");
+            }
         }
         Ok(())
     }
@@ -90,7 +96,9 @@ impl Jwks {
         let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
         match (url.scheme_str(), is_local) {
             (Some("https"), _) | (Some("http"), true) => Ok(Self::Url(source.to_owned())),
-            _ => Err("keys from another machine need https://, or a copy in a file"),
+            _ => Err(
+                "keys from another machine must be fetched over https://, or copied to a local file",
+            ),
         }
     }
 }
@@ -114,19 +122,19 @@ mod tests {
             ("", "`issuer ISSUER`"),
             ("issuer a", "`audience AUDIENCE`"),
             ("issuer a\naudience b", "`secret SECRET` or"),
-            ("issuer a\nissuer b", "line 2: a file has one"),
-            ("issuer \"a\"", "no quotes"),
+            ("issuer a\nissuer b", "line 2: a file can have only one"),
+            ("issuer \"a\"", "must not have quotes"),
             ("secret hunter2", "32 bytes"),
             ("jwks http://login.example.org/keys", "https://"),
             ("jwks https://a:hunter2@login.example.org/keys", "a login"),
-            ("admin", "no JWT is an admin"),
+            ("admin", "a JWT cannot be an admin"),
             ("write main/{sub} read prices", "one right"),
             ("write {tenant}", "whole label"),
             ("write main/user-{sub}", "whole label"),
             ("write main/{org}{sub}", "whole label"),
             ("write main/{sub", "whole label"),
             ("write main/users/{sub}", "dots between labels"),
-            ("write nodes main/{sub}", "no claims"),
+            ("write nodes main/{sub}", "cannot use claims"),
         ] {
             let checked = Settings::parse(text, None).and_then(|own| own.check_complete());
             let message = checked.unwrap_err().to_string();

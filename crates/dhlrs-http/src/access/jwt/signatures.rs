@@ -20,7 +20,7 @@ static PROVIDER: CryptoProvider = CryptoProvider {
     key_utils: KeyUtils::new_unimplemented(),
 };
 
-/// Leaves a provider of the program in place.
+/// Installs this crate's crypto provider, unless the program has already installed a provider.
 pub(super) fn install_provider() {
     if CryptoProvider::try_get_default().is_none() {
         _ = PROVIDER.install_default();
@@ -45,7 +45,7 @@ impl Verifier<Vec<u8>> for RingVerifier {
         };
         let rsa = |padding| match key.kind() {
             DecodingKeyKind::RsaModulusExponent { n, e } => {
-                // Some providers write a sign byte, which `ring` refuses.
+                // Some identity providers add a leading zero byte, which `ring` refuses.
                 let [n, e] = [n, e].map(|number| number.strip_prefix(&[0]).unwrap_or(number));
                 RsaPublicKeyComponents { n, e }.verify(padding, message, proof)
             }

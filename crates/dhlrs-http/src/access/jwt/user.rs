@@ -1,4 +1,4 @@
-//! The user that a verified token stands for.
+//! The user that a verified token identifies.
 
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -17,23 +17,24 @@ use crate::access::jwt::settings::Settings;
 use crate::access::jwt::{Trust, signatures};
 use crate::response::failure::Failure;
 
-/// How far the issuer's clock may be ahead. An expired token gets no such time, because its client can renew it.
+/// How far the issuer's clock may be ahead. Expiry has no such leeway, because a client can renew its token.
 const CLOCK_SKEW_S_MAX: u64 = 60;
-/// The limit of OpenID Connect.
+/// The maximum length of a subject, as specified by OpenID Connect.
 const SUBJECT_BYTES_MAX: usize = 255;
 
 pub(crate) struct User {
     pub(crate) principal: Arc<Principal>,
-    /// Issuer and subject, with a line break between them, which no access token has. Stores keep hashes of this.
+    /// Issuer and subject, separated by a line break. An access token cannot contain a line break, so the two never
+    /// collide. Stores keep hashes of this string.
     pub(crate) identity: String,
-    /// The end of the token, from 1970.
+    /// The token's expiry time, since the Unix epoch.
     expiry: Duration,
     settings: Arc<Settings>,
     key: blake3::Hash,
 }
 
 impl User {
-    /// `None`: the request has no valid JWT.
+    /// Returns `None` if the request has no valid JWT.
     pub(crate) fn of(request: &Parts) -> Option<&Arc<Self>> {
         request.extensions.get()
     }
@@ -42,7 +43,7 @@ impl User {
         time_until(self.expiry)
     }
 
-    /// `None`: no known key has signed the token.
+    /// Returns `None` if no known key has signed the token.
     pub(super) async fn verify(
         trust: &Trust,
         node: &NodeHandle,
@@ -107,12 +108,12 @@ fn time_until(since_1970: Duration) -> Duration {
 fn refusal(kind: &ErrorKind) -> Failure {
     match kind {
         ErrorKind::ExpiredSignature => invalid("has expired")
-            .hint("send a new one; as `token`, the clients take a function that supplies it"),
+            .hint("send a new token; the clients' `token` option accepts a function that supplies fresh tokens"),
         ErrorKind::ImmatureSignature => {
             invalid("is not valid yet").hint("compare the clocks of the issuer and the node")
         }
-        ErrorKind::InvalidIssuer => invalid("has another issuer")
-            .hint("its claim `iss` must equal the line `issuer`, also in a slash at the end"),
+        ErrorKind::InvalidIssuer => invalid("has a different issuer")
+            .hint("its claim `iss` must equal the line `issuer`, including any trailing slash"),
         ErrorKind::InvalidAudience => invalid("is for another audience")
             .hint("its claim `aud` must contain the value of a line `audience`"),
         ErrorKind::MissingRequiredClaim(name) | ErrorKind::InvalidClaimFormat(name) => {
@@ -128,5 +129,5 @@ pub(super) fn invalid(why: &str) -> Failure {
         "no_token",
         format!("the JWT {why}"),
     )
-    .hint("sign in again, or compare the token with the file of --http-jwt")
+    .hint("sign in again, or compare the token with the --http-jwt file")
 }

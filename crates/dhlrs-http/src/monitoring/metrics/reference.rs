@@ -1,4 +1,4 @@
-//! The reference of metrics is made from their table.
+//! Generates the metrics reference page from the table of metrics.
 
 use std::{env, fs};
 
@@ -15,8 +15,8 @@ const OPENING: &str = "\
 
 # Metrics
 
-`/metrics` has these numbers for Prometheus; [Monitoring](../guides/operations.md#monitoring) has alerts. A metric is absent if
-the node has no such part. One that begins with \"Whether\" is 1 or 0.
+`/metrics` exports these Prometheus metrics. [Alert rules](../guides/containers.md#prometheus) are included. A metric is absent if
+the node does not use the feature. If its description begins with \"Whether\", its value is 1 or 0.
 
 | metric | type | labels | meaning |
 |---|---|---|---|
@@ -27,6 +27,7 @@ fn the_page_lists_each_metric() {
     let store = json!({
         "forwards": [{}], "backlogs": [{}], "feeds": { "peers": [{}] }, "cluster": { "roster": [{}] },
         "rules": { "rules": { "a": {} }, "functions": { "a": {} } },
+        "primitives": { "queues": { "a": { "jobs": { "a": 0 } } }, "actors": { "a": {} } },
     });
     let one_of_each =
         json!({ "problem_counts": { "a": 0 }, "peers": [{}], "topics": [{}], "stores": [store] });

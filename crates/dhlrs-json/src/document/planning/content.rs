@@ -1,4 +1,4 @@
-//! Sets and updates.
+//! Plans `set` and `update` operations.
 
 use dhlrs_bag::{Edit, Precondition, Value, marks};
 use dhlrs_path::Path;
@@ -12,7 +12,8 @@ use crate::document::seen::{Seen, pair};
 use crate::document::updating::Mover;
 use crate::document::{Basis, Document, Placement, files};
 
-/// The plans of a set that check its nulls. A later one has no checks, so that a set succeeds under any contention.
+/// A null in a document could overwrite a concurrently attached file. A `set` checks for this case in this many
+/// attempts. Later attempts omit the checks, so that a `set` succeeds under any contention.
 const CHECKED_PLANS: usize = 3;
 const CHECKED_NULLS_MAX: usize = 64;
 
@@ -137,7 +138,7 @@ impl<E: PlanError> Planner<'_, E> {
         )
     }
 
-    /// Writes the content and the marks of a bag node. Its other attributes stay.
+    /// Writes the content and the marks of a bag node. Its other attributes are preserved.
     pub(super) fn put(
         &mut self,
         path: &Path<'static>,
@@ -191,7 +192,7 @@ impl<E: PlanError> Planner<'_, E> {
         Ok(())
     }
 
-    /// Precedes a set in a replica, which compares by labels, and would take a moved item for a new one.
+    /// Moves items before a `set`. A replica compares by label, and would otherwise treat a moved item as new.
     fn move_items(&mut self, old: &Old, planted: &Planted) -> Result<(), Refusal> {
         let edits = Mover::new(old, planted, &|| self.store.new_label())?.edits;
         if let Some(revision) = old.revision.filter(|_| !edits.is_empty()) {
@@ -202,7 +203,8 @@ impl<E: PlanError> Planner<'_, E> {
         Ok(())
     }
 
-    /// Has the set planned again if a file may have been attached at one of its nulls since the read.
+    /// Adds preconditions for the paths where the document has a null. If a file may have been attached there since the
+    /// read, the edits are computed again.
     fn check_nulls(&mut self, old: &Old, planted: &Planted) -> Result<(), Refusal> {
         let Some(revision) = old.revision.filter(|_| !self.plan.is_lean) else {
             return Ok(());
@@ -213,7 +215,8 @@ impl<E: PlanError> Planner<'_, E> {
             .chain(planted.descendants().map(|(_, node)| node));
         let nulls = bags.flat_map(|bag| bag.children.iter().map(move |child| (bag, child)));
         let nulls = nulls.filter(|(_, child)| child.row.value == Some(Value::Null));
-        // A check delays the later writes of a Rust program, so its many empty options get none.
+        // A Rust value often has many `None` fields, and a check delays the program's later writes. So these fields are
+        // checked only where a file is already stored.
         let nulls = nulls.filter(|(_, child)| {
             !self.options.is_typed || stored(child).is_some_and(files::is_file)
         });
@@ -233,11 +236,13 @@ impl<E: PlanError> Planner<'_, E> {
     }
 }
 
-/// The planted bag nodes as a tree.
+/// Builds a tree from the converted bag nodes.
 fn grown(old: &Old, planted: &Planted) -> Result<Old, Refusal> {
     let row = &planted.row;
     if old.path.is_root() && row.value.is_some() {
-        return Err(invalid("the root of a store is a bag, and takes no value"));
+        return Err(invalid(
+            "the root of a store is a bag, and cannot have a value",
+        ));
     }
     Old::with(
         old.path.clone(),

@@ -1,4 +1,5 @@
-//! Insertions and moves. The store turns their positions into ranks, so no plan reads the other items.
+//! Insertions and moves of list items. The store turns the requested position into a rank (sort key), so the planner
+//! need not read the other items.
 
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Branch, Edit, Position, Precondition, Value};
@@ -45,7 +46,7 @@ impl<E: PlanError> Planner<'_, E> {
     ) -> Result<(), E> {
         let source = path.parent().filter(|_| path.query().is_none());
         let source = source
-            .ok_or_else(|| invalid("a move takes an item, not the root or an attribute"))?
+            .ok_or_else(|| invalid("a move requires an item, not the root or an attribute"))?
             .into_owned();
         self.open_list(&source, false).await?;
         let path = placed(&mut self.plan, self.store, path).await?;
@@ -69,14 +70,15 @@ impl<E: PlanError> Planner<'_, E> {
             to: to.clone(),
             position: Some(position.clone()),
         });
-        // The receipt of a write names the bag node of its last edit.
+        // The receipt of a write identifies the bag node of its last edit.
         self.plan
             .check(&to, Precondition::Present, OnFailure::Report);
         self.plan.subject = to;
         Ok(())
     }
 
-    /// Marks a list that would become an object without this item. A caller with rights to the item alone marks nothing.
+    /// Marks the parent bag as a list before this item is removed. Without the marker, a gap in the numeric labels
+    /// would make the bag read as an object. Does nothing if the caller has rights only to the item.
     pub(super) async fn keep_list_around(&mut self, item: &Path<'_>) -> Result<(), E> {
         let may_be_item = item.query().is_none()
             && !matches!(item.last(), Some(Step::Label(label)) if !marks::is_number(&label));
@@ -103,7 +105,8 @@ impl<E: PlanError> Planner<'_, E> {
         else {
             return Ok(false);
         };
-        // Most bags lack one of these, and need not be read.
+        // An unmarked list must have the labels 0 and `last`. Most bags lack one of these labels, so their children
+        // need not be read.
         for label in [0, last] {
             if self
                 .read(&bag.path.child(&label.to_string())?, 0)
@@ -124,7 +127,8 @@ impl<E: PlanError> Planner<'_, E> {
         if is_list(bag) || bag.revision.is_some() {
             return Ok(is_list(bag));
         }
-        // A read without children may show some that one earlier step has written, and another has removed.
+        // Read the children too, because the child count of a depth-0 read may be too high. It can include a child that
+        // earlier steps of this transaction wrote and then removed.
         Ok(self.read(&bag.path, 1).await?.as_ref().is_some_and(is_list))
     }
 
@@ -135,15 +139,17 @@ impl<E: PlanError> Planner<'_, E> {
         });
     }
 
-    /// Makes a marked bag of any kind of list, and returns its path in labels. With `needs_list`, it also makes a missing
-    /// list, and refuses other content.
+    /// Converts any kind of list to a bag marked as a list, and returns its path with labels instead of indexes. With
+    /// `needs_list`, it also creates a missing list, and refuses other content.
     async fn open_list(
         &mut self,
         path: &Path<'static>,
         needs_list: bool,
     ) -> Result<Path<'static>, E> {
         if path.query().is_some() {
-            return Err(invalid(format!("{path} names attributes, which have no children")).into());
+            return Err(
+                invalid(format!("{path} selects attributes, which have no children")).into(),
+            );
         }
         let Some(old) = self
             .read(path, 0)
@@ -160,14 +166,15 @@ impl<E: PlanError> Planner<'_, E> {
             return Ok(path.clone());
         };
         if let Some(flat @ Value::List(_)) = old.node().value() {
-            // The root takes no value, so the list is planted as a bag.
+            // The root cannot hold a value, so the list is converted to a bag.
             let planted = self.plant(&Path::ROOT, &Document::of_value(flat), None, false, false)?;
             self.plan.rely_on(&old);
             self.put(&old.path, &planted, &Placement::default())?;
         } else if self.is_unmarked_list(&old).await? {
             self.mark(&old.path, Shape::List);
         } else if needs_list && !self.is_marked_list(&old).await? {
-            let message = format!("`{path}` is no list: write `[]` there before the first append");
+            let message =
+                format!("`{path}` is not a list: write `[]` there before the first append");
             return Err(Refusal::new(RefusalKind::BadPosition, message).into());
         }
         Ok(old.path)

@@ -62,7 +62,7 @@ impl<E: PlanError> Planner<'_, E> {
         })
     }
 
-    /// Returns whether the bag node is an object already.
+    /// Makes the bag node an object. Returns whether it already was an object.
     async fn make_object(
         &mut self,
         path: &Path<'static>,

@@ -1,4 +1,4 @@
-//! The steps of a path that name items of lists.
+//! Resolves the path steps that refer to list items.
 
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Precondition, Value};
@@ -10,10 +10,11 @@ use crate::document::last_label;
 use crate::document::old::{OldContent, PlanError};
 use crate::document::plan::{OnFailure, Plan};
 
-/// Release 47a1107 counts `#N` in the order of the tree. A list of up to so many items is read to correct that.
+/// Release 47a1107 resolves `#N` in tree order instead of list order. A list of up to this many items is read to
+/// correct the index.
 const COMPARED_ITEMS_MAX: u64 = 256;
 
-/// The part of a path that must exist, as far as it names items.
+/// Specifies which of the list items along a path must already exist.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Reach {
     /// The last step may be the label of a new item.
@@ -21,11 +22,11 @@ pub(super) enum Reach {
     Below,
 }
 
-/// The path for a read of a document.
+/// Resolves the list indexes in a path, for reading a document.
 ///
 /// # Errors
 ///
-/// Those of reads, and a step `#N` into a list that is one value.
+/// A read fails, or a step `#N` leads into a list that is stored as one value.
 pub async fn by_places<E: PlanError>(
     store: &dyn OldContent<E>,
     path: &Path<'static>,
@@ -40,7 +41,7 @@ pub(super) async fn placed<E: PlanError>(
 ) -> Result<Path<'static>, E> {
     let mut placed = path.clone();
     for (depth, step) in path.steps().enumerate() {
-        // A store answers the read of such a number with the item at that place; see `marks::by_numbers`.
+        // A store may resolve a numeric label to the item at that index; see `marks::by_numbers`.
         if step.label().is_some_and(marks::is_number)
             && let Some(item) = plan.read(store, &placed.head(depth + 1), 0).await?
             && item.path.last().as_ref() != Some(&step)
@@ -76,11 +77,12 @@ pub(super) async fn placed<E: PlanError>(
     Ok(placed)
 }
 
-/// Checks the path of an attachment or an import, whose edits are not planned.
+/// Checks that the list items along `path` still exist. Document writes get this check from the document planner.
+/// Attachments and imports bypass the planner, so they need this function.
 ///
 /// # Errors
 ///
-/// Those of reads, and an item above the path's last step that is gone.
+/// A read fails, or the path leads through a list item that no longer exists.
 pub async fn check_items<E: PlanError>(
     store: &dyn OldContent<E>,
     path: &Path<'static>,
@@ -109,7 +111,7 @@ impl<E: PlanError> Planner<'_, E> {
     }
 }
 
-/// Has the write refused if an item on its path is gone. It would make half an item, where its caller means a present one.
+/// Makes the write fail if an item on its path no longer exists. Otherwise the write would create a partial item.
 async fn require_items<E: PlanError>(
     plan: &mut Plan,
     store: &dyn OldContent<E>,
@@ -131,7 +133,7 @@ async fn require_items<E: PlanError>(
         if Shape::of(list.node().attributes()) != Some(Shape::List) || !list.node().is_bag() {
             continue;
         }
-        // A typed writer may extend its list by the next number.
+        // A writer of Rust types may append to a list by using the next index as the label.
         if is_typed && label.parse() == Ok(list.children) {
             continue;
         }

@@ -1,4 +1,4 @@
-//! Counts the removals in an access file, and takes over those of other members. Decision 0090 has the reasons.
+//! Counts the removals in an access file, and applies the removals of other members. Decision 0090 explains the design.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::AccessText;
 use crate::admin::lines_by_key::LinesByKey;
 
 impl AccessText {
-    /// Restores the notes of `before` that this text lacks.
+    /// Restores the removal notes of `before` that this text lacks.
     pub(crate) fn keep_notes(&mut self, before: &Self) {
         let own = std::mem::replace(&mut self.removals, before.removals.clone());
         for noted in own.iter() {
@@ -16,8 +16,8 @@ impl AccessText {
         }
     }
 
-    /// Keeps the notes of `before`, and counts a removal for each key that has lost all its lines since. A member of a cluster
-    /// also counts the loss of some rights.
+    /// Keeps the removal notes of `before`, and counts a removal for each key that has lost all its lines since. A
+    /// member of a cluster also counts a partial loss of rights as a removal.
     pub(crate) fn count_removals(&mut self, before: &Self, is_member: bool) {
         let (old, new) = (before.rights(), self.rights());
         self.keep_notes(before);
@@ -33,7 +33,8 @@ impl AccessText {
         }
     }
 
-    /// If another member has counted more removals for a key, the key keeps only rights that it also has there.
+    /// If another member has counted more removals for a key, the key keeps only rights that it also has at that
+    /// member.
     pub(crate) fn take_removals(&mut self, member: &KeyRights) {
         let rights = self.rights();
         let (ours, theirs) = (LinesByKey::new(&rights), LinesByKey::new(member));
@@ -54,7 +55,7 @@ impl AccessText {
         }
     }
 
-    /// Takes the lines of another member, but no right whose removal that member has missed.
+    /// Adopts the lines of another member, except for rights whose removal that member has missed.
     pub(crate) fn replace(&mut self, member: &KeyRights) {
         let rights = self.rights();
         let theirs = LinesByKey::new(member);
@@ -70,7 +71,7 @@ impl AccessText {
         self.take_removals(&rights);
     }
 
-    /// The notes of `other` that this text lacks.
+    /// Returns the removal notes of `other` that this text lacks.
     fn removals_beyond(&self, other: &KeyRights) -> Vec<Removals> {
         let notes = other.removals.iter();
         notes
@@ -85,7 +86,7 @@ mod tests {
     use super::*;
     use crate::admin::removals::NOTED_KEYS_MAX;
 
-    /// The file of a member in which one key has had these permits, one state after the other. `;` separates lines.
+    /// Builds a member's access file by giving one key each of these sets of permits in turn. `;` separates lines.
     fn after(states: &[&str]) -> AccessText {
         states.iter().fold(AccessText::default(), |before, state| {
             let lines = state

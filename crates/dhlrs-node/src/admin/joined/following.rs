@@ -1,4 +1,5 @@
-//! Keeps the stores of an invited node equal to its rights. A change of those ends its link, so it asks on each new one.
+//! Keeps an invited node's stores in line with its rights. A change of rights closes the link, so
+//! the node queries its inviter on every new link.
 
 use std::time::Duration;
 
@@ -10,12 +11,13 @@ use tokio::time::{sleep, timeout};
 use super::Joined;
 use crate::admin::stores::RunningStores;
 
-/// The pause between two questions on one link. They find a store that the inviter has opened after it gave the right.
+/// The interval between queries on one link. These queries discover stores that the inviter opened after granting
+/// access.
 const PAUSE: Duration = Duration::from_secs(60);
 const RADIO_PAUSE: Duration = Duration::from_secs(6 * 3_600);
-/// After a failure, the pause is so many times shorter.
+/// After a failure, the pause is divided by this number.
 const RETRIES_PER_PAUSE: u32 = 12;
-/// The longest time for which a first start waits for its grants.
+/// The maximum time that a node waits for its grants on its first start.
 const FIRST_GRANTS_WAIT: Duration = Duration::from_secs(3);
 const FIRST_GRANTS_PAUSE: Duration = Duration::from_millis(20);
 
@@ -63,7 +65,7 @@ impl Joined {
         }
     }
 
-    /// Returns whether all is in order.
+    /// Queries the inviter for its stores. Returns `false` if the query should be retried early.
     async fn ask(&mut self, stores: &RunningStores, inviter: &NodeName, timeout: Duration) -> bool {
         let outcome = match stores
             .node
@@ -71,7 +73,8 @@ impl Joined {
             .await
         {
             Ok(AdminReply::Welcome(welcome)) => self.take(stores, welcome).await,
-            // The status has the problem of the link. An inviter that trusts the key without a line has nothing to say.
+            // The status already reports link problems. An inviter that trusts the key without an
+            // access line has no stores to list.
             other => return !other.is_err_and(|error| error.is_outage()),
         };
         let message = outcome
@@ -89,7 +92,7 @@ impl Joined {
     async fn take(&mut self, stores: &RunningStores, welcome: Welcome) -> Result<(), String> {
         let mut failure = welcome
             .lacks_grant
-            .then(|| "the root key's node cannot write a grant yet".to_owned());
+            .then(|| "the root-key node cannot write a grant yet".to_owned());
         let mut open = Vec::new();
         for store in welcome.stores {
             if !self.stores.contains(&store)

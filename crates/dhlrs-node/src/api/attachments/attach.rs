@@ -1,4 +1,4 @@
-//! Attaching a blob to a bag node: the bytes first, then the attributes that name them.
+//! Attaches a blob to a bag node: uploads the bytes first, then writes the attributes that refer to the blob.
 
 use std::collections::VecDeque;
 use std::io::SeekFrom;
@@ -28,7 +28,7 @@ impl StoreHandle {
     /// bytes piece by piece. Then the bag node gets the attributes `blob` (the blake3 hash), `size`, `mime` and `file`. A
     /// replicated store replicates only the attributes; the bytes go to the processes that [fetch](Self::fetch) them.
     ///
-    /// The content is read twice, 256 KiB at a time, and has to stay as it is meanwhile.
+    /// The content is read twice, 256 KiB at a time, and must not change during the upload.
     ///
     /// ```
     /// use std::io::Cursor;
@@ -71,8 +71,8 @@ impl StoreHandle {
     }
 }
 
-/// Content that is about to be attached. It goes on by itself after a lost link, from the first piece that is
-/// missing; so does another attempt with the same content.
+/// A pending upload of an attachment. After a lost link, it resumes automatically from the first missing piece. A new
+/// attempt with the same content also resumes from that piece.
 #[must_use = "nothing is sent until this is awaited"]
 pub struct AttachBuilder<'a> {
     handle: StoreHandle,
@@ -95,7 +95,7 @@ impl<T: AsyncRead + AsyncSeek + Unpin + Send> Content for T {}
 pub struct Attached {
     /// The hash and the size.
     pub blob: BlobId,
-    /// The revision in which the bag node names it.
+    /// The revision that attached the blob to the bag node.
     pub revision: Revision,
 }
 
@@ -112,32 +112,33 @@ impl AttachBuilder<'_> {
         self
     }
 
-    /// Sets the reason of the write that names the content.
+    /// Sets the reason of the write that refers to the uploaded content.
     pub fn reason(mut self, reason: impl Into<String>) -> Self {
         self.reason = Some(reason.into());
         self
     }
 
-    /// Sets the longest time without a transferred piece of 256 KiB, in place of the [`patience`](Self::patience).
+    /// Sets the maximum time allowed for transferring each piece of 256 KiB. Replaces the [`patience`](Self::patience)
+    /// setting.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.patience = Patience::new(timeout, true);
         self
     }
 
-    /// Sets the time for which the transfer is tried again after it has broken off. The default is 30 s. While its links are
-    /// up, a piece may take as long as the line needs.
+    /// Sets how long an interrupted transfer is retried. The default is 30 s. While the links are up, a piece has no time
+    /// limit.
     pub fn patience(mut self, patience: Duration) -> Self {
         self.patience = Patience::new(patience, false);
         self
     }
 
-    /// Sets a callback that gets the bytes that have arrived, and the total.
+    /// Sets a callback that receives the number of bytes uploaded so far, and the total size.
     pub fn progress(mut self, tell: impl FnMut(u64, u64) + Send + 'static) -> Self {
         self.progress = Progress::new(tell);
         self
     }
 
-    /// Gives the node the content, and writes no attribute.
+    /// Uploads the content without writing any attribute.
     #[doc(hidden)]
     pub async fn upload(&mut self) -> Result<Outline, Error> {
         let outline = self.outline().await?;
@@ -157,8 +158,8 @@ impl AttachBuilder<'_> {
             (name(MIME)?, self.mime.as_str().into()),
             (name(FILE)?, self.file.as_str().into()),
         ];
-        // An attribute that stays as it is would not be written, and of two attachments that were made apart one
-        // would show with the size of the other. So all four are new.
+        // Rewrite all four attributes. Unchanged ones would otherwise be skipped, and the winner of
+        // two concurrent attachments could end up with the other's size.
         let gone = attributes.clone().map(|(name, _)| (name, Value::Null));
         let edits = [gone, attributes].map(|attributes| {
             let attributes = Attributes::from_iter(attributes);
@@ -196,7 +197,7 @@ impl AttachBuilder<'_> {
         }
     }
 
-    /// Sends what the store's process has not got, a few pieces at a time.
+    /// Sends the pieces that the store's process lacks, a few at a time.
     async fn send(&mut self, outline: &Outline) -> Result<(), Error> {
         let (id, pieces) = (outline.id(), outline.piece_count());
         let mut call = self.ask(BlobRequest::Offer(outline.clone())).await?;
@@ -224,7 +225,7 @@ impl AttachBuilder<'_> {
             };
             let now_held = self.held(&mut call).await?;
             if now_held <= held {
-                // It has lost some that it had, and says from where to go on.
+                // The node has lost pieces that it had received, and reports where to resume.
                 let message = "the node has lost pieces of the blob: attach it again";
                 return Err(Refusal::new(RefusalKind::Unavailable, message).into());
             }
@@ -235,7 +236,8 @@ impl AttachBuilder<'_> {
         Ok(())
     }
 
-    /// Until the bag node named the blob, a pruning could delete it. Without an answer, the applied write counts.
+    /// Pruning could have deleted the blob before the bag node referred to it. If this check gets
+    /// no answer, the write is treated as successful.
     async fn was_pruned(&mut self, outline: &Outline) -> bool {
         let Ok(mut call) = self.ask(BlobRequest::Find(outline.id())).await else {
             return false;

@@ -1,4 +1,4 @@
-//! Fetching the blob of a bag node, and what attaching has in common with it.
+//! Fetches the blob of a bag node. Also contains the code shared with attaching.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -18,27 +18,28 @@ use crate::api::store_handle::StoreHandle;
 use crate::error::{Error, ErrorKind};
 use crate::mailbox::shared::Call;
 
-/// The attributes that name a blob.
+/// The attributes that describe a blob.
 pub(crate) const BLOB: &str = "blob";
 pub(crate) const SIZE: &str = "size";
 pub(crate) const MIME: &str = "mime";
 pub(crate) const FILE: &str = "file";
-/// Pieces that are asked for or sent before the first of them is answered: 1 MiB.
+/// The maximum number of pieces in flight: 1 MiB in total.
 pub(crate) const PIECES_UNDER_WAY: usize = 4;
-/// How long a blob may stand still.
+/// How long a transfer may stall.
 const PATIENCE_MS: u64 = 30_000;
-/// The pause after something went wrong that may pass.
+/// The pause after a transient error.
 const RETRY_MS: u64 = 200;
-/// Maximum number of ended links after which a piece gets its time anew. Between released nodes, it may end each of them.
+/// How many lost links may restart the timeout of one piece. Between nodes of earlier releases, the
+/// piece itself may break every link.
 const BREAKS_MAX: u32 = 3;
 
 impl StoreHandle {
-    /// Writes the blob of a bag node to `to`, as [`attach`](Self::attach) put it there. If the store is replicated
-    /// and its process has not got the bytes, it gets them from any process that it reaches and that has them, keeps
-    /// them, and passes them on as they come. Every piece is checked.
+    /// Downloads the content that [`attach`](Self::attach) stored at a bag node into `to`. If the store is replicated and its
+    /// process lacks the bytes, that process fetches them from any reachable process, stores them, and streams them to the
+    /// caller. Every piece is verified.
     ///
-    /// After an error a part may have been written. The pieces that the store's process has got so far stay there,
-    /// so another attempt goes on from them.
+    /// After an error, `to` may contain partial data. The store's process keeps the pieces that it has received, so a retry
+    /// resumes from them.
     ///
     /// Fails as `NoBlob` if no reachable process has the file, and as `Missing` if there is no such bag node or nothing is
     /// attached to it.
@@ -54,11 +55,12 @@ impl StoreHandle {
             patience: Patience::default(),
             progress: Progress::default(),
             range: 0..u64::MAX,
+            hash: None,
         }
     }
 }
 
-/// A blob that is about to be fetched. It goes on by itself after a lost link.
+/// A pending download of a blob. It resumes automatically after a lost link.
 #[must_use = "nothing is fetched until this is awaited"]
 pub struct FetchBuilder<'a> {
     handle: StoreHandle,
@@ -67,6 +69,8 @@ pub struct FetchBuilder<'a> {
     patience: Patience,
     progress: Progress,
     range: Range<u64>,
+    /// The requested file. `None`: the winning attachment.
+    hash: Option<BlobHash>,
 }
 
 /// The description of a fetched attachment.
@@ -81,34 +85,46 @@ pub struct Fetched {
 }
 
 impl FetchBuilder<'_> {
-    /// Sets the longest time without a received piece of 256 KiB, in place of the [`patience`](Self::patience).
+    /// Sets the maximum time to wait for each piece of 256 KiB. Replaces the [`patience`](Self::patience) setting.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.patience = Patience::new(timeout, true);
         self
     }
 
-    /// Sets the time for which the transfer is tried again after it has broken off. The default is 30 s. While its links are
-    /// up, a piece may take as long as the line needs.
+    /// Sets how long an interrupted transfer is retried. The default is 30 s. While the links are up, a piece has no time
+    /// limit.
     pub fn patience(mut self, patience: Duration) -> Self {
         self.patience = Patience::new(patience, false);
         self
     }
 
-    /// Sets a callback that gets the bytes that have been written, and the total.
+    /// Sets a callback that receives the number of bytes written so far, and the total size.
     pub fn progress(mut self, tell: impl FnMut(u64, u64) + Send + 'static) -> Self {
         self.progress = Progress::new(tell);
         self
     }
 
-    /// Writes only these bytes of the blob, as far as it has them.
+    /// Writes only this byte range, clamped to the size of the blob.
     pub const fn range(mut self, bytes: Range<u64>) -> Self {
         self.range = bytes;
         self
     }
 
+    /// Chooses among concurrent attachments, which [`conflicts`](StoreHandle::conflicts) lists. `None`: the winning
+    /// attachment.
+    pub fn blob(mut self, hash: impl Into<Option<BlobHash>>) -> Self {
+        self.hash = hash.into();
+        self
+    }
+
     async fn fetch(mut self) -> Result<Fetched, Error> {
         let fetched = self.name().await?;
-        let id = fetched.blob;
+        self.transfer(fetched.blob).await?;
+        Ok(fetched)
+    }
+
+    /// Downloads this blob, regardless of which attachment wins at the bag node.
+    pub(super) async fn transfer(mut self, id: BlobId) -> Result<(), Error> {
         self.patience.begin();
         let outline = loop {
             match self.outline(id).await {
@@ -116,7 +132,7 @@ impl FetchBuilder<'_> {
                 Err(error) => self.patience.pause(error).await?,
             }
         };
-        // A node has sent the outline, so the blob exists. From here on, wait for that node if it is away.
+        // A node has sent the outline, so the blob exists. From here on, wait for that node if it is unreachable.
         self.patience.waits_for_blobs = true;
         self.patience.begin();
         let mut written = (self.range.start.min(id.size_bytes) / PIECE_BYTES as u64) as u32;
@@ -125,11 +141,10 @@ impl FetchBuilder<'_> {
             self.patience.pause(error).await?;
         }
         let flushed = self.to.flush().await;
-        flushed.map_err(|error| Error::caused_by(ErrorKind::Io, error))?;
-        Ok(fetched)
+        flushed.map_err(|error| Error::caused_by(ErrorKind::Io, error))
     }
 
-    /// The description of the blob in the bag node's attributes.
+    /// Reads the description of the blob from the bag node's attributes.
     async fn name(&mut self) -> Result<Fetched, Error> {
         let path = self.path.clone()?;
         let address = format!("{}/{path}", self.handle.address);
@@ -137,7 +152,22 @@ impl FetchBuilder<'_> {
         let get = self.handle.get(path.clone()).view(View::Stored);
         let reading = get.timeout(self.patience.limit).await?;
         let reading = reading.ok_or_else(|| missing("there is nothing"))?;
-        let attributes = reading.attributes();
+        let conflicts;
+        let mut attributes = reading.attributes();
+        let wanted = self.hash.map(|hash| hash.to_string());
+        if wanted.is_some() && text(attributes, BLOB) != wanted {
+            conflicts = self
+                .handle
+                .conflicts(path)
+                .timeout(self.patience.limit)
+                .await?;
+            let mut files = conflicts.iter().flat_map(|conflict| &conflict.files);
+            attributes = files
+                .find(|file| text(file, BLOB) == wanted)
+                .ok_or_else(|| {
+                    missing("neither its attachment nor a concurrent one has this hash")
+                })?;
+        }
         let hash = text(attributes, BLOB).ok_or_else(|| missing("nothing is attached to it"))?;
         let size_bytes = match attributes.get(SIZE) {
             Some(Value::Int(size)) => u64::try_from(*size).ok(),
@@ -168,7 +198,7 @@ impl FetchBuilder<'_> {
         }
     }
 
-    /// Writes the pieces that are missing; `written` counts them.
+    /// Writes the pieces that are missing; `written` counts the pieces written so far.
     async fn pieces(&mut self, outline: &Outline, written: &mut u32) -> Result<(), Error> {
         let (id, fetch) = (outline.id(), true);
         let mut next = *written;
@@ -241,16 +271,16 @@ fn text(attributes: &Attributes, name: &str) -> Option<String> {
     }
 }
 
-/// How long to go on without a step forward.
+/// How long to keep retrying without progress.
 #[derive(Debug)]
 pub(crate) struct Patience {
     limit: Duration,
-    /// Whether the limit also holds for a piece that is on its way.
+    /// Whether the limit also applies to a piece in flight.
     is_strict: bool,
     since: Instant,
-    /// The links that have ended under the present piece.
+    /// The number of links lost while transferring the current piece.
     breaks: u32,
-    /// That nobody has the blob may pass too.
+    /// Whether to keep retrying when no reachable node has the blob.
     waits_for_blobs: bool,
 }
 
@@ -275,12 +305,13 @@ impl Patience {
         self.limit
     }
 
-    /// There was a step forward.
+    /// Restarts the timer after progress.
     pub(crate) fn begin(&mut self) {
         (self.since, self.breaks) = (Instant::now(), 0);
     }
 
-    /// Waits a little after an error that may pass; gives it back if it will not, or when the time is over.
+    /// Pauses after a transient error. Returns the error if it is permanent, or if the time limit
+    /// has passed.
     pub(crate) async fn pause(&self, error: Error) -> Result<(), Error> {
         let passes = match error.refusal() {
             Some(
@@ -305,7 +336,7 @@ impl Patience {
         request: BlobRequest,
     ) -> Result<Call, Error> {
         let request = AnyRequest::Blob(Box::new(request));
-        // It waits behind those that are under way, each of which may take as long.
+        // The piece queues behind the pieces in flight, and each of them may take the full time limit.
         let patience = self.limit.saturating_mul(PIECES_UNDER_WAY as u32 + 1);
         handle.begin(request, patience).await
     }
@@ -315,7 +346,8 @@ impl Patience {
         let mut answered = timeout(self.limit, &mut answer).await;
         if answered.is_err() && !self.is_strict {
             let late = answer.await;
-            // The piece was on its way until its link ended. Only a timeout of a node means that it stood still.
+            // The piece was being transferred until its link closed. Only a timeout reported by a node indicates a
+            // stall.
             let stood_still = late
                 .as_ref()
                 .is_err_and(|error| error.refusal() == Some(RefusalKind::Timeout));

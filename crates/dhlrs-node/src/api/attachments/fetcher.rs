@@ -4,19 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
-use dhlrs_bag::{ChangeKind, Shown};
+use dhlrs_bag::{Attributes, ChangeKind, Shown, Value};
 use dhlrs_clock::RetryDelay;
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
-use dhlrs_wire::{RefusalKind, WatchedChange};
+use dhlrs_wire::{ProblemKind, RefusalKind, WatchedChange, views};
 use futures_util::FutureExt;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use crate::api::attachments::missing::concurrent_files;
 use crate::api::node_handle::NodeHandle;
 use crate::api::read::watch::{Watch, WatchEvent};
+use crate::api::request::RequestOptions;
 use crate::api::store_handle::StoreHandle;
 use crate::error::{Error, ErrorKind};
 
-/// The pause in ms before files are tried again. It doubles from the first to the second value.
+/// The initial pause in ms before failed fetches are retried. The pause doubles up to `RETRY_MS_MAX`.
 const RETRY_MS_MIN: u64 = 500;
 const RETRY_MS_MAX: u64 = 15_000;
 
@@ -24,25 +26,53 @@ const RETRY_MS_MAX: u64 = 15_000;
 const RADIO_PAUSE: (Duration, Duration) =
     (Duration::from_secs(120), Duration::from_secs(6 * 3_600));
 
-/// Changed paths that are searched one by one. If there are more, the whole tree is searched.
+/// The maximum number of changed paths that are searched one by one. If there are more, the whole tree is searched.
 const CHANGED_PATHS_MAX: usize = 4_096;
 
 /// How long the node's own store may take for an answer.
 const ANSWER_MS_MAX: u64 = 30_000;
 
-/// Follows the changes of one store, and fetches the files that they name, one at a time.
+/// The time between two checks for new conflicts. An attachment that loses a conflict on arrival
+/// triggers no watch event.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// The time in ms after which a missing file is reported as a problem. A file often arrives later than its bag node.
+const MISSING_MS_MAX: u64 = 60_000;
+
+struct FailedFetch {
+    since: Instant,
+    /// Whether a warning with the cause has been logged.
+    has_warned: bool,
+}
+
+impl Default for FailedFetch {
+    fn default() -> Self {
+        Self {
+            since: Instant::now(),
+            has_warned: false,
+        }
+    }
+}
+
+/// Watches the changes of one store, and fetches the files that they refer to, one at a time.
 pub(crate) struct Fetcher {
     node: NodeHandle,
     store: StoreHandle,
     /// Paths at and below which files may be missing.
     changed: BTreeSet<Path<'static>>,
-    /// The bag nodes whose fetch has failed, each with whether the log has a warning for it.
-    failed: BTreeMap<Path<'static>, bool>,
+    /// The bag nodes whose fetch has failed.
+    failed: BTreeMap<Path<'static>, FailedFetch>,
+    /// The number of failed fetches that the status shows.
+    reported: usize,
+    /// The value of [`views::FILE_CONFLICTS_VERSION`] before the last search for conflicts. `None`: no search has run
+    /// yet.
+    conflicts_version: Option<Value>,
+    check_at: Instant,
     retry_delay: RetryDelay,
     retry_at: Instant,
-    /// The nodes that were reachable at the last retry, and its time.
+    /// The nodes that were reachable at the last retry, and the time of that retry.
     last_retry: (Vec<NodeName>, Instant),
-    /// The least time until the same nodes are asked again by radio.
+    /// The minimum time until the same nodes are asked again by radio.
     radio_pause: Duration,
 }
 
@@ -53,6 +83,9 @@ impl Fetcher {
             node,
             changed: BTreeSet::new(),
             failed: BTreeMap::new(),
+            reported: 0,
+            conflicts_version: None,
+            check_at: Instant::now(),
             retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
             retry_at: Instant::now(),
             last_retry: (Vec::new(), Instant::now()),
@@ -78,7 +111,13 @@ impl Fetcher {
     async fn follow(&mut self) -> Result<Infallible, Error> {
         let mut watch = self.store.watch(Path::ROOT).await?;
         self.changed = BTreeSet::from([Path::ROOT]);
+        self.conflicts_version = self.read_conflicts_version().await;
         loop {
+            if Instant::now() >= self.check_at {
+                self.check_conflicts().await?;
+                self.report_missing().await;
+                self.check_at = Instant::now() + CHECK_EVERY;
+            }
             while let Some(path) = self.changed.pop_first() {
                 self.fetch_below(&path).await?;
             }
@@ -90,7 +129,46 @@ impl Fetcher {
         }
     }
 
-    /// Asks all reachable nodes for the files whose fetch has failed. By radio, the same nodes are asked ever more rarely.
+    async fn report_missing(&mut self) {
+        let limit = Duration::from_millis(MISSING_MS_MAX);
+        let count = self
+            .failed
+            .values()
+            .filter(|failed| failed.since.elapsed() >= limit)
+            .count();
+        if std::mem::replace(&mut self.reported, count) == count {
+            return;
+        }
+        let store = self.store.address().store().to_string();
+        let message = (count > 0)
+            .then(|| format!("store {store}: attachments that this node cannot fetch: {count}"));
+        self.node
+            .shared
+            .report_problem(ProblemKind::AttachmentsMissing, store, message)
+            .await;
+    }
+
+    async fn check_conflicts(&mut self) -> Result<(), Error> {
+        let version = self.read_conflicts_version().await;
+        if version.is_none() || version == self.conflicts_version {
+            return Ok(());
+        }
+        self.conflicts_version = version;
+        let timeout = Duration::from_millis(ANSWER_MS_MAX);
+        let files = concurrent_files(&self.store, Path::ROOT, timeout).await?;
+        self.changed.extend(files.into_iter().map(|(path, _)| path));
+        Ok(())
+    }
+
+    /// Returns `None` if the store does not answer. If the store has closed, the watch reports that.
+    async fn read_conflicts_version(&self) -> Option<Value> {
+        let options = RequestOptions::of(&self.store);
+        let rows = options.view(views::FILE_CONFLICTS_VERSION, Path::ROOT, Attributes::new());
+        rows.await.ok()?.pop()?.value
+    }
+
+    /// Asks all reachable nodes for the files whose fetch has failed. Over radio, repeated requests to the same nodes
+    /// back off.
     async fn retry(&mut self) -> Result<(), Error> {
         let report = self.node.report_of(None, false).await?;
         let reachable: Vec<_> = report
@@ -114,12 +192,13 @@ impl Fetcher {
         Ok(())
     }
 
-    /// Waits for changes, or for the time of the next retry.
+    /// Waits for changes, or for the time of the next check or retry.
     async fn wait(&mut self, watch: &mut Watch) -> Result<(), Error> {
-        let mut next = match self.failed.is_empty() {
-            true => Some(watch.next().await),
-            false => timeout_at(self.retry_at, watch.next()).await.ok(),
+        let until = match self.failed.is_empty() {
+            true => self.check_at,
+            false => self.check_at.min(self.retry_at),
         };
+        let mut next = timeout_at(until, watch.next()).await.ok();
         while let Some(event) = next {
             match event {
                 Some(WatchEvent::Changes(revision)) => {
@@ -147,29 +226,32 @@ impl Fetcher {
         if !missing.iter().any(|(path, _)| path == top) {
             self.failed.remove(top);
         }
-        for (path, _) in missing {
+        // A bag node with several files is done only when all its files have arrived.
+        let mut done = BTreeSet::from_iter(missing.iter().map(|(path, _)| path.clone()));
+        for (path, blob) in missing {
             // The node keeps a copy of each file that it passes on.
-            let Err(cause) = self.store.fetch(path.clone(), tokio::io::sink()).await else {
-                self.failed.remove(&path);
+            let fetch = self.store.fetch(path.clone(), tokio::io::sink());
+            let Err(cause) = fetch.transfer(blob).await else {
                 continue;
             };
+            done.remove(&path);
             if !self.failed.contains_key(&path) {
                 self.retry_delay.reset();
                 self.radio_pause = RADIO_PAUSE.0;
                 self.retry_at = Instant::now() + self.retry_delay.advance();
             }
-            // It is usual that the node with the file is away.
-            let is_usual = matches!(
-                cause.refusal(),
-                Some(RefusalKind::NoBlob | RefusalKind::Missing)
-            );
-            let has_warned = self.failed.entry(path.clone()).or_default();
+            // The node that has the file is often offline.
+            let is_usual = cause.refusal() == Some(RefusalKind::NoBlob);
+            let has_warned = &mut self.failed.entry(path.clone()).or_default().has_warned;
             if !is_usual && !std::mem::replace(has_warned, true) {
                 tracing::warn!(
                     "{}/{path}: the attachment cannot be fetched yet: {cause}",
                     self.store.address()
                 );
             }
+        }
+        for path in &done {
+            self.failed.remove(path);
         }
         Ok(())
     }
@@ -179,7 +261,7 @@ fn may_name_files(change: &WatchedChange) -> bool {
     let mut attributes = change.attributes.iter();
     match change.kind {
         ChangeKind::Remove | ChangeKind::Sort | ChangeKind::Resolve => false,
-        // A missing file has a new path now.
+        // A missing file may now be at a different path.
         ChangeKind::Move | ChangeKind::Rename | ChangeKind::Conflict => true,
         _ if matches!(change.new, Shown::Branch { nodes: 1.. }) => true,
         _ => attributes.any(|attribute| ["blob", "size"].contains(&attribute.name.as_str())),

@@ -1,9 +1,12 @@
 //! The attached files that a replica lacks.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use dhlrs_bag::{Attributes, Value};
 use dhlrs_blob::BlobId;
 use dhlrs_path::{DEPTH_MAX, ParsePathError, Path};
-use dhlrs_wire::View;
+use dhlrs_wire::{RefusalKind, View};
 
 use crate::api::conversions::IntoPath;
 use crate::api::request::{RequestOptions, request_builder};
@@ -12,6 +15,8 @@ use crate::error::Error;
 
 impl StoreHandle {
     /// Lists the bag nodes at and below a path whose attached file the store's node lacks. It reads the whole branch.
+    ///
+    /// A bag node with concurrent attachments is listed once for each missing file.
     pub fn missing_attachments(&self, path: impl IntoPath) -> MissingAttachmentsBuilder {
         MissingAttachmentsBuilder {
             options: RequestOptions::of(self),
@@ -48,6 +53,11 @@ impl MissingAttachmentsBuilder {
                 attached.push((path, blob));
             }
         }
+        let mut concurrent = concurrent_files(&store, top, timeout).await?;
+        for shown in &attached {
+            concurrent.remove(shown);
+        }
+        attached.extend(concurrent);
         let mut missing = Vec::new();
         for (path, blob) in attached {
             if !store.has_attachment(blob).timeout(timeout).await? {
@@ -56,6 +66,25 @@ impl MissingAttachmentsBuilder {
         }
         Ok(missing)
     }
+}
+
+/// The files in the open conflicts at and below a path.
+pub(super) async fn concurrent_files(
+    store: &StoreHandle,
+    top: Path<'static>,
+    timeout: Duration,
+) -> Result<BTreeSet<(Path<'static>, BlobId)>, Error> {
+    use RefusalKind::{Denied, Missing, Unsupported};
+    let conflicts = match store.conflicts(top).timeout(timeout).await {
+        // Only a replica has conflicts, and only a reader of the whole store may list them.
+        Err(error) if matches!(error.refusal(), Some(Denied | Missing | Unsupported)) => Vec::new(),
+        conflicts => conflicts?,
+    };
+    let files = conflicts.iter().flat_map(|conflict| {
+        let blobs = conflict.files.iter().filter_map(blob_of);
+        blobs.map(|blob| (conflict.path.clone(), blob))
+    });
+    Ok(files.collect())
 }
 
 fn blob_of(attributes: &Attributes) -> Option<BlobId> {

@@ -9,7 +9,8 @@ use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
 impl StoreHandle {
-    /// Whether the store's process has all bytes of an attachment. It fetches nothing, and asks no other process.
+    /// Checks whether the store's process has all bytes of an attachment. The check fetches nothing, and contacts no
+    /// other process.
     pub fn has_attachment(&self, blob: BlobId) -> HasAttachmentBuilder {
         HasAttachmentBuilder {
             options: RequestOptions::of(self),
@@ -19,7 +20,7 @@ impl StoreHandle {
 }
 
 request_builder! {
-    /// A question whether a process has an attachment.
+    /// A request to check whether a process has an attachment.
     HasAttachmentBuilder { blob: BlobId } -> bool
 }
 

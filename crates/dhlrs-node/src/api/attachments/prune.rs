@@ -1,4 +1,4 @@
-//! Deleting the attachments that nothing names.
+//! Deletes unreferenced attachments.
 
 use dhlrs_path::Path;
 use dhlrs_reducer::FieldRecords;
@@ -10,11 +10,12 @@ use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
 impl StoreHandle {
-    /// Deletes the attachments that no bag node, concurrent value, draft or field record names, at the store's process.
-    /// Other replicas keep theirs. Past trees do not count, so their attachments may be gone afterwards.
+    /// Deletes unreferenced attachments at the store's process. An attachment is unreferenced if no bag node,
+    /// concurrent value, draft or field record refers to it, so attachments of past trees may be deleted too. Other
+    /// replicas are not affected.
     ///
-    /// The process reads the whole tree for it, and does nothing else meanwhile. A process of an earlier release refuses the
-    /// request as `Unsupported`.
+    /// To prune, the process reads the whole tree, and does nothing else meanwhile. A process of an earlier release
+    /// refuses the request as `Unsupported`.
     pub fn prune_attachments(&self) -> PruneAttachmentsBuilder {
         PruneAttachmentsBuilder {
             options: RequestOptions::of(self),
@@ -24,20 +25,20 @@ impl StoreHandle {
 }
 
 request_builder! {
-    /// A request to delete the attachments that nothing names.
+    /// A request to delete unreferenced attachments.
     PruneAttachmentsBuilder { dry_run: bool } -> PrunedBlobs
 }
 
 impl PruneAttachmentsBuilder {
-    /// Lists the attachments, and deletes none.
+    /// Lists the unreferenced attachments without deleting them.
     pub fn dry_run(mut self) -> Self {
         self.dry_run = true;
         self
     }
 
     async fn ask(self) -> Result<PrunedBlobs, Error> {
-        // Pruning holds the driver, and needs the field records. This read lets a replica search its events for them beside
-        // the driver. Other stores refuse it.
+        // Pruning blocks the driver, and needs the field records. This read makes a replica compute them in the
+        // background first. Other stores refuse the read.
         let records = self
             .options
             .handle

@@ -1,4 +1,4 @@
-//! Following a value: its present state, then each later one.
+//! Streams a value: first its current state, then its later states.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -34,7 +34,7 @@ impl StoreHandle {
     ///
     /// # Errors
     ///
-    /// `Unsupported` from a release; `NoRoute`, `Timeout`.
+    /// `Unsupported` from an earlier release; `NoRoute`, `Timeout`.
     #[doc(hidden)]
     pub async fn is_resolved(&self, path: Path<'static>, timeout: Duration) -> Result<bool, Error> {
         match self.ask(AnyRequest::IsResolved { path }, timeout).await? {
@@ -43,9 +43,10 @@ impl StoreHandle {
         }
     }
 
-    /// A stream of the value at a path, as [`get_into`](Self::get_into) reads it: the present value, then each later one.
+    /// Returns a stream of the value at a path, as [`get_into`](Self::get_into) reads it: the current value, then later
+    /// values.
     ///
-    /// It fails at once if the store cannot be reached. [`Follow`] lists the guarantees of the stream.
+    /// The call fails immediately if the store cannot be reached. [`Follow`] lists the guarantees of the stream.
     pub fn follow<T: DeserializeOwned + PartialEq>(&self, path: impl IntoPath) -> FollowBuilder<T> {
         FollowBuilder {
             handle: self.clone(),
@@ -56,7 +57,7 @@ impl StoreHandle {
     }
 }
 
-/// A [`Follow`] that is about to begin.
+/// A pending [`Follow`].
 #[derive(Debug)]
 #[must_use = "nothing is followed until this is awaited"]
 pub struct FollowBuilder<T> {
@@ -101,14 +102,14 @@ impl<T: DeserializeOwned + PartialEq> IntoFuture for FollowBuilder<T> {
     }
 }
 
-/// The value at a path, now and after each change. Dropping it ends it. It is a [`Stream`] too.
+/// A [`Stream`] of the value at a path, now and after each change. Drop the stream to cancel it.
 ///
-/// - It never misses the newest stored or derived value, but may skip values in between. A slow reader costs the store no
-///   memory. Answers of resolvers are not kept, so those that come during a lost link are missed.
-/// - It yields no value or error twice in a row.
-/// - It goes on after a lost link and after a restart of the store's process. Meanwhile it yields nothing, and logs a
+/// - The stream never misses the newest stored or derived value, but may skip values in between. A slow reader costs
+///   the store no memory. Answers of resolvers are not kept, so answers produced while the link is down are missed.
+/// - It never yields the same value or error twice in a row.
+/// - It continues after a lost link and after a restart of the store's process. Meanwhile it yields nothing, and logs a
 ///   warning if a request fails.
-/// - Content that is no `T` is an error item, and so is a refusal that waiting does not fix. The stream goes on after both.
+/// - Content that is not a `T` yields an error item, as does a permanent refusal. The stream continues in both cases.
 pub struct Follow<T> {
     found: BoxStream<'static, Result<Found, Error>>,
     /// The source of the last item. `None`: there was no item yet.
@@ -117,8 +118,8 @@ pub struct Follow<T> {
 }
 
 impl<T: DeserializeOwned + PartialEq> Follow<T> {
-    /// Waits for the next value. `Ok(None)`: the bag node is missing or Null. `None`: this process's node was shut down.
-    /// Dropping the future loses nothing.
+    /// Waits for the next value. `Ok(None)`: the bag node is missing or Null. `None`: this process's node was shut down. This
+    /// method is cancel safe.
     pub async fn next(&mut self) -> Option<Result<Option<T>, Error>> {
         poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
     }
@@ -158,8 +159,8 @@ impl<T> fmt::Debug for Follow<T> {
 
 /// Reads a path again whenever it may have changed.
 ///
-/// Each read has a watch of its own, which begins before it and ends at its first event. So no change is missed, none queues
-/// up, and a watch that lags or ends needs no other treatment than one that reports a change.
+/// Each read has its own watch, which starts before the read and ends at its first event. So no
+/// change is missed or queued, and a watch that lags or ends is handled like a change.
 #[derive(Debug)]
 pub struct Follower {
     handle: StoreHandle,
@@ -200,7 +201,7 @@ impl Follower {
         Ok(follower)
     }
 
-    /// Waits until the path may have changed, and gives its rows to `take`. The first call does not wait, and the call after
+    /// Waits until the path may have changed, and passes its rows to `take`. The first call does not wait, and the call after
     /// an error only pauses. `None`: the node was shut down.
     pub async fn next<T, F>(
         &mut self,
@@ -239,7 +240,7 @@ impl Follower {
         Some(read)
     }
 
-    /// Like [`next`](Self::next), but waits out errors that pass by themselves, with one warning.
+    /// Like [`next`](Self::next), but waits out transient errors, with one warning.
     async fn next_found(&mut self) -> Option<Result<Found, Error>> {
         let path = self.path.clone();
         let mut is_warned = false;
@@ -256,9 +257,9 @@ impl Follower {
         }
     }
 
-    /// After a resolver has answered, its cached value is read. A resolver without a cache would run again otherwise, and
-    /// its answer would wake the follower without end. If the value has vanished, the cache may only have dropped it, so the
-    /// resolver is asked once.
+    /// After a resolver has answered, its cached value is read. A resolver without a cache would otherwise run again,
+    /// and its answer would wake the follower in an endless loop. If the value has vanished, the cache may only have
+    /// dropped it, so the resolver is asked once.
     async fn read(&mut self, is_resolved: bool) -> Result<RowStream, Error> {
         let read = || self.handle.read_whole(&self.path, self.timeout);
         let has_value = |rows: &RowStream| {
@@ -277,11 +278,11 @@ impl Follower {
         Ok(rows)
     }
 
-    /// The path below which each change lies that may concern `path`.
+    /// The path to watch in order to see every change that may affect `path`.
     #[doc(hidden)]
     #[must_use]
     pub fn watched_for(path: &Path<'_>) -> Path<'static> {
-        // A step such as `#0` may name another bag node after any change of the bag that it is in.
+        // A step such as `#0` may refer to a different bag node after any change of the enclosing bag.
         let depth = match path.steps().any(|step| step == Step::Parent) {
             true => 0,
             false => path
@@ -303,7 +304,8 @@ impl Follower {
     }
 }
 
-/// Whether the event shows only resolved values. An invalidation has the same kind of change, but comes from a message.
+/// Whether the event contains only resolved values. An invalidation has the same kind of change, but comes from a
+/// message.
 fn is_of_resolver(event: &WatchEvent) -> bool {
     matches!(event, WatchEvent::Changes(told)
         if told.meta.msg_id.is_none() && told.changes.iter().all(|change| change.kind == ChangeKind::Resolve))

@@ -21,22 +21,22 @@ use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 use crate::mailbox::shared::Call;
 
-/// The pause before a page is asked for again that was lost on its way.
+/// The pause before a lost page is requested again.
 const PAGE_RETRY_MS: u64 = 50;
 
-/// Rows of one read, all at one revision. The next page is fetched while this one is used. Dropping it ends the read. It is
-/// a [`Stream`] too.
+/// A [`Stream`] of the rows of one read, all at one revision. The next page is prefetched while the current page is
+/// consumed. Dropping the stream cancels the read.
 pub struct RowStream {
     handle: StoreHandle,
     timeout: Duration,
     revision: Revision,
     rows: vec::IntoIter<ReadRow>,
-    /// `None`: the last page has come, or the read has failed.
+    /// `None`: the last page has arrived, or the read has failed.
     next: Option<NextPage>,
 }
 
 struct NextPage {
-    /// The store's name for the read.
+    /// The id that the store assigned to the read.
     read: u64,
     /// Never locked: the mutex only keeps the stream `Sync`.
     fetch: Mutex<BoxFuture<'static, Result<Page, Error>>>,
@@ -55,24 +55,23 @@ impl RowStream {
         stream
     }
 
-    /// The revision that every row shows.
+    /// Returns the revision at which all rows were read.
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.revision
     }
 
-    /// The next row; `None` after the last one. Dropping the future loses nothing.
+    /// Returns the next row, or `None` after the last row. This method is cancel safe.
     ///
     /// # Errors
     ///
-    /// `SnapshotExpired` if the store gave the read up; `Timeout` or `NoRoute` if the next page did
-    /// not come in time.
+    /// `SnapshotExpired` if the store abandoned the read; `Timeout` or `NoRoute` if the next page did not arrive in time.
     pub async fn next(&mut self) -> Result<Option<ReadRow>, Error> {
         let row = poll_fn(|context| Pin::new(&mut *self).poll_next(context));
         row.await.transpose()
     }
 
-    /// The rows that are left.
+    /// Collects the remaining rows.
     ///
     /// # Errors
     ///
@@ -85,8 +84,8 @@ impl RowStream {
         Ok(rows)
     }
 
-    /// The content of the bag node that was read, as a tree of its own: its root has the attributes of the bag node. `None`:
-    /// the bag node is missing. For a value of a serde type, use [`into_type`](Self::into_type).
+    /// Returns the content of the bag node that was read, as a separate tree whose root has the attributes of the bag
+    /// node. `None`: the bag node is missing. For a value of a serde type, use [`into_type`](Self::into_type).
     ///
     /// # Errors
     ///
@@ -112,12 +111,12 @@ impl RowStream {
         Ok(Some(bag))
     }
 
-    /// The next row, if its page has come.
+    /// Returns the next row without consuming it, if its page has arrived.
     pub(crate) fn peek(&self) -> Option<&ReadRow> {
         self.rows.as_slice().first()
     }
 
-    /// The rows below the first one, which was taken already.
+    /// Collects the rows below the first row, which the caller has already consumed.
     pub(crate) async fn into_branch(mut self) -> Result<Branch, Error> {
         let mut branch = BranchBuilder::new();
         while let Some(row) = self.next().await? {
@@ -131,7 +130,7 @@ impl RowStream {
         self.rows = page.rows.into_iter();
         self.next = page.next.map(|cursor| {
             let (handle, timeout) = (self.handle.clone(), self.timeout);
-            // The page is requested ahead only if the driver has room now.
+            // Prefetch the page only if the driver's queue has room now.
             let begun = handle
                 .begin(AnyRequest::NextPage(cursor), timeout)
                 .now_or_never()
@@ -185,7 +184,7 @@ impl Drop for RowStream {
     }
 }
 
-/// Waits for a page. `begun` is the first request for it, if the driver had room for one.
+/// Waits for a page. `begun` is the first request for the page, if the driver's queue had room for that request.
 async fn fetch(
     handle: StoreHandle,
     cursor: PageCursor,
@@ -199,7 +198,7 @@ async fn fetch(
             None => handle.ask(AnyRequest::NextPage(cursor), timeout).await,
         };
         match answer {
-            // A page may be asked for twice.
+            // Requesting a page twice is safe.
             Err(error) if is_lost(&error) && began.elapsed() < timeout => {
                 sleep(Duration::from_millis(PAGE_RETRY_MS)).await;
             }

@@ -27,12 +27,12 @@ use crate::mailbox::shared::Shared;
 
 /// The default number of changes that a watch buffers.
 pub const WATCH_CREDIT: u32 = 256;
-/// The most that it can have room for.
+/// The maximum number of changes that a watch can buffer.
 pub const WATCH_CREDIT_MAX: u32 = 65_536;
-/// Pieces that may come over the credit: those of one revision, which is delivered whole.
+/// How many pieces may arrive beyond the credit, because a revision is always delivered whole.
 const OVER_CREDIT_PIECES: usize = 4_096 + 64;
 
-/// A watch that is about to begin.
+/// A pending watch.
 #[derive(Debug)]
 #[must_use = "nothing is watched until this is awaited"]
 pub struct WatchBuilder {
@@ -60,32 +60,33 @@ impl WatchBuilder {
         }
     }
 
-    /// Begins at this revision, which may be past; without it, after the present one.
+    /// Starts at this revision, which may be in the past. By default, the watch starts after the current revision.
     pub fn from(mut self, revision: impl Into<RevisionFrom>) -> Self {
         self.from = Some(revision.into());
         self
     }
 
-    /// Only these kinds of change.
+    /// Reports only these kinds of change.
     pub fn kinds(mut self, kinds: impl IntoIterator<Item = ChangeKind>) -> Self {
         self.kinds = Kinds(kinds.into_iter().collect());
         self
     }
 
-    /// How many changes the watch takes ahead of its reader, 1 to [`WATCH_CREDIT_MAX`]. A reader
-    /// that is slower than that falls behind, in the store's window of kept changes.
+    /// Sets the flow-control credit: the number of changes that the watch buffers for its reader, from 1 to
+    /// [`WATCH_CREDIT_MAX`]. A reader that falls further behind catches up from the store's replay window.
     pub fn credit(mut self, changes: u32) -> Self {
         self.credit = changes.clamp(1, WATCH_CREDIT_MAX);
         self
     }
 
-    /// Whether the watch ends when its node is away, or is a member without a leader. By default it waits, and resumes.
+    /// Whether the watch ends when its node is unreachable, or is a member without a leader. By default it waits, and
+    /// resumes.
     pub fn ends_if_away(mut self, ends: bool) -> Self {
         self.ends_if_away = ends;
         self
     }
 
-    /// Takes the notices of a live query in the place of changes.
+    /// Receives the notifications of a live query instead of changes.
     pub(crate) fn of_search(mut self, live: LiveSearch) -> Self {
         self.live = Some(Box::new(live));
         self
@@ -206,19 +207,19 @@ async fn begin(
     }
 }
 
-/// A stream of changes that survives lost links. Dropping it ends it. It is a [`Stream`] too.
+/// A [`Stream`] of changes that survives lost links. Drop the watch to cancel it.
 #[derive(Debug)]
 pub struct Watch {
     life: Life,
-    /// Known once it has begun, before the caller sees it.
+    /// Set when the watch starts, before it is returned to the caller.
     from: Option<Revision>,
     credit: u32,
-    /// Changes that were taken, and for which no credit was given back yet.
+    /// The number of consumed changes whose credit has not been returned yet.
     taken: u32,
     incoming: mpsc::Receiver<Delivery>,
-    /// The beginning of a revision of which more is to come.
+    /// The pieces received so far of an incomplete revision.
     partial: Option<WatchedChanges>,
-    /// The event that came after a revision that was cut short.
+    /// The event that followed an incomplete revision, and is delivered next.
     then: Option<WatchEvent>,
     over: bool,
 }
@@ -226,34 +227,33 @@ pub struct Watch {
 /// An item of a [`Watch`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum WatchEvent {
-    /// The changes of one revision that concern it, all of them.
+    /// All changes of one revision that match the watch.
     Changes(WatchedChanges),
-    /// The store no longer keeps so many revisions, which this stream has missed; it goes on at
-    /// `next`.
+    /// The stream has missed revisions that the store no longer retains. It resumes at `next`.
     Lagged {
-        /// How many revisions.
+        /// The number of missed revisions.
         revisions: u64,
-        /// Where it goes on.
+        /// The revision at which the stream resumes.
         next: u64,
     },
-    /// The stream is over, and why. Nothing follows.
+    /// The stream has ended for this reason. No further event follows.
     Ended(Refusal),
 }
 
 impl Watch {
-    /// The first revision of the stream. Every revision from it on is delivered.
+    /// Returns the first revision of the stream. This revision and all later revisions are delivered.
     #[must_use]
     pub fn from(&self) -> Option<Revision> {
         self.from
     }
 
-    /// Waits for the next event; `None` after [`Ended`](WatchEvent::Ended). Dropping the future loses nothing.
+    /// Waits for the next event; `None` after [`Ended`](WatchEvent::Ended). This method is cancel safe.
     pub async fn next(&mut self) -> Option<WatchEvent> {
         poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
     }
 
-    /// The present revision of the watched store, if the caller has taken all events up to it. `None` also for a store of
-    /// another process.
+    /// Returns the current revision of the watched store, if the caller has consumed all events up to that revision.
+    /// Always `None` for a store of another process.
     #[doc(hidden)]
     pub async fn progress(&self, store: StoreName) -> Option<Revision> {
         let call = self.life.call;
@@ -265,8 +265,8 @@ impl Watch {
         sent.filter(|_| self.incoming.is_empty() && self.partial.is_none() && self.then.is_none())
     }
 
-    /// Joins the pieces of a revision. Each change that is taken earns credit, which the store gets a quarter of the
-    /// credit at a time.
+    /// Reassembles the pieces of a revision. Consumed changes earn credit, which is returned to the
+    /// store in steps of a quarter of the total.
     fn take(&mut self, delivery: Option<Delivery>) -> Option<WatchEvent> {
         let event = match delivery {
             Some(Delivery::Changes(piece)) => {
@@ -288,7 +288,7 @@ impl Watch {
                 let refusal = if self.life.shared.commands.is_closed() {
                     Refusal::new(RefusalKind::Unavailable, "the node was shut down")
                 } else {
-                    let message = "the watch received more changes than it had room for";
+                    let message = "the watch received more changes than its buffer can hold";
                     Refusal::new(RefusalKind::Overloaded, message)
                 };
                 WatchEvent::Ended(refusal)
@@ -305,7 +305,7 @@ impl Watch {
                 piece = begun;
             } else {
                 self.partial = Some(begun);
-                // The revision before is told as far as it came.
+                // Deliver the part of the previous revision that has arrived.
                 if piece.more {
                     let begun = self.partial.replace(piece)?;
                     return Some(whole(begun));
@@ -356,7 +356,7 @@ fn whole(mut changes: WatchedChanges) -> WatchEvent {
     WatchEvent::Changes(changes)
 }
 
-/// Ends the stream at its source when nobody reads it any more.
+/// Closes the stream at its source when the reader is dropped.
 #[derive(Debug)]
 struct Life {
     shared: Arc<Shared>,

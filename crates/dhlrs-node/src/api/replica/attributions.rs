@@ -12,7 +12,8 @@ use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
 impl StoreHandle {
-    /// Lets the history of a local store name this principal for the writes of the handle. It checks no rights.
+    /// Attributes this handle's writes to the principal in a local store's history. No rights are
+    /// checked.
     #[doc(hidden)]
     #[must_use]
     pub fn attributed_to(mut self, principal: Arc<Principal>) -> Self {
@@ -20,7 +21,8 @@ impl StoreHandle {
         self
     }
 
-    /// Reads one attribution for each row of a [`history`](Self::history). It is empty if the store's node knows none.
+    /// Reads one attribution for each row of a [`history`](Self::history). An attribution is empty if the store's node
+    /// has not recorded it.
     #[doc(hidden)]
     pub fn attributions(&self, rows: &[EventRow]) -> AttributionsBuilder {
         let cursor = |row: &EventRow| HistoryCursor {
@@ -35,7 +37,7 @@ impl StoreHandle {
 }
 
 request_builder! {
-    /// Attributions that are about to be read.
+    /// A pending read of attributions.
     #[doc(hidden)]
     AttributionsBuilder { events: Vec<HistoryCursor> } -> Vec<Attribution>
 }
@@ -51,7 +53,7 @@ impl AttributionsBuilder {
             {
                 Ok(AnyReply::Attributions(found)) if found.len() == page.len() => all.extend(found),
                 Ok(_) => return Err(Error::unexpected()),
-                // A node of an earlier release keeps none.
+                // A node of an earlier release records no attributions.
                 Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => break,
                 Err(error) => return Err(error),
             }

@@ -1,4 +1,4 @@
-//! Stores with a root: what their control log says, and who decides what it says next.
+//! Reads and extends the control log of a store with a root key.
 
 use dhlrs_feed::{Capability, EventId};
 use dhlrs_identity::PublicKey;
@@ -9,40 +9,42 @@ use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
 impl StoreHandle {
-    /// Reads the control log, as far as the asked process has it: the grants, and the point up to which history is
-    /// compacted.
+    /// Reads the control log, as far as the store's process has received it: the grants, and the point up to which
+    /// history is compacted.
     ///
-    /// Fails as `Unsupported` for a store without a [`root`](crate::StoreOptions::root), like all that follows here.
+    /// Fails as `Unsupported` for a store without a [`root`](crate::StoreOptions::root), like the methods below.
     pub fn control(&self) -> ControlBuilder {
         ControlBuilder {
             options: RequestOptions::of(self),
         }
     }
 
-    /// Lets the process with this key write within the capability, and nowhere else. Its earlier writes stay. Like the other
-    /// decisions of the root, the request goes to the process that has the root key. Repeating it has no further effect.
+    /// Allows the process with this key to write within the capability, and nowhere else. Its earlier writes remain.
+    /// Like all control requests, the request goes to the root-key node. Granting is idempotent.
     ///
-    /// Fails as `NotGranted` if the caller connects from another machine with a key that is no
+    /// Fails as `NotGranted` if the caller connects from another machine with a key that is not an
     /// [`admin`](crate::NodeBuilder::admin), or if the author was revoked.
     pub fn grant(&self, author: PublicKey, capability: Capability) -> DecideBuilder {
         self.decide(ControlRequest::Grant { author, capability })
     }
 
-    /// Ends the grant of this key for good. Its events that the root has not reduced by then become drafts in its process.
+    /// Permanently revokes the grant of this key. The key's events that the root-key node has not reduced by then
+    /// become drafts in the process that wrote them.
     pub fn revoke(&self, author: PublicKey) -> DecideBuilder {
         self.decide(ControlRequest::Revoke { author })
     }
 
-    /// Stops waiting for the process with this key to acknowledge events, so that history can be compacted. The process can
-    /// write again when it returns. Its writes in the meantime that the root has not reduced become drafts in that process.
+    /// Stops waiting for the process with this key to acknowledge events, so that history can be compacted. The process
+    /// can write again when it reconnects. Its writes in the meantime that the root-key node has not reduced become
+    /// drafts in that process.
     pub fn evict(&self, author: PublicKey) -> DecideBuilder {
         self.decide(ControlRequest::Evict { author })
     }
 
-    /// Says that the root has never written a record after this one, so that it goes on from here: after a backup was put
-    /// back, or with the key on another machine.
+    /// Declares that the given control record is the last that the root key has written, so that the control log
+    /// continues from it. Use this method after restoring a backup, or after moving the key to another machine.
     ///
-    /// If that record is not the newest, the control log forks and ends for good. So let the process synchronise with its
+    /// If that record is not the newest, the control log forks and cuts off replicas. So let the process synchronise with its
     /// peers first.
     pub fn adopt_control(&self, number: u64, id: EventId) -> DecideBuilder {
         self.decide(ControlRequest::Adopt { number, id })
@@ -57,7 +59,7 @@ impl StoreHandle {
 }
 
 request_builder! {
-    /// A look at a control log that is about to be taken: all its feeds on one page.
+    /// A pending read of a control log. All pages are combined into one result.
     ControlBuilder {} -> ControlStatus
 }
 
@@ -71,7 +73,7 @@ impl ControlBuilder {
                 _ => return Err(Error::unexpected()),
             };
             rows.append(&mut page.rows);
-            // A page that does not get any further would be asked for without end.
+            // Stop if the cursor does not advance, to avoid an endless loop.
             if page.next.is_none() || page.next <= after {
                 return Ok(ControlStatus {
                     rows,
@@ -85,7 +87,7 @@ impl ControlBuilder {
 }
 
 request_builder! {
-    /// A decision that the process with the root key is about to be asked for.
+    /// A control request to the root-key node that has not been sent yet.
     DecideBuilder { request: ControlRequest } -> ()
 }
 

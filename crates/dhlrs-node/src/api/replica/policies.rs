@@ -1,42 +1,43 @@
 //! The merge policies of a replicated store, and its conflicts.
 
 use dhlrs_bag::{Attributes, Name, Value};
-pub use dhlrs_json::FoundConflict;
+pub use dhlrs_json::{FoundConflict, Listing};
 use dhlrs_path::{ParsePathError, Path, Pattern};
 use dhlrs_policy::{PolicyBindings, PolicyError, PolicyName};
 use dhlrs_wire::{Refusal, RefusalKind, Selection, Written, views};
 
 use crate::api::conversions::{IntoPath, IntoSelection};
+use crate::api::replica::with_cut;
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
 impl StoreHandle {
     /// Binds a merge policy to the paths that match a pattern: `last`, `max`, `min`, `first`, `all`, or one that
-    /// [`StoreOptions::policy`](crate::StoreOptions::policy) has added. The binding is replicated, and counts for later
-    /// writes. No value changes.
+    /// [`StoreOptions::policy`](crate::StoreOptions::policy) has added. The binding is replicated, and applies to later
+    /// writes. Existing values do not change.
     ///
-    /// A store that is not replicated refuses it as `Unsupported`.
+    /// A store that is not replicated refuses the request as `Unsupported`.
     pub fn set_policy(&self, pattern: impl IntoSelection, name: &str) -> SetPolicyBuilder {
         let name = name.parse::<PolicyName>().map_err(invalid);
         self.bind_policy(pattern, name.map(|name| name.as_str().into()))
     }
 
-    /// Removes the binding of exactly this pattern. A missing one is no error.
+    /// Removes the binding of exactly this pattern. A missing binding is not an error.
     pub fn remove_policy(&self, pattern: impl IntoSelection) -> SetPolicyBuilder {
         self.bind_policy(pattern, Ok(Value::Null))
     }
 
-    /// The bindings of policies. Of several that match a path, the first one counts.
+    /// Lists the policy bindings. If several match a path, the first one applies.
     pub fn policies(&self) -> PoliciesBuilder {
         PoliciesBuilder {
             options: RequestOptions::of(self),
         }
     }
 
-    /// The conflicts at and below a path of a replicated store, in document order: concurrent values, hidden values, labels
-    /// that two children claim, and removed records that a concurrent write has kept. A missing bag node is refused as
-    /// `Missing`. Costs O(bag nodes there).
+    /// Lists the conflicts at and below a path of a replicated store, in document order: concurrent values, hidden
+    /// values, labels that two children claim, and removed records that a concurrent write has kept. A missing bag node
+    /// is refused as `Missing`. Costs O(bag nodes below the path).
     pub fn conflicts(&self, path: impl IntoPath) -> ConflictsBuilder {
         ConflictsBuilder {
             options: RequestOptions::of(self),
@@ -71,11 +72,12 @@ fn invalid(error: PolicyError) -> Error {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BoundPolicy {
-    /// The paths.
+    /// The paths to which the policy applies.
     pub pattern: Pattern,
     /// The policy.
     pub name: PolicyName,
-    /// Whether the process that was asked has the function. If not, it shows concurrent values as a conflict.
+    /// Whether the queried process has registered the policy's function. If not, the process reports concurrent values
+    /// as a conflict.
     pub is_known: bool,
 }
 
@@ -87,7 +89,8 @@ request_builder! {
 impl SetPolicyBuilder {
     async fn ask(self) -> Result<Written, Error> {
         let (attributes, options) = (Attributes::from_iter([self.binding?]), self.options);
-        // Any store would take the attribute. Only one that follows it has this tree.
+        // Any store would accept the attribute, but only a store that enforces policies has this
+        // view.
         options
             .view(views::POLICIES, Path::ROOT, Attributes::new())
             .await?;
@@ -124,10 +127,29 @@ request_builder! {
 }
 
 impl ConflictsBuilder {
+    /// Reads the conflicts, and reports whether earlier conflicts may be missing. They may be missing if the replica
+    /// was initialised from a compaction point.
+    ///
+    /// # Errors
+    ///
+    /// The same errors as when the builder is awaited directly.
+    pub async fn listing(self) -> Result<Listing<FoundConflict>, Error> {
+        let rows = self.rows().await?;
+        with_cut(&self.options, rows, views::CONFLICTS_CUT, Attributes::new()).await
+    }
+
     async fn ask(self) -> Result<Vec<FoundConflict>, Error> {
+        self.rows().await
+    }
+
+    async fn rows(&self) -> Result<Vec<FoundConflict>, Error> {
         let rows = self
             .options
-            .view(views::CONFLICTS, self.path?, FoundConflict::arguments())
+            .view(
+                views::CONFLICTS,
+                self.path.clone()?,
+                FoundConflict::arguments(),
+            )
             .await?;
         FoundConflict::of_rows(&rows).ok_or_else(Error::unexpected)
     }

@@ -1,4 +1,4 @@
-//! Waits until a replica and its peers are equal.
+//! Waits until a replica and its peers have the same state.
 
 pub(crate) mod outcome;
 
@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use dhlrs_bag::Attributes;
 use dhlrs_clock::RetryDelay;
 use dhlrs_path::{NodeName, Path, StoreAddress};
-use dhlrs_wire::{FeedPeer, FeedsStatus, LineReport, RefusalKind};
+use dhlrs_wire::{ContactState, FeedPeer, FeedsStatus, LineReport, RefusalKind};
 use futures_util::future::{BoxFuture, join_all};
 use tokio::time::{Instant, sleep};
 
@@ -16,14 +17,14 @@ use self::outcome::{SyncError, SyncErrorKind, SyncObstacle, SyncProgress, Synced
 use crate::api::request::RequestOptions;
 use crate::api::store_handle::StoreHandle;
 
-/// The pause between two looks at the replica, in ms. It doubles from the first to the second value.
+/// The initial polling interval, in ms. The interval doubles up to `PAUSE_MS_MAX`.
 const PAUSE_MS_MIN: u64 = 20;
 const PAUSE_MS_MAX: u64 = 500;
 
 impl StoreHandle {
-    /// Waits until this replica has the same state as all its connected peers, and has at least one.
+    /// Waits until this replica has at least one connected peer, and the same state as all its connected peers.
     ///
-    /// Replicas exchange their events without this call. It tells a program when it may switch off, or leave.
+    /// Replicas synchronise without this call. Use it to find out when it is safe to shut down or disconnect.
     pub fn sync(&self) -> SyncBuilder {
         SyncBuilder {
             options: RequestOptions::of(self),
@@ -33,7 +34,7 @@ impl StoreHandle {
     }
 }
 
-/// A wait until a replica and its peers are equal.
+/// A pending wait for a replica and its peers to reach the same state.
 #[must_use = "nothing is asked until this is awaited"]
 pub struct SyncBuilder {
     options: RequestOptions,
@@ -55,7 +56,7 @@ impl SyncBuilder {
         self
     }
 
-    /// Sets a callback that gets the remaining work after each look at the replica.
+    /// Sets a callback that gets the remaining work after each poll of the replica.
     pub fn progress(mut self, callback: impl FnMut(&SyncProgress) + Send + 'static) -> Self {
         self.progress = Box::new(callback);
         self
@@ -79,16 +80,17 @@ impl IntoFuture for SyncBuilder {
     }
 }
 
-/// The distance of a replica from its peers.
+/// How far a replica is from being in sync with its peers.
 #[derive(PartialEq)]
 struct Distance {
     /// Events to send and to receive, or files to fetch.
     remaining: u64,
-    /// The events that the replica has. A change of it is progress too.
+    /// The number of events in the replica. A change in this number also counts as progress.
     events: u64,
-    /// Grows while a long message or a piece moves between the replica and a peer that it waits for.
+    /// A counter that increases while a long message or a blob piece is being transferred between the replica and an
+    /// awaited peer.
     advances: u64,
-    /// The reason why it is not done. `None`: it is.
+    /// The reason why the replica is not in sync. `None`: the replica is in sync.
     obstacle: Option<SyncObstacle>,
 }
 
@@ -108,12 +110,13 @@ async fn sync(mut builder: SyncBuilder) -> Result<Synced, SyncError> {
             .timed(store.feeds(), |feeds, timeout| feeds.timeout(timeout))
             .await?;
         let is_overdue = since.elapsed() >= timeout;
-        // A further node may be behind a radio itself, so it is asked only before giving up.
+        // A node that is not a neighbour may be behind a radio link, so query it only just before
+        // giving up.
         if store.is_local() || node.links().contains_key(holder) || is_overdue {
             lines = node.lines_of(holder, timeout).await;
         }
         lines.retain(|name, _| status.peers.iter().any(|peer| peer.node == *name));
-        // By radio, the question for roots would delay the exchange that it asks about.
+        // Over radio, querying root keys would delay the synchronisation itself.
         if lines.values().all(|line| !line.is_slow) || is_overdue {
             refuse_other_roots(&store, &status).await?;
         }
@@ -130,11 +133,14 @@ async fn sync(mut builder: SyncBuilder) -> Result<Synced, SyncError> {
             moved_bytes: bytes.saturating_sub(*first_bytes.get_or_insert(bytes)),
             obstacle: obstacle.clone(),
         });
-        // Own writes are no progress while no peer takes them.
+        // Local writes do not count as progress while no peer is connected.
         let is_progress = !status.peers.is_empty() && before.as_ref() != Some(&distance);
         if is_progress {
             since = Instant::now();
         } else if is_overdue {
+            // Check only now: after a replica returns, the roster still shows the fork until the
+            // first comparison.
+            refuse_forks(&store, timeout).await?;
             let message = format!(
                 "{} is not in sync after {timeout:?} without progress: {obstacle}",
                 store.address()
@@ -181,7 +187,7 @@ async fn lacking_at_peers(
     lacking
 }
 
-/// Fails if the copies are equal, and yet some data has not reached them all. A script may wipe this node after a success.
+/// Fails if the replicas are equal, and yet some data has not reached them all. A script may wipe this node after a success.
 async fn refuse_leftovers(
     options: &RequestOptions,
     status: &FeedsStatus,
@@ -189,7 +195,7 @@ async fn refuse_leftovers(
 ) -> Result<(), SyncError> {
     if status.drafts > 0 {
         let message = format!(
-            "the copies are equal, but no peer takes {} of this node",
+            "the replicas are equal, but no peer accepts {} of this node",
             counted(status.drafts, "draft")
         );
         return Err(SyncError::new(SyncErrorKind::Drafts, message));
@@ -201,15 +207,15 @@ async fn refuse_leftovers(
     let conflicts = options
         .timed(conflicts, |read, timeout| read.timeout(timeout))
         .await?;
-    let Some(contested) = conflicts.iter().find(|own| {
-        own.attribute
-            .as_ref()
-            .is_some_and(|name| name.as_str() == "blob")
-    }) else {
+    // Nodes up to 47a1107 neither describe nor fetch the files of a conflict.
+    let Some(contested) = conflicts
+        .iter()
+        .find(|own| !own.files.is_empty() && own.files.iter().all(Attributes::is_empty))
+    else {
         return Ok(());
     };
     let message = format!(
-        "several files were attached to {} concurrently, and only the latest is fetched",
+        "several files were attached to {} concurrently, and the version of this node fetches only the latest",
         contested.path
     );
     Err(SyncError::new(SyncErrorKind::ContestedAttachment, message))
@@ -251,7 +257,7 @@ async fn distance(
             .map(|peer| difference(store, timeout, status, peer));
         join_all(differences).await.into_iter().flatten().next()
     };
-    // Otherwise any peer may be sending a file, or one long change that it could not report before.
+    // Otherwise any peer may be sending a file, or one long change that it could not announce in advance.
     let differs = |peer: &FeedPeer| !peer.is_known || peer.ahead > 0 || peer.behind > 0;
     let awaited = peers
         .iter()
@@ -266,8 +272,8 @@ async fn distance(
     })
 }
 
-/// Asks a peer for its state, because the counts lack the events that it has not announced yet. `None`: the state is equal,
-/// or the peer does not show it to this user.
+/// Asks a peer for its state, because the counts lack the events that it has not announced yet. `None`: the state is
+/// equal, or the peer does not let this caller read its state.
 async fn difference(
     store: &StoreHandle,
     timeout: Duration,
@@ -288,8 +294,24 @@ async fn refuse_other_roots(store: &StoreHandle, status: &FeedsStatus) -> Result
     let Some(peer) = roots.keys().next() else {
         return Ok(());
     };
-    let message = format!("the store of {peer} has another root key, so the two exchange nothing");
+    let message =
+        format!("the store of {peer} has a different root key, so the two replicas cannot sync");
     Err(SyncError::new(SyncErrorKind::OtherRoot, message))
+}
+
+async fn refuse_forks(store: &StoreHandle, timeout: Duration) -> Result<(), SyncError> {
+    let roster = store.roster().timeout(timeout).await.unwrap_or_default();
+    let forked = roster
+        .into_iter()
+        .find(|row| row.is_connected && row.state() == ContactState::CutOff);
+    let Some(contact) = forked.and_then(|row| row.contact) else {
+        return Ok(());
+    };
+    let message = format!(
+        "the control log of {} has forked from this replica's control log, so the two cannot sync",
+        contact.node
+    );
+    Err(SyncError::new(SyncErrorKind::Forked, message))
 }
 
 fn replica_at(peer: &FeedPeer, store: &StoreHandle) -> StoreHandle {

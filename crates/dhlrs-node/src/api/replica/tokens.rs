@@ -15,19 +15,19 @@ use crate::error::Error;
 const REACH_PAUSE: Duration = Duration::from_millis(50);
 
 impl StoreHandle {
-    /// A token for all events that this replica has reduced. Take it before you move to another replica, and pass it to
-    /// [`reach`](Self::reach) there.
+    /// Returns a token that covers all events that this replica has reduced. For read-your-writes consistency, get the
+    /// token before you switch to another replica, and pass it to [`reach`](Self::reach) on the new replica.
     pub fn token(&self) -> TokenBuilder {
         TokenBuilder {
             options: RequestOptions::of(self),
         }
     }
 
-    /// Waits until this replica has reduced the events of a token. Reads then show your own writes, and no older state
-    /// than before.
+    /// Waits until this replica has reduced the events of a token. Reads then include your own writes, and never return
+    /// a state older than the token.
     ///
-    /// It fails with `Timeout` when its time is over, also if an event of the token was withdrawn. A token of another store
-    /// is `Invalid`.
+    /// The call fails with `Timeout` when the timeout expires, which also happens if an event of the token was
+    /// withdrawn. A token of another store is `Invalid`.
     pub fn reach(&self, token: &Token) -> ReachBuilder {
         ReachBuilder {
             options: RequestOptions::of(self),
@@ -53,7 +53,7 @@ impl TokenBuilder {
 }
 
 request_builder! {
-    /// A wait for a token. Its timeout holds for the whole wait.
+    /// A pending wait for a replica to reach a token. The timeout applies to the whole wait.
     ReachBuilder { token: Value } -> ()
 }
 
@@ -81,7 +81,7 @@ impl ReachBuilder {
         }
         let (store, ms) = (options.handle.address(), options.timeout().as_millis());
         let message = match has_answered {
-            true => format!("{store} still lacks events of the token after {ms} ms"),
+            true => format!("{store} still lacks events that the token refers to after {ms} ms"),
             false => format!("{store} did not answer within {ms} ms"),
         };
         Err(Refusal::new(RefusalKind::Timeout, message).into())

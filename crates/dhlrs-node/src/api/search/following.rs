@@ -19,16 +19,17 @@ use crate::error::{Error, ErrorKind};
 const TURN_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl SearchBuilder {
-    /// Gives the result now, and again whenever it differs, if only in [`Hits::more`]. A write that cannot change the result
-    /// causes no search, unless the store's process is of an earlier release.
+    /// Starts a live query. It yields the result now and whenever it changes, even if only in [`Hits::more`]. A write
+    /// that cannot change the result causes no search, unless the store's process runs an earlier release.
     ///
-    /// With a [`timeout`](Self::timeout), each search that takes longer gives an error. Without one, it only comes later.
+    /// With a [`timeout`](Self::timeout), each search that takes longer yields an error. Without a timeout, the result is
+    /// only delayed.
     ///
     /// # Errors
     ///
-    /// Those of the search, and of a watch.
+    /// The errors of the search, and of a watch.
     pub async fn follow(self) -> Result<FollowedSearch, Error> {
-        // A wrong expression fails here, and not again and again.
+        // Report an invalid expression once, here, instead of with every result.
         let probe = Search {
             limit: 0,
             counts: false,
@@ -43,8 +44,8 @@ impl SearchBuilder {
         }
     }
 
-    /// Like [`follow`](Self::follow), but a mistake may show only in the first result, and no search times out. With
-    /// `fails_if_away`, a lost link or leader is an error at once.
+    /// Like [`follow`](Self::follow), but an invalid query may be reported only with the first result, and no search times
+    /// out. With `fails_if_away`, a lost link or leader is an error at once.
     #[doc(hidden)]
     pub async fn follow_unchecked(self, fails_if_away: bool) -> Result<FollowedSearch, Error> {
         Ok(FollowedSearch {
@@ -60,19 +61,21 @@ impl SearchBuilder {
     }
 }
 
-/// The results of a search. It may skip results, but never the newest. A busy store only delays it. Dropping it ends it.
+/// A stream of the results of a live query. It may skip results, but never the newest. A busy store only delays the
+/// results. Drop the stream to cancel the query.
 #[derive(Debug)]
 pub struct FollowedSearch {
     search: SearchBuilder,
     fails_if_away: bool,
     /// The timeout of each search. `None`: a search waits for its turn.
     timeout: Option<Duration>,
-    /// `None`: their stream has ended.
+    /// `None`: the stream of notifications has ended.
     notices: Option<Notices>,
     /// The revision of the last result. `None`: a search is due.
     current: Option<Revision>,
     last: Option<Hits>,
-    /// After a search it pauses for as long as that took, so that a busy store is searched half of the time at most.
+    /// The earliest time for the next search. Each search is followed by an equally long pause, so
+    /// a busy store is searched at most half of the time.
     rested: Instant,
     retry_delay: RetryDelay,
 }
@@ -80,13 +83,14 @@ pub struct FollowedSearch {
 #[derive(Debug)]
 struct Notices {
     watch: Watch,
-    /// `None`: the store is of an earlier release, and the watch has each change around the records.
+    /// The token of the live query. `None`: the store runs an earlier release, so the watch reports every change around
+    /// the records.
     token: Option<u64>,
 }
 
 impl FollowedSearch {
-    /// Waits for the next result. After an error, such as a lost link, it pauses and goes on. `None`: this process's node was
-    /// shut down.
+    /// Waits for the next result. After an error, such as a lost link, it pauses and continues. `None`: this process's node
+    /// was shut down.
     pub async fn next(&mut self) -> Option<Result<Hits, Error>> {
         loop {
             let hits = match self.next_search().await {
@@ -106,7 +110,7 @@ impl FollowedSearch {
         }
     }
 
-    /// Lets each search wait for its turn, also if the builder has a timeout.
+    /// Lets each search wait for its turn, even if the builder has a timeout.
     #[doc(hidden)]
     #[must_use]
     pub const fn without_timeout(mut self) -> Self {
@@ -114,7 +118,7 @@ impl FollowedSearch {
         self
     }
 
-    /// The result of the next search, also if it equals the last one.
+    /// Returns the result of the next search, even if it equals the previous result.
     #[doc(hidden)]
     pub async fn next_search(&mut self) -> Result<Hits, Error> {
         use RefusalKind::{Missing, Overloaded, SnapshotExpired, Timeout};
@@ -128,7 +132,7 @@ impl FollowedSearch {
             self.rested = Instant::now() + Duration::from_millis(self.retry_delay.advance_ms());
             let Some(error) = error else { continue };
             match error.refusal() {
-                // A store that has restarted, or another member, misses the token.
+                // A restarted store, or another member, does not know the token.
                 Some(Missing | Overloaded | SnapshotExpired) => {}
                 Some(Timeout) if self.timeout.is_none() => {}
                 _ => return Err(error),
@@ -136,7 +140,7 @@ impl FollowedSearch {
         }
     }
 
-    /// `None`: the notices have ended, and can begin again.
+    /// Returns `None` if the stream of notifications has ended and can be restarted.
     async fn attempt(&mut self) -> Result<Option<Hits>, Error> {
         while let (Some(current), Some(notices)) = (self.current, &mut self.notices) {
             match notices.watch.next().await {
@@ -212,7 +216,7 @@ impl Notices {
     }
 }
 
-/// Whether a result at this revision has the changes of an event. A resolved value makes no revision.
+/// Whether a result at this revision includes the changes of an event. A resolved value creates no revision.
 fn is_contained(event: &WatchEvent, result: Revision) -> bool {
     matches!(event, WatchEvent::Changes(changes)
         if changes.revision.incarnation == result.incarnation

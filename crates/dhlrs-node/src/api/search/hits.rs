@@ -23,11 +23,11 @@ pub struct Hits {
     pub count: Option<u64>,
     /// The cursor for [`after`](super::SearchBuilder::after). `None`: no further record matches.
     pub after: Option<String>,
-    /// Likely mistakes: a field that no record has, or a type mismatch.
+    /// Likely mistakes: a field that no record has, a type mismatch, or a map with keys in other shards.
     pub notes: Vec<String>,
     /// The revision that was searched.
     pub revision: Revision,
-    /// The limit that the caller has named.
+    /// The limit that the caller has set.
     pub(super) limit: Option<usize>,
 }
 
@@ -35,26 +35,26 @@ pub struct Hits {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Hit {
-    /// Its path in the store.
+    /// The record's path in the store.
     pub path: Path<'static>,
-    /// Its value, or its fields.
+    /// The record's value or fields.
     pub content: Content,
-    /// Its bag node, with the attributes.
+    /// The record's bag node, with the attributes.
     pub row: ReadRow,
 }
 
 impl Hits {
-    /// The records as values of a serde type.
+    /// Deserialises the records into values of a serde type.
     ///
     /// # Errors
     ///
-    /// `WrongType`, with the path of the first field that does not fit. `TooLarge` if the search has named no
+    /// `WrongType`, with the path of the first field that does not fit. `TooLarge` if the search has set no
     /// [`limit`](super::SearchBuilder::limit), and further records match.
     pub fn to_types<T: DeserializeOwned>(&self) -> Result<Vec<T>, Error> {
         if self.is_cut_by_default() {
             return Err(Refusal::new(RefusalKind::TooLarge, self.cut_message()).into());
         }
-        // The size of the records has ended the result before its limit.
+        // The size limit has truncated the result before the record limit was reached.
         if self.more && Some(self.records.len()) < self.limit {
             self.warn_of_cut();
         }
@@ -73,7 +73,7 @@ impl Hits {
     fn cut_message(&self) -> String {
         let remedy = match self.limit {
             Some(_) => "choose fewer `fields`",
-            None => "name a `limit`",
+            None => "set a `limit`",
         };
         format!(
             "the query ends after {} records, and further records match: read them with `all`, or {remedy}",
@@ -98,7 +98,7 @@ impl Hits {
 }
 
 impl Hit {
-    /// The record as a value of a serde type.
+    /// Deserialises the record into a value of a serde type.
     ///
     /// # Errors
     ///
@@ -107,7 +107,7 @@ impl Hit {
         to_type(&self.path, &self.content, &self.row.attributes)
     }
 
-    /// The record as one line of JSON.
+    /// Formats the record as one line of JSON.
     #[must_use]
     pub fn to_json(&self) -> String {
         content_json(&self.content, &self.row.attributes, false)
@@ -119,7 +119,7 @@ impl Hit {
         last_label(&self.path)
     }
 
-    /// The row `{"path","label","value"}` of the command line.
+    /// Formats the record as the row `{"path","label","value"}` of the command line.
     #[doc(hidden)]
     #[must_use]
     pub fn row_json(&self) -> String {

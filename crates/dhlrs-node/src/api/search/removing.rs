@@ -10,21 +10,22 @@ use crate::error::Error;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Removed {
-    /// The records that were removed.
+    /// The number of records that were removed.
     pub records: u64,
-    /// The matches that were left alone, because they had changed or gone since the search.
+    /// The number of matches that were skipped, because they had changed or been removed since the search.
     pub changed: u64,
     /// The notes of the search.
     pub notes: Vec<String>,
 }
 
 impl SearchBuilder {
-    /// Removes all matches, or as many as [`limit`](Self::limit) says. Each goes only if it is unchanged since it was found.
+    /// Removes all matches, up to the [`limit`](Self::limit). A record is removed only if it has not changed since the
+    /// search.
     ///
     /// # Errors
     ///
-    /// `Invalid` if the search has matches and a [note](super::Hits::notes).
-    /// Those of the search and of a write. It takes a transaction for each 256 records, so some may be gone by then.
+    /// `Invalid` if the search has matches and a [note](super::Hits::notes). Also the errors of the search and of a
+    /// write. Records are removed in transactions of 256, so some may have been removed before the error.
     pub async fn remove(self) -> Result<Removed, Error> {
         self.remove_with_reason(None).await
     }

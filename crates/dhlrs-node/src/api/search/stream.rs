@@ -14,10 +14,10 @@ use super::{Hit, Hits, SearchBuilder};
 use crate::error::Error;
 
 impl SearchBuilder {
-    /// Gives all matches one by one, or as many as [`limit`](Self::limit) says.
+    /// Streams all matches, up to the [`limit`](Self::limit).
     ///
-    /// It reads pages of up to 10,000 records, each at its own revision. So a record whose sort value changes meanwhile may
-    /// come twice, or not at all.
+    /// The stream reads pages of up to 10,000 records, each at its own revision. So a record whose sort value changes
+    /// meanwhile may appear twice, or not at all.
     pub fn all(self) -> HitStream {
         let mut stream = HitStream {
             left: self.limit.unwrap_or(usize::MAX),
@@ -32,11 +32,11 @@ impl SearchBuilder {
     }
 }
 
-/// The records of [`SearchBuilder::all`]. It ends after an error.
+/// The stream of records of [`SearchBuilder::all`]. The stream ends after an error.
 #[must_use = "nothing is searched until a record is awaited"]
 pub struct HitStream {
     search: SearchBuilder,
-    /// The most records of all further pages.
+    /// The maximum number of records in the remaining pages.
     left: usize,
     records: vec::IntoIter<Hit>,
     /// `None`: `records` is the last page.
@@ -46,20 +46,20 @@ pub struct HitStream {
 }
 
 impl HitStream {
-    /// The next record; `None` after the last one. Dropping the future loses nothing.
+    /// Returns the next record, or `None` after the last record. This method is cancel safe.
     ///
     /// # Errors
     ///
-    /// Those of the search.
+    /// The errors of the search.
     pub async fn next(&mut self) -> Result<Option<Hit>, Error> {
         self.try_next().await
     }
 
-    /// The remaining records as values of a serde type. Each [note](Self::notes) is logged as a warning.
+    /// Collects the remaining records as values of a serde type. Each [note](Self::notes) is logged as a warning.
     ///
     /// # Errors
     ///
-    /// Those of the search, and of [`Hit::to_type`].
+    /// The errors of the search, and of [`Hit::to_type`].
     pub async fn into_types<T: DeserializeOwned>(mut self) -> Result<Vec<T>, Error> {
         let mut values = Vec::new();
         while let Some(hit) = self.next().await? {
@@ -77,7 +77,8 @@ impl HitStream {
         &self.notes
     }
 
-    /// The cursor behind the newest page. At the end of the stream, `Some` means that the limit has left records out.
+    /// Returns the cursor after the newest page. At the end of the stream, `Some` means that the limit has left records
+    /// out.
     #[must_use]
     pub fn after(&self) -> Option<&str> {
         self.after.as_deref()

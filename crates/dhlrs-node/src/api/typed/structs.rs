@@ -20,13 +20,13 @@ use crate::api::write::{SetBuilder, TYPED};
 use crate::error::{Error, ErrorKind};
 
 impl StoreHandle {
-    /// Writes a value of a serde type in the place of everything that the bag node holds. It takes the options of
-    /// [`set`](Self::set). [`Content::from_type`] lists the form of each type in the tree.
+    /// Replaces the content of a bag node with a value of a serde type. It accepts the options of [`set`](Self::set).
+    /// [`Content::from_type`] lists the form of each type in the tree.
     ///
-    /// A `None` keeps the attachment at its place. In a replica, the items of a list keep their labels, and new ones get unique
-    /// labels. For these cases, the call reads the old value first.
+    /// A `None` preserves an attachment at that path. In a replica, the items of a list keep their labels, and new ones get
+    /// unique labels. For these cases, the call reads the old value first.
     ///
-    /// The write fails with [`WrongType`](ErrorKind::WrongType) if the value does not fit a tree.
+    /// The write fails with [`WrongType`](ErrorKind::WrongType) if the value cannot be represented as a tree.
     pub fn set_from<T: Serialize + ?Sized>(&self, path: impl IntoPath, value: &T) -> SetBuilder {
         let path = path.into_path().map_err(Error::from);
         let document = |path: Path<'static>| {
@@ -51,10 +51,10 @@ impl StoreHandle {
         SetBuilder::new(self.clone(), Ok(path), None).planned(action, options)
     }
 
-    /// Reads a bag node and everything below it as a value of a serde type; with `path?a`, an attribute. `None`: it is
-    /// missing or Null. The bag node is resolved, as by [`get`](Self::get).
+    /// Reads a bag node and everything below it as a value of a serde type. With `path?a`, reads an attribute. Returns
+    /// `None` if the target is missing or Null. The bag node is resolved, as by [`get`](Self::get).
     ///
-    /// The read fails with [`WrongType`](ErrorKind::WrongType) if the content is no `T`. The message names the field.
+    /// The read fails with [`WrongType`](ErrorKind::WrongType) if the content is not a `T`. The message names the field.
     pub fn get_into<T: DeserializeOwned>(&self, path: impl IntoPath) -> GetIntoBuilder<T> {
         GetIntoBuilder {
             handle: self.clone(),
@@ -64,7 +64,7 @@ impl StoreHandle {
         }
     }
 
-    /// The read for [`Found::from_rows`].
+    /// Builds the read that supplies [`Found::from_rows`].
     pub(crate) fn read_whole(&self, path: &Path<'_>, timeout: Duration) -> ReadBuilder {
         let read = self.read(path).view(View::Resolve).timeout(timeout);
         match path.query() {
@@ -75,18 +75,18 @@ impl StoreHandle {
 }
 
 impl RowStream {
-    /// The bag node that was read, as a value of a serde type. `None`: it is missing or Null. For a guarded write, note the
-    /// [`revision`](Self::revision) first.
+    /// Deserialises the bag node that was read into a value of a serde type. `None`: the bag node is missing or Null.
+    /// For a compare-and-swap, note the [`revision`](Self::revision) first.
     ///
     /// # Errors
     ///
-    /// [`WrongType`](ErrorKind::WrongType) if the content is no `T`, and those of [`into_bag`](Self::into_bag).
+    /// [`WrongType`](ErrorKind::WrongType) if the content is not a `T`, and the errors of [`into_bag`](Self::into_bag).
     pub async fn into_type<T: DeserializeOwned>(self) -> Result<Option<T>, Error> {
         Found::from_rows(self, &Path::ROOT).await?.to_type()
     }
 }
 
-/// A read of a value of a serde type that is about to be made.
+/// A pending read of a value of a serde type.
 #[derive(Debug)]
 #[must_use = "nothing is read until this is awaited"]
 pub struct GetIntoBuilder<T> {
@@ -126,11 +126,11 @@ impl<T: DeserializeOwned> IntoFuture for GetIntoBuilder<T> {
 /// The content at a path at one revision.
 #[derive(Debug)]
 pub(crate) struct Found {
-    /// The path in labels, with its attribute. For a missing bag node, the path that was asked for.
+    /// The path with each step as a label, including any attribute. For a missing bag node, the requested path.
     pub(crate) path: Path<'static>,
     /// `None`: the bag node is missing. A missing attribute is Null.
     pub(crate) content: Option<Content>,
-    /// They may say that the content is a list.
+    /// The attributes, which may mark the content as a list.
     pub(crate) attributes: Attributes,
     pub(crate) revision: Revision,
 }
@@ -202,12 +202,12 @@ pub(crate) fn to_type<T: DeserializeOwned>(
     Ok(value.map_err(|error| error.below(path))?)
 }
 
-/// The attribute that a path names. `None`: it names a bag node.
+/// Returns the attribute that a path refers to, or `None` if the path refers to a bag node.
 pub(crate) fn one_attribute(path: &Path<'_>) -> Result<Option<String>, Error> {
     let several = || {
         Error::new(
             ErrorKind::BadPath,
-            format!("{path}: name one attribute, or none"),
+            format!("{path}: the path must select at most one attribute"),
         )
     };
     match path.query() {
@@ -220,7 +220,7 @@ pub(crate) fn one_attribute(path: &Path<'_>) -> Result<Option<String>, Error> {
     }
 }
 
-/// A tree whose root holds a branch.
+/// Builds a tree whose root contains the branch.
 fn bag_of(branch: Content) -> Result<Bag, Error> {
     let mut bag = Bag::new();
     let filled = bag.edit(Edit::set(Path::ROOT, branch));

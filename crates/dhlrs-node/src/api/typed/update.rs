@@ -1,4 +1,4 @@
-//! Updates: a read, a change by the caller, and a guarded write, repeated while other writers come between.
+//! Read-modify-write updates by compare-and-swap, retried after conflicts.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,14 +22,15 @@ use crate::error::Error;
 pub const UPDATE_RETRY_MS: u64 = 60_000;
 
 impl StoreHandle {
-    /// Changes a value of a serde type, and loses no write of another caller.
+    /// Updates a value of a serde type by compare-and-swap, so that it overwrites no other caller's write.
     ///
-    /// `change` gets the value as [`get_into`](Self::get_into) reads it. It returns the new value, or `None` to write nothing.
-    /// If the bag node has changed meanwhile, the write is refused and `change` is called again. The result is the last
-    /// value that `change` has returned. The updates of one path in one process take turns, so they do not refuse each other.
+    /// `change` gets the value as [`get_into`](Self::get_into) reads it. It returns the new value, or `None` to write
+    /// nothing. If the bag node has changed meanwhile, the write is refused and `change` is called again. The result is the
+    /// last value that `change` has returned. Updates of the same path within one process are queued, so they do not conflict
+    /// with each other.
     ///
-    /// Only the fields that differ are written, so attributes and fields that `T` does not know stay, also in the items of
-    /// lists. In a replicated store, the guard holds for the copy that is asked.
+    /// Only the fields that differ are written, so attributes and fields that `T` does not know are preserved, even in the
+    /// items of lists. In a replicated store, the precondition is checked only on the replica that receives the request.
     ///
     /// An error whose [outcome is unknown](Error::outcome_unknown) is returned, not retried: the write may have been applied.
     pub fn update<'a, T, R>(
@@ -53,7 +54,7 @@ impl StoreHandle {
     }
 }
 
-/// An update that is about to be made.
+/// A pending update.
 #[must_use = "nothing is written until this is awaited"]
 pub struct UpdateBuilder<'a, T> {
     handle: StoreHandle,
@@ -74,21 +75,21 @@ impl<T> UpdateBuilder<'_, T> {
         self
     }
 
-    /// A note that travels with the change, for people and filters; at most 256 bytes.
+    /// Attaches a note of at most 256 bytes to the change. People can read the note, and filters can match it.
     pub fn reason(mut self, reason: impl Into<String>) -> Self {
         self.reason = Some(reason.into());
         self
     }
 
-    /// How long to wait for each answer of the store. Before that, the update waits for its turn, until the earlier ones have
-    /// made no progress for this time.
+    /// How long to wait for each answer of the store. It also limits the wait behind earlier updates that make no progress.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// How long to repeat after conflicts; by default [`UPDATE_RETRY_MS`]. Then the update fails with `PreconditionFailed`,
-    /// and has written nothing. The wait for its turn counts: an update that has waited so long tries once, out of turn.
+    /// How long to retry after conflicts; by default [`UPDATE_RETRY_MS`]. Then the update fails with `PreconditionFailed`,
+    /// and has written nothing. Time spent queued counts too: an update that has waited this long skips the queue and tries
+    /// once.
     pub fn retry_for(mut self, duration: Duration) -> Self {
         self.retry_for = duration;
         self
@@ -113,7 +114,8 @@ impl<'a, T: Serialize + DeserializeOwned + Send + 'a> IntoFuture for UpdateBuild
                 if let Ok(turn) = &turn {
                     turn.note_progress();
                 }
-                // If the store has not changed since the refused attempt, no conflict was the cause.
+                // If the store has not changed since the refused attempt, the cause was not a
+                // conflict.
                 if let Some((_, error)) = refused.take_if(|(at, _)| *at == found.revision) {
                     return Err(error);
                 }
@@ -147,7 +149,7 @@ impl<'a, T: Serialize + DeserializeOwned + Send + 'a> IntoFuture for UpdateBuild
                 match write.await {
                     Ok(_) => return Ok(Some(new)),
                     Err(error) if is_conflict(&error) && began.elapsed() < self.retry_for => {
-                        // A lost lock is refused with the same kind as a conflict.
+                        // A write under a lost lock is refused with the same error kind as a conflict.
                         for holder in &self.holders {
                             if let Ok(None) = self.handle.get(holder).timeout(self.timeout).await {
                                 return Err(error);

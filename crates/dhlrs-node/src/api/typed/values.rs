@@ -1,4 +1,4 @@
-//! Single values as the types of a program.
+//! Converts single values to Rust types.
 
 use dhlrs_bag::{Decimal, Timestamp, Value};
 
@@ -6,10 +6,10 @@ use crate::api::conversions::IntoPath;
 use crate::api::store_handle::StoreHandle;
 use crate::error::{Error, ErrorKind};
 
-/// The largest integer up to which each has a floating point number of its own.
+/// A float represents every integer up to this limit exactly.
 const EXACT_INT_MAX: u64 = 1 << 53;
 
-/// A type that [`StoreHandle::get_as`] gives. Implement it for types of your own.
+/// A type that [`StoreHandle::get_as`] can return. Implement it for your own types.
 pub trait FromValue: Sized {
     /// The expected type, for the error message: `an integer`.
     const EXPECTED: &'static str;
@@ -39,11 +39,11 @@ from_value! {
     usize, "an unsigned integer", value => value.as_u64()?.try_into().ok();
     u32, "an unsigned 32-bit integer", value => value.as_int()?.try_into().ok();
     f64, "a number", value => match value {
-        // Exact, or not at all.
+        // Convert an integer only if a float represents it exactly.
         Value::Int(int) if int.unsigned_abs() <= EXACT_INT_MAX => Some(*int as f64),
         other => other.as_float(),
     };
-    String, "a text", value => value.as_text().map(str::to_owned);
+    String, "a string", value => value.as_text().map(str::to_owned);
     Vec<u8>, "bytes", value => value.as_bytes().map(<[u8]>::to_vec);
     Vec<Value>, "a list", value => value.as_list().map(<[Value]>::to_vec);
     Timestamp, "a timestamp", value => match value {
@@ -57,8 +57,8 @@ from_value! {
 }
 
 impl StoreHandle {
-    /// The value of one node as a type of the program; `None` if the node is missing or holds Null. For a
-    /// struct, use [`get_into`](Self::get_into).
+    /// Reads the value of one bag node as a `T`; `None` if the node is missing or holds Null. For a struct, use
+    /// [`get_into`](Self::get_into).
     ///
     /// ```
     /// # use dhlrs_node as dhlrs;
@@ -72,8 +72,7 @@ impl StoreHandle {
     ///
     /// # Errors
     ///
-    /// [`WrongType`](ErrorKind::WrongType) for a bag, and a value that is none of that type; those of
-    /// [`get`](Self::get).
+    /// [`WrongType`](ErrorKind::WrongType) for a bag or a value of another type, and the errors of [`get`](Self::get).
     pub async fn get_as<T: FromValue>(&self, path: impl IntoPath) -> Result<Option<T>, Error> {
         let path = path.into_path()?;
         let Some(reading) = self.get(&path).await? else {

@@ -1,4 +1,4 @@
-//! New children under labels that no other node chooses.
+//! Appends children under globally unique labels.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -18,9 +18,9 @@ use crate::api::write::{SetBuilder, TYPED};
 use crate::error::{Error, ErrorKind};
 
 impl StoreHandle {
-    /// Adds a child at the end of a bag, and makes the bag if it is missing. The label is a UUID of version 7: it sorts by
-    /// time, and is unique among all nodes. So replicas that append concurrently keep all their children. A list stays a
-    /// list; for that, the call reads the bag node first.
+    /// Adds a child at the end of a bag, and creates the bag if it is missing. The label is a UUID of version 7: it
+    /// sorts by time, and is unique among all nodes. So replicas that append concurrently keep all their children. To
+    /// preserve an existing list, the call reads the bag node first.
     pub fn append(&self, path: impl IntoPath, content: impl Into<Content>) -> AppendBuilder {
         self.append_with(path, Ok(NewItem::Content(content.into())), TYPED)
     }
@@ -56,7 +56,7 @@ impl StoreHandle {
         let label = new_label();
         let path = path.into_path().map_err(Error::from).and_then(|bag| {
             if bag.query().is_some() {
-                let message = format!("{bag} names attributes, which have no children");
+                let message = format!("{bag} selects attributes, which have no children");
                 return Err(Error::new(ErrorKind::BadPath, message));
             }
             Ok(bag.child(&label.to_string())?)
@@ -96,7 +96,7 @@ pub struct Appended {
     pub revision: Revision,
 }
 
-/// An append that is about to be made.
+/// A pending append.
 #[derive(Debug)]
 #[must_use = "nothing is written until this is awaited"]
 pub struct AppendBuilder {
@@ -105,19 +105,21 @@ pub struct AppendBuilder {
 }
 
 impl AppendBuilder {
-    /// The path that the child will have. After an unknown outcome, a read of it tells whether the write was applied.
+    /// Returns the path that the child will have. After an unknown outcome, read this path to find out whether the
+    /// write was applied.
     #[must_use]
     pub const fn path(&self) -> &Path<'static> {
         &self.path
     }
 
-    /// Inserts the child at this place of a list. A missing bag becomes a list, and any other content refuses the write.
+    /// Inserts the child at this position in a list. A missing bag becomes a list. The write is refused if the bag node
+    /// contains anything other than a list.
     pub fn position(mut self, position: Position) -> Self {
         self.set = self.set.position(position);
         self
     }
 
-    /// The attributes of the child.
+    /// Sets the attributes of the child.
     pub fn attributes(mut self, attributes: Attributes) -> Self {
         self.set = self.set.attributes(attributes);
         self
@@ -135,7 +137,7 @@ impl AppendBuilder {
         self
     }
 
-    /// A note that travels with the change, for people and filters; at most 256 bytes.
+    /// Attaches a note of at most 256 bytes to the change. People can read the note, and filters can match it.
     pub fn reason(mut self, reason: impl Into<String>) -> Self {
         self.set = self.set.reason(reason);
         self

@@ -1,4 +1,4 @@
-//! The options that all writes have, and their way to the driver.
+//! The options common to all writes, and the submission of writes to the driver.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -33,10 +33,11 @@ pub(crate) struct Envelope {
     pub(super) unchanged_since: Option<RevisionFrom>,
     pub(super) extras: Vec<Extra>,
     pub(crate) write: Write,
-    /// The subscribers that have led to it.
+    /// The subscribers that caused the write.
     pub(super) cause: Vec<SubscriberId>,
     pub(crate) timeout: Duration,
-    /// The edits that are planned, by their index. Such an edit gives its action the path, the options and the condition.
+    /// The actions of the planned edits, keyed by edit index. The edit supplies the action's path, options and
+    /// precondition.
     pub(super) actions: BTreeMap<usize, Action>,
     pub(super) options: WriteOptions,
 }
@@ -62,7 +63,7 @@ impl Envelope {
         }
     }
 
-    /// Puts the conditions that the caller has named on these edits, and on no later ones.
+    /// Adds the caller's preconditions to these edits only, not to later ones.
     pub(super) fn condition(&mut self, edits: &mut [GuardedEdit]) {
         if let Some(precondition) = self.precondition.take() {
             for edit in &mut *edits {
@@ -90,7 +91,7 @@ impl Envelope {
             return Err(dhlrs_wire::Refusal::new(dhlrs_wire::RefusalKind::Invalid, message).into());
         }
         if self.precondition.is_some() || self.unchanged_since.is_some() {
-            // An add has no condition of its own, so an edit that keeps the value carries it.
+            // An add cannot carry a precondition, so the precondition goes on an extra edit that keeps the value.
             edits.extend(Extra::adds(&self.extras).map(|(path, _)| keeping(path.clone())));
             if edits.is_empty() {
                 edits.extend(Extra::ttls(&self.extras).map(|(path, _)| keeping(path.clone())));
@@ -108,7 +109,7 @@ impl Envelope {
         }
     }
 
-    /// The turn ends when the driver has the write.
+    /// The write's turn in the queue ends once the driver has received the write.
     pub(super) async fn send_now(
         self,
         edits: Vec<GuardedEdit>,
@@ -141,7 +142,7 @@ impl Envelope {
                 }
                 Ok(written)
             }
-            // Its session has kept the answer without its details.
+            // The request session has retained the answer, but not its details.
             _ => Err(Error::unexpected()),
         }
     }

@@ -1,4 +1,4 @@
-//! Writes that are planned first, or wait for one that is.
+//! Writes that need planning, or are queued behind such a write.
 
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_json::document::{
@@ -12,7 +12,8 @@ use crate::api::write::Envelope;
 use crate::error::Error;
 use crate::mailbox::turns::Turn;
 
-/// A task does the work, so that a caller who drops or neglects the future holds up no later write.
+/// A separate task sends the write, so that a caller that drops or stops polling the future does not block later
+/// writes.
 pub(super) fn send(
     mut envelope: Envelope,
     edits: Vec<GuardedEdit>,
@@ -92,7 +93,7 @@ impl Queued {
             let late = |_| {
                 Refusal::new(
                     RefusalKind::Timeout,
-                    "earlier writes to this store still wait for it, so this one was not sent",
+                    "earlier writes to this store are still pending, so this write was not sent",
                 )
             };
             timeout(envelope.timeout, turn.wait()).await.map_err(late)?;
@@ -106,7 +107,7 @@ impl Queued {
 impl WriteTarget<Error> for Queued {
     fn send(&self, write: PlannedWrite) -> Pending<'_, Written, Error> {
         let mut envelope = self.envelope.clone();
-        // The later parts of a large document only fill it.
+        // The later parts of a large document only add content, so they omit the caller's extras.
         envelope.extras.retain(|_| !write.is_batch);
         envelope.extras.extend(write.extras);
         Box::pin(self.send_in_turn(envelope, write.edits, !write.is_batch, write.is_last))

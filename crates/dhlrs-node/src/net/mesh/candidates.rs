@@ -1,4 +1,4 @@
-//! The nodes of the mesh that were heard, and the choice of the next one to dial. It does no IO.
+//! The nodes of the mesh that were heard, and the choice of the next node to dial. This module does no IO.
 //!
 //! A node is dialled only while no route reaches it. So nodes in range always end up connected, with hardly more links than a
 //! tree has. A fixed number of links would allow islands, and would send each change around every cycle.
@@ -13,17 +13,19 @@ use crate::error::NodeErrorKind;
 use crate::net::mesh::card::{Card, Tag, tag};
 use crate::net::pauses::Pauses;
 
-/// Maximum number of remembered nodes. The one that was heard longest ago is forgotten first.
+/// Maximum number of remembered nodes. The least recently heard node is forgotten first.
 const CANDIDATES_MAX: usize = 256;
 /// Maximum number of links that one node opens.
 const DIALLED_MAX: usize = 4;
-/// The further attempts for a neighbour that has restarted. Its dead route would hold them back for minutes.
+/// The number of extra attempts for a restarted neighbour. Its stale route would otherwise delay
+/// them for minutes.
 const RESTART_RETRIES: u8 = 2;
-/// The time that one node gets for a link and its routes, before the next one tries.
+/// The time that one node gets to open a link and exchange routes, before the next node tries.
 const TURN: Duration = Duration::from_secs(45);
 /// Maximum number of other nodes whose turns a node waits for. They may all be out of range.
 const TURNS_MAX: usize = 4;
-/// The time after which an attempt no longer holds back the next one. It may have reached a node of another name.
+/// The time after which an attempt no longer blocks the next attempt. The attempt may have reached a node with a
+/// different name.
 const ATTEMPT_MAX: Duration = Duration::from_secs(2 * 3_600);
 
 #[derive(Debug)]
@@ -35,12 +37,15 @@ pub(super) struct Candidates {
     settled: Instant,
     /// The time of the last attempt.
     dialled: Instant,
+    /// Counts the announces and the route checks.
+    contacts: u64,
 }
 
 #[derive(Debug)]
 struct Candidate {
     card: Card,
-    heard: Instant,
+    /// The value of [`Candidates::contacts`] when the node was last heard or reached.
+    heard: u64,
     phase: Phase,
     pauses: Pauses,
     restart_retries: u8,
@@ -48,11 +53,11 @@ struct Candidate {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// It is reached, or was just heard.
+    /// The node is reachable, or was just heard.
     Idle,
-    /// It is dialled at this time, unless it is reached by then.
+    /// The node will be dialled at this time, unless it is reachable by then.
     Due(Instant),
-    /// It is a neighbour that has restarted, so the route to it is dead.
+    /// The node is a neighbour that has restarted, so the route to it is dead.
     Restarted,
     Dialling,
     Linked,
@@ -66,27 +71,24 @@ impl Candidates {
             by_url: BTreeMap::new(),
             settled: now,
             dialled: now,
+            contacts: 0,
         }
     }
 
-    /// Takes an announce.
-    pub(super) fn heard(
-        &mut self,
-        now: Instant,
-        url: TransportUrl,
-        card: Card,
-        has_lost_link: bool,
-    ) {
+    /// Handles an announce.
+    pub(super) fn heard(&mut self, url: TransportUrl, card: Card, has_lost_link: bool) {
         self.seed = self.seed.wrapping_add(1);
+        self.contacts += 1;
         let pauses = Pauses::new(true, self.seed);
         let candidate = self.by_url.entry(url).or_insert(Candidate {
             card,
-            heard: now,
+            heard: 0,
             phase: Phase::Idle,
             pauses,
             restart_retries: 0,
         });
-        (candidate.card, candidate.heard) = (card, now);
+        candidate.card = card;
+        candidate.heard = self.contacts;
         candidate.pauses.reset();
         // The transport ends a dialled link whose peer has restarted.
         if !candidate.is_dialled() {
@@ -106,7 +108,7 @@ impl Candidates {
         }
     }
 
-    /// The node has moved to another mesh.
+    /// Forgets a node that has moved to another mesh.
     pub(super) fn forget(&mut self, url: &TransportUrl) {
         self.by_url.remove(url);
     }
@@ -117,14 +119,9 @@ impl Candidates {
         }
     }
 
-    /// Takes the end of an attempt or of its link.
+    /// Handles the end of an attempt or of its link.
     pub(super) fn ended(&mut self, now: Instant, url: &TransportUrl, failure: NodeErrorKind) {
-        // Absent nodes share the airtime of one, so that the cost of the search does not grow with their number.
-        let absent = self
-            .by_url
-            .values()
-            .filter(|other| matches!(other.phase, Phase::Due(_)))
-            .count();
+        let factor = self.pause_factor(url);
         let Some(candidate) = self.by_url.get_mut(url) else {
             return;
         };
@@ -132,11 +129,35 @@ impl Candidates {
             candidate.restart_retries -= 1;
             Phase::Restarted
         } else {
-            Phase::Due(now + candidate.pauses.after(failure) * (absent as u32 + 1))
+            Phase::Due(now + candidate.pauses.after(failure) * factor)
         };
     }
 
-    /// Whether a node would have been dialled by now, but for the limit of links.
+    /// All absent nodes share one node's airtime budget, so the cost of searching does not grow with their number. The
+    /// most recent node always gets half of the budget.
+    fn pause_factor(&self, url: &TransportUrl) -> u32 {
+        let heard = self.by_url.get(url).map_or(0, |candidate| candidate.heard);
+        let is_absent = |other: &&Candidate| matches!(other.phase, Phase::Due(_));
+        let others = || self.by_url.values().filter(is_absent);
+        let as_recent = others().filter(|other| other.heard >= heard).count() as u32;
+        match others().count() as u32 {
+            count if others().any(|other| other.heard > heard) => 2 * count,
+            count if count == as_recent => count + 1,
+            _ => 2 * (as_recent + 1),
+        }
+    }
+
+    /// Returns each node with the tag of its name, ordered from least to most recently heard or reached.
+    pub(super) fn by_recency(&self) -> Vec<(&TransportUrl, Tag)> {
+        let mut nodes = Vec::from_iter(&self.by_url);
+        nodes.sort_by_key(|(_, candidate)| candidate.heard);
+        nodes
+            .into_iter()
+            .map(|(url, candidate)| (url, candidate.card.node))
+            .collect()
+    }
+
+    /// Whether only the link limit has kept a node from being dialled.
     pub(super) fn is_left_out(&self, now: Instant, url: &TransportUrl) -> bool {
         let phase = self.by_url.get(url).map(|candidate| candidate.phase);
         self.is_full() && matches!(phase, Some(Phase::Due(at)) if at <= now)
@@ -150,8 +171,9 @@ impl Candidates {
             >= DIALLED_MAX
     }
 
-    /// The node to dial now. `reached` has the nodes to which a further link would bring nothing.
+    /// Returns the node to dial now. `reached` lists the nodes that need no additional link.
     pub(super) fn next(&mut self, now: Instant, reached: &BTreeSet<Tag>) -> Option<TransportUrl> {
+        self.contacts += 1;
         for candidate in self.by_url.values_mut() {
             let is_reached = reached.contains(&candidate.card.node);
             candidate.phase = match (candidate.phase, is_reached) {
@@ -166,6 +188,7 @@ impl Candidates {
                 (phase, _) => phase,
             };
             if is_reached {
+                candidate.heard = self.contacts;
                 candidate.pauses.reset();
             }
         }
@@ -202,8 +225,9 @@ impl Candidate {
     }
 }
 
-/// Connected nodes hear an announce together, and one link is enough. So they take turns, in an order that each can compute.
-/// Of two nodes that hear each other, the one with the greater tag begins.
+/// Returns how long to wait before dialling. Connected nodes all hear the same announce, but one link is enough. So
+/// they take turns, in an order that each node can compute. If two nodes hear each other, the node with the greater tag
+/// dials first.
 fn delay(this_node: Tag, target: Tag, reached: &BTreeSet<Tag>) -> Duration {
     let rank = |node: Tag| (node < target, tag(&[node, target].concat()));
     let (is_lesser, hash) = rank(this_node);
@@ -233,7 +257,7 @@ mod tests {
     fn a_restarted_neighbour_is_tried_three_times_despite_its_old_route() {
         let (now, (url, card)) = (Instant::now(), node(1));
         let mut candidates = Candidates::new(now, node(0).1.node, 0);
-        candidates.heard(now, url.clone(), card, true);
+        candidates.heard(url.clone(), card, true);
         let mut attempts = 0;
         while candidates.next(now, &[card.node].into()).is_some() {
             attempts += 1;
@@ -248,7 +272,7 @@ mod tests {
         let mut candidates = Candidates::new(now, node(0).1.node, 0);
         for number in 1..=5 {
             let (url, card) = node(number);
-            candidates.heard(now, url.clone(), card, false);
+            candidates.heard(url.clone(), card, false);
             for _ in 0..2 {
                 now += 10 * TURN;
                 candidates.next(now, &reached);

@@ -1,12 +1,12 @@
-//! The data by which a node announces itself to its mesh. Anybody can read or forge it; the handshake proves the key.
+//! The data by which a node announces itself to its mesh. Any participant can read or forge it; the handshake proves the key.
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 
-/// The beginning of the hash of a name.
+/// The first bytes of the hash of a name.
 pub(super) type Tag = [u8; 6];
 
-/// It travels as its fields in this order. Further bytes are ignored.
+/// Encoded as its fields in this order. Trailing bytes are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Card {
     pub(super) mesh: Tag,

@@ -97,7 +97,7 @@ impl Sim {
         self.replicas[0].receive(&[], &[record], self.now_ms);
     }
 
-    /// Lets everybody tell everybody everything, and the root settle every fork.
+    /// Synchronises all replicas, and lets the root resolve every fork.
     pub(crate) fn come_to_rest(&mut self) {
         self.now_ms += 10_000_000;
         self.replicas

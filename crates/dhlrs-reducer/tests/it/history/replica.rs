@@ -24,9 +24,9 @@ pub(crate) struct Replica {
     pub(crate) again: Option<Reducer>,
     /// A reducer that gets each batch in two parts, with its own bag. It is never asked for views, so it caches none.
     pub(crate) in_parts: (Reducer, Bag),
-    /// What the reducer shows, kept up to date change by change.
+    /// The reducer's visible tree, updated incrementally.
     pub(crate) bag: Bag,
-    /// What the last batch changed in it.
+    /// The changes that the last batch made to `bag`.
     pub(crate) told: Vec<Change>,
     pub(crate) chains: BTreeMap<FeedId, Vec<(Event, EventId)>>,
     pub(crate) records: Vec<ControlRecord>,
@@ -34,7 +34,7 @@ pub(crate) struct Replica {
     pub(crate) offset_ms: i64,
     /// The head of its own feed as it remembers it.
     pub(crate) own_end: (FeedId, u64, EventId),
-    /// What its own last event had seen.
+    /// The causal past of this replica's last event.
     pub(crate) named: BTreeMap<FeedId, FeedEnd>,
     /// Without a root: how often it was started again. Each process writes a feed of its own.
     pub(crate) starts: u64,

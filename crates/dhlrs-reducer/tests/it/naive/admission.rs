@@ -164,7 +164,7 @@ impl Admission<'_> {
         listed.any(|(feed, end)| feed != own && self.done(feed) < end.seq)
     }
 
-    /// What was reduced once, or stands in a Mark, is not held.
+    /// An event that was reduced before, or is covered by a compaction point, is not held.
     fn is_released(&self, feed: &FeedId, seq: u64) -> bool {
         self.stored.released.get(feed) >= seq
             || self.stored.records.iter().any(|record| match record {

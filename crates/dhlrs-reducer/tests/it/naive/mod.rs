@@ -12,18 +12,18 @@ use dhlrs_reducer::Reducer;
 
 pub(crate) use admission::Admitted;
 
-/// What one replica has stored.
+/// The stored data of one replica.
 #[derive(Clone, Default)]
 pub(crate) struct Stored {
     pub(crate) is_rooted: bool,
     pub(crate) chains: BTreeMap<FeedId, Vec<(Event, EventId)>>,
     pub(crate) records: Vec<ControlRecord>,
     pub(crate) now_ms: u64,
-    /// What was reduced once.
+    /// The events that have been reduced before.
     pub(crate) released: VersionVector<FeedId>,
 }
 
-/// What a replica shows: the attributes of the root, and each bag node in pre-order.
+/// The visible state of a replica: the attributes of the root, and each bag node in pre-order.
 #[derive(PartialEq, Debug, Default)]
 pub(crate) struct Shows {
     pub(crate) root: BTreeMap<Name, Value>,
@@ -41,7 +41,7 @@ pub(crate) struct Row {
     pub(crate) attributes: BTreeMap<Name, Value>,
 }
 
-/// What comes of what is stored.
+/// The result of reducing the stored data.
 pub(crate) struct Outcome {
     pub(crate) shows: Shows,
     pub(crate) reduced: BTreeMap<FeedId, u64>,
@@ -57,7 +57,7 @@ pub(crate) fn reduce(stored: &Stored) -> Outcome {
     }
 }
 
-/// What the reducer shows, in the same words.
+/// The visible state of the real reducer, in the model's representation.
 pub(crate) fn shown_by(reducer: &Reducer) -> Shows {
     let mut rows = Vec::new();
     let children = |id, depth: usize| {
@@ -100,7 +100,7 @@ pub(crate) struct Held {
     attributes: Vec<(Name, Value)>,
 }
 
-/// What stands in a bag, in pre-order.
+/// The nodes of a bag, in pre-order.
 pub(crate) fn held_by(bag: &Bag) -> Vec<Held> {
     let root = bag.root().attributes().iter();
     let mut rows = vec![held(0, NodeId::ROOT, String::new(), None, root)];

@@ -224,7 +224,7 @@ impl<'a> Fold<'a> {
         }
     }
 
-    /// What the events that name a bag node say of it.
+    /// The facts about a bag node, from the events that refer to it.
     fn facts(&self, id: NodeId) -> Facts {
         let reaching = self.reaching(id);
         let own: Vec<&Admitted> = (self.events.iter())

@@ -18,29 +18,30 @@ use crate::request::ErrandId;
 use crate::serving::forward::translate::packed;
 use crate::state::State;
 
-/// Time in ms after which a request has failed.
+/// The request timeout in ms.
 const REQUEST_MS_MAX: u64 = 30_000;
 
-/// Time in ms for which an original of an earlier version is asked by ordinary reads, before the question is tried again.
+/// If the source runs an older release, the mirror polls it with ordinary reads. After this many ms, the mirror tries a
+/// request for changes again.
 const READS_MS: u64 = 60_000;
 
-/// The least time in ms between two looks at such an original.
+/// The minimum interval in ms between two polls of a source that runs an older release.
 const READ_PAUSE_MS_MIN: u64 = 1_000;
 
-/// The memory in bytes that a row and its edit take beside their content, by an estimate.
+/// The estimated memory overhead in bytes of a row and its edit, excluding their content.
 const ROW_BYTES: u64 = 400;
 
-/// The most bytes of memory for one answer.
+/// The maximum number of bytes of memory for one answer.
 const ANSWER_BYTES_MAX: u64 = 4 << 30;
 
-/// A question, from its first request to the last page of its answer.
+/// One poll, from its first request to the last page of its answer.
 #[derive(Debug)]
 pub(super) struct Asking {
     /// The request in flight.
     errand: ErrandId,
     /// Monotonic time in ms at which the first request was sent.
     sent_ms: u64,
-    /// `None`: the first request is not answered yet.
+    /// The pages received so far. `None`: the first request is not answered yet.
     collected: Option<Collected>,
 }
 
@@ -54,7 +55,7 @@ struct Collected {
 }
 
 impl Mirror {
-    /// The pause in ms between an answer and the next question.
+    /// Returns the pause in ms between an answer and the next poll.
     pub(super) fn pause_ms(&self, now: Time) -> u64 {
         match now.monotonic_ms < self.reads_until_ms {
             true => self.options.every_ms.max(READ_PAUSE_MS_MIN),
@@ -73,7 +74,7 @@ impl Mirror {
         self.send(state, first, (now.monotonic_ms, None), out);
     }
 
-    /// Ends the pause after a failure, because a neighbour has come.
+    /// Ends the backoff after a failure, because a neighbour has connected.
     pub(crate) fn hurry(&mut self) {
         if let (Phase::Paused(until_ms), Some(_)) = (&mut self.phase, self.health.present_error()) {
             *until_ms = 0;
@@ -84,7 +85,8 @@ impl Mirror {
         }
     }
 
-    /// Asks again if a neighbour has gone: the question may have been there, and would fail only by its timeout.
+    /// Polls again after a neighbour has disconnected. The pending poll may have been routed through that neighbour,
+    /// and would otherwise fail only by timeout.
     pub(crate) fn doubt(&mut self) {
         if matches!(&self.phase, Phase::Asking(asking) if asking.collected.is_none()) {
             self.phase = Phase::Paused(0);
@@ -116,7 +118,7 @@ impl Mirror {
         });
     }
 
-    /// Takes the question whose request this is. `None`: the request is another one.
+    /// Removes and returns the pending poll if `errand` belongs to it. Otherwise returns `None`.
     fn answered(&mut self, errand: ErrandId) -> Option<Asking> {
         match std::mem::replace(&mut self.phase, Phase::Paused(0)) {
             Phase::Asking(asking) if asking.errand == errand => Some(asking),
@@ -199,10 +201,10 @@ impl Mirror {
                 },
                 None,
             ) => {
-                // The original will count the revision again, with another content.
+                // The source will reuse the revision number for different content.
                 if is_behind && self.since.take().is_some() {
                     out.push(Output::Warning(format!(
-                        "the mirror takes a full copy: {why}"
+                        "the mirror is fetching a full copy: {why}"
                     )));
                 }
                 self.note_upstream(state, mirrors).and(Err(why))
@@ -217,7 +219,8 @@ impl Mirror {
         self.collect(state, (sent_ms, collected), (rows, next), out)
     }
 
-    /// Takes a page from an original of an earlier version: first that of its root, then those of a full copy.
+    /// Handles a page from a source that runs an earlier version: first the page for its root, then the pages of a full
+    /// copy.
     fn take_page(
         &mut self,
         state: &mut State,
@@ -260,7 +263,7 @@ impl Mirror {
         self.collect(state, (sent_ms, collected), (rows, next), out)
     }
 
-    /// Adds the rows of a page, and asks for the next one. After the last one, it compares them with head.
+    /// Adds the rows of a page, and requests the next page. After the last page, compares all rows with head.
     fn collect(
         &mut self,
         state: &mut State,
@@ -274,7 +277,7 @@ impl Mirror {
             .sum::<u64>();
         if collected.bytes > ANSWER_BYTES_MAX {
             return Err(format!(
-                "the answer has over {ANSWER_BYTES_MAX} bytes: mirror a part of the store"
+                "the answer has more than the limit of {ANSWER_BYTES_MAX} bytes: mirror a part of the store"
             ));
         }
         self.health.note_rows(rows.len());
@@ -318,7 +321,7 @@ impl Mirror {
         Ok(())
     }
 
-    /// Notes the mirrors behind the original. Fails if this one is among them.
+    /// Records the mirrors upstream of the source. Fails if this mirror is among them.
     fn note_upstream(&mut self, state: &State, mut mirrors: Vec<String>) -> Result<(), String> {
         let (own, named) = (state.address.to_string(), mirrors.len());
         mirrors.retain(|other| *other != own);
@@ -332,8 +335,8 @@ impl Mirror {
             .concat()
             .join(", ");
         Err(format!(
-            "stores depend on each other in a circle, and would keep each other's conclusions alive; its mirrors are among {circle}. \
-             If no type depends on itself, mirror single types, as STORE/TYPE"
+            "stores depend on each other in a cycle, and would keep each other's conclusions alive; its mirrors are among \
+             {circle}. If no type depends on itself, mirror single types, as STORE/TYPE"
         ))
     }
 
@@ -373,7 +376,8 @@ fn read(path: Path<'static>, depth: u16) -> AnyRequest {
     }))
 }
 
-/// The path in the mirror. There `LABEL~ID` of a replicated original is a label like any other. `None`: it has other steps.
+/// Converts a source path to the path in the mirror, where a `LABEL~ID` step of a replicated source becomes an ordinary
+/// label. `None`: the path contains another kind of step.
 fn by_labels(path: &Path<'static>) -> Option<Path<'static>> {
     let labels = path.steps().map(|step| match step {
         Step::Label(label) => Some(label.into_owned()),
@@ -388,5 +392,5 @@ fn by_labels(path: &Path<'static>) -> Option<Path<'static>> {
 }
 
 fn unfit() -> String {
-    "the answer does not fit the question".to_owned()
+    "the answer does not match the question".to_owned()
 }

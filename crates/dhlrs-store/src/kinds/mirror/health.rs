@@ -1,4 +1,4 @@
-//! The failures and counts of a mirror, and its status.
+//! The failures and counters of a mirror, and its status.
 
 use dhlrs_clock::Time;
 use dhlrs_wire::status_view::{HealthGrade, MirrorLink, MirrorView, STATUS};
@@ -13,24 +13,25 @@ use crate::request::Caller;
 use crate::serving::reads::Reads;
 use crate::state::State;
 
-/// The pause in ms after the first failure of an outage. It doubles with each further one.
+/// The pause in ms after the first failure of an outage. The pause doubles with each further failure.
 const PAUSE_MS_MIN: u64 = 50;
 /// The longest pause in ms after a failure.
 const PAUSE_MS_MAX: u64 = 5_000;
 /// Time in ms after which an outage is logged. At each start, requests fail until the links are up.
 const QUIET_MS_MAX: u64 = 1_000;
-/// Time in ms by which the age of a healthy mirror may exceed its pause.
+/// Time in ms by which the age of a healthy mirror may exceed its polling interval.
 const AGE_MS_MAX: u64 = 30_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Health {
     pub(super) is_in_circle: bool,
-    /// `None`: the last request has not failed.
+    /// The current outage. `None`: the last request did not fail.
     outage: Option<Outage>,
     last_error: Option<String>,
-    /// The duration in ms of the last outage, and of its part after the last failure.
+    /// Two durations in ms for the last outage: its total length, and the time between its last failure and the
+    /// recovery.
     last_outage_ms: Option<(u64, u64)>,
-    /// Whether the answer that is being written has differences.
+    /// Whether the answer that is being written differs from the mirror's tree.
     has_differences: bool,
     /// The age in ms at which the last answer with differences was published.
     lag_ms: Option<u64>,
@@ -48,7 +49,7 @@ struct Outage {
     /// Monotonic time in ms of the last failure.
     failed_ms: u64,
     pause_ms: u64,
-    /// Whether it was logged, and if so, whether as a circle.
+    /// `Some` once the outage has been logged: `true` if it was logged as a cycle of mirrors.
     logged: Option<bool>,
 }
 
@@ -71,7 +72,7 @@ impl Health {
         (self.has_differences, self.is_in_circle) = (has_differences, false);
     }
 
-    /// Returns the pause in ms, and a warning if one is due.
+    /// Records a failure. Returns the backoff in ms, and a warning if one is due.
     pub(super) fn failed(
         &mut self,
         now: Time,
@@ -98,7 +99,7 @@ impl Health {
         (outage.pause_ms, warning)
     }
 
-    /// Notes that an answer is published. Returns a line for the log if that ends a logged outage.
+    /// Records that an answer is published. Returns a line for the log if the answer ends a logged outage.
     pub(super) fn published(&mut self, now: Time, up_to_date: UpToDate) -> Option<Output> {
         if self.has_differences {
             self.lag_ms = Some(up_to_date.age_ms(now));
@@ -111,13 +112,16 @@ impl Health {
         let since = |at_ms| now.monotonic_ms.saturating_sub(at_ms);
         self.last_outage_ms = Some((since(outage.began_ms), since(outage.failed_ms)));
         let seconds = since(outage.began_ms) / 1_000;
-        (outage.logged)
-            .map(|_| Output::Warning(format!("the mirror follows again, after {seconds} s")))
+        (outage.logged).map(|_| {
+            Output::Warning(format!(
+                "the mirror is following its source again, after {seconds} s"
+            ))
+        })
     }
 }
 
 impl Mirror {
-    /// The state for `dhlrs status`.
+    /// Returns the state for `dhlrs status`.
     pub(crate) fn state(&self, state: &State) -> String {
         let word = match state.published.standing.is_complete {
             true => "open",
@@ -147,7 +151,7 @@ impl Mirror {
         Ok(Shown::of(&self.view(state, now))?.first_page((state, reads), now, caller, read))
     }
 
-    /// The phase of the open store. A whole copy answers reads while its original is away.
+    /// Returns the phase of the open store. A complete mirror answers reads while its source is unreachable.
     pub(crate) const fn phase(state: &State) -> PartPhase {
         if state.published.standing.is_complete {
             PartPhase::Running
@@ -156,7 +160,7 @@ impl Mirror {
         }
     }
 
-    /// `None`: the mirror is healthy.
+    /// Returns the mirror's problem, or `None` if the mirror is healthy.
     pub(crate) fn problem(&self, state: &State, now: Time) -> Option<Problem> {
         let MirrorView {
             health,
@@ -168,7 +172,7 @@ impl Mirror {
             _ if health == HealthGrade::Healthy => return None,
             (Some(error), _) => format!("cannot follow {address}: {error}"),
             (None, Some(age_ms)) => format!("the copy of {address} is {} s old", age_ms / 1_000),
-            (None, None) => format!("there is no whole copy of {address} yet"),
+            (None, None) => format!("there is no complete copy of {address} yet"),
         };
         Some(Problem::new(ProblemKind::MirrorFailing, message))
     }

@@ -5,7 +5,9 @@ pub(crate) mod drafts;
 pub(crate) mod event_row;
 mod feeds;
 mod history;
+mod kept_log;
 pub(crate) mod lanes;
+pub(crate) mod periods;
 mod trees;
 mod views;
 
@@ -21,11 +23,12 @@ use crate::request::{Caller, KindRequest, RequestId};
 use crate::state::State;
 use crate::state::attributions::Attributions;
 
-/// The most bag nodes and events that a read examines in the store's own thread: about 10 ms.
+/// The maximum number of bag nodes and events that a read examines in the store's own thread: about 10 ms.
 const SHORT_READ_ITEMS_MAX: usize = 2_048;
 
 impl Replicated {
-    /// Answers a request. The answer waits for the disk, because the data in it may not be there yet.
+    /// Answers a request. The answer is held until its commit group is durable, because it may contain data that is not
+    /// on disk yet.
     pub(crate) fn ask(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -43,7 +46,7 @@ impl Replicated {
         self.execute(cx, now, asked, out);
     }
 
-    /// Answers a long read that has run, and begins those that have waited for it.
+    /// Answers a finished long read, and starts the reads that were waiting for it.
     pub(crate) fn finish_read(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -101,7 +104,8 @@ impl Replicated {
             is_outdated: false,
         };
         let is_large = self.replica.reducer.size() > SHORT_READ_ITEMS_MAX as u64;
-        let reads_files = lane == Lane::Attributions;
+        let reads_files = lane == Lane::Attributions
+            || matches!(lane, Lane::History | Lane::Past) && cx.state.kept_log.is_some();
         match read {
             Ok(read) if (is_large || reads_files) && !out.has_plain_driver => {
                 self.lanes.begin(lane, running);
@@ -112,7 +116,7 @@ impl Replicated {
         }
     }
 
-    /// `None`: the request is no long read.
+    /// Returns the queue (lane) in which a long read waits, or `None` if the request is not a long read.
     fn lane_of(&self, state: &State, request: &KindRequest) -> Option<Lane> {
         match request {
             KindRequest::Feeds { .. } => {

@@ -1,5 +1,5 @@
-//! The part of a replica that a store with a root needs. It asks the root for a feed, acknowledges Marks, and keeps the
-//! control log if it has the root key.
+//! Replica logic for stores with a root key. The replica requests a feed from the root-key node, acknowledges
+//! compaction points, and writes the control log if it holds the root key.
 
 pub(crate) mod callers;
 pub(crate) mod governing;
@@ -20,14 +20,15 @@ use crate::kinds::replicated::replica::Feeds;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::{Output, Outputs};
 
-/// The time to wait for a proof that another feed was forked, in ms. With the proof, an own feed can continue although it
-/// names the lost branch.
+/// The time to wait for a proof that another feed was forked, in ms. With the proof, our feed can continue although it
+/// depends on the fork's losing branch.
 const PROOF_MS: u64 = 10_000;
-/// The most control records that the root writes after one input. Further ones follow with the next input.
+/// The maximum number of control records that the root-key node writes per input. Remaining records are written after
+/// the next input.
 const RECORDS_AT_ONCE: usize = 64;
 
 impl Replicated {
-    /// Does everything that the control log asks of this replica at present.
+    /// Performs all actions that the control log currently requires of this replica.
     pub(crate) fn follow_control(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -36,6 +37,14 @@ impl Replicated {
     ) {
         if !cx.state.is_open() || !self.replica.is_rooted() {
             return;
+        }
+        let awaits_adoption = self.replica.awaits_adoption();
+        if !std::mem::replace(&mut self.awaits_adoption, awaits_adoption) && awaits_adoption {
+            out.extend(
+                self.replica
+                    .control_problem()
+                    .map(|problem| Output::Warning(problem.message)),
+            );
         }
         let records = match self.listens_first(cx, now) {
             true => 0,
@@ -55,8 +64,8 @@ impl Replicated {
         self.say_seen(cx, now);
     }
 
-    /// Whether the root must first listen for an existing control log. It does so if it knows no record and no neighbour has
-    /// answered yet: the root may have moved here without its log.
+    /// Whether the root-key node must first listen for an existing control log. It listens if it knows no record and no
+    /// neighbour has answered yet, because the key may have been moved to this node without its log.
     fn listens_first(&self, cx: &ReplicaContext<'_>, now: Time) -> bool {
         let replica = &self.replica;
         let (Some(keeper), Feeds::Gossiping(machine)) =
@@ -96,7 +105,8 @@ impl Replicated {
         written.is_ok()
     }
 
-    /// Leaves the own feed if the root has ended it, or if it was forked. Its unsigned events are never signed.
+    /// Abandons our feed if the root-key node has closed it, or if it was forked. The feed's unsigned events are never
+    /// signed.
     fn leave_ended_feed(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &self.replica;
         let Some(own) = &replica.own else { return };
@@ -108,9 +118,9 @@ impl Replicated {
         }
     }
 
-    /// Leaves the own feed if its events depend on withdrawn ones. This happens if the clone of another machine has written
-    /// those, and a Mark has listed the events of the original machine instead. Such own events would wait for ever, and so
-    /// would all events after them.
+    /// Abandons our feed if its events depend on withdrawn events. This happens when a clone of another machine wrote
+    /// those events, and a compaction point listed the original machine's events instead. Our dependent events, and all
+    /// later ones, would otherwise wait for ever.
     fn leave_lost_branch(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &self.replica;
         let own = replica.own.as_ref();
@@ -121,7 +131,8 @@ impl Replicated {
             return;
         };
         let since_ms = *self.lost_branch_since_ms.get_or_insert(now.monotonic_ms);
-        // Signed events may still count if other replicas have more events than this one. The root decides how many do.
+        // Signed events may remain valid if other replicas have more events than this replica. The root-key node
+        // decides how many remain valid.
         if now.monotonic_ms.saturating_sub(since_ms) >= PROOF_MS {
             self.leave_from(cx, now, feed, DraftCause::LostBranch, from);
         }
@@ -137,33 +148,42 @@ impl Replicated {
             machine.ask_root(now, nonce, &*signer, outputs)
         });
         if let Err(error) = asked {
-            let message = format!("the root key's node cannot be asked for another feed: {error}");
+            let message = format!("cannot ask the root-key node for another feed: {error}");
             out.push(Output::Warning(message));
         }
     }
 
-    /// Acknowledges the last Mark. Compaction waits until every author has done so.
+    /// Acknowledges the last compaction point. Compaction waits until every author has done so.
     fn say_seen(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &self.replica;
         let owes = match replica.standing() {
-            // An acknowledgement that still waits for other events is enough: a second one would wait too.
+            // Do not acknowledge twice. If our first acknowledgement is still waiting for the events that it depends
+            // on, a second acknowledgement would wait too.
             Some(Standing::Writes(feed)) => {
                 let mark = replica.reducer.awaited_mark();
-                // After another grant the feed is a new one, in which nothing was acknowledged yet.
+                // A new grant opens a new feed, in which nothing has been acknowledged yet.
                 let named_control = replica.written_to(&feed).map(|_| replica.named_control);
                 replica.reducer.owes_seen(&feed) && mark > named_control
             }
             _ => false,
         };
         if owes {
-            // This fails while the clock is wrong. A later call repeats it.
+            // Two replicas may have reapplied different drafts of the same counter share. The root-key node writes the
+            // greater value again, because compaction would otherwise drop that value.
+            let is_root = replica.replication.keeper.is_some();
+            let outranked = is_root.then(|| replica.reducer.outranked_tallies());
+            for op in outranked.into_iter().flatten() {
+                let again = vec![vec![Payload::Tree(op)]];
+                _ = self.write_own(cx, now, Meta::default(), again, Vec::new());
+            }
+            // This fails while the clock is wrong. A later call retries it.
             let seen = vec![vec![Payload::Seen]];
             _ = self.write_own(cx, now, Meta::default(), seen, Vec::new());
         }
     }
 
-    /// Gives up the grants of this process, which belong to an earlier life of it. As the root, it writes no control record
-    /// until a person has said which one is the last.
+    /// Discards this process's grants, which predate a restore or a move. If this process holds the root key, it writes
+    /// no control record until an operator confirms which record is the last.
     pub(crate) fn begin_anew(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let nonce = cx.state.random();
         let Feeds::Reading(set) = &mut self.replica.feeds else {

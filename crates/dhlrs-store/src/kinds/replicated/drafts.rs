@@ -1,8 +1,10 @@
-//! Drafts: transactions that no longer count, because their feed has ended below them. They are kept until they are written
-//! again or dropped.
+//! Drafts: transactions that are invalid and ignored, because their feed was closed at a position that precedes them.
+//! Drafts are kept until they are reapplied or dropped.
 
 pub(crate) mod again;
 mod moved_adds;
+pub(crate) mod returned;
+pub(crate) mod saved;
 mod unlisted;
 pub(crate) mod weighing;
 pub(crate) mod withdrawn;
@@ -17,35 +19,37 @@ use crate::durable::replica::{Draft, DraftId, StoredRun};
 use crate::kinds::replicated::replica::Replica;
 
 impl Draft {
-    /// The events with content.
+    /// Returns the events with content.
     pub(crate) fn saying(&self) -> impl Iterator<Item = &Event> {
         self.events.iter().filter(|event| says_something(event))
     }
 
-    /// Whether a Mark may have the transaction, so that writing it again could apply it twice.
+    /// Whether a compaction point may already include the transaction, so that reapplying the draft could apply it
+    /// twice.
     pub(crate) fn is_uncertain(&self) -> bool {
         self.id == EventId::NONE
     }
 
-    /// The number of the event after which the feed was left. `None`: it was not left, or before its first event.
+    /// Returns the sequence number of the event after which the feed was abandoned. `None`: the feed was not abandoned,
+    /// or was abandoned before its first event.
     fn follows(&self) -> Option<u64> {
         let first = self.events.first()?;
         let mut dots = first.deps.iter().map(|dep| dep.dot);
         Some(dots.find(|dot| dot.feed == first.dot.feed)?.seq)
     }
 
-    /// The dependencies of all events.
+    /// Returns the dependencies of all events.
     pub(crate) fn deps(&self) -> impl Iterator<Item = &Dep> {
         self.events.iter().flat_map(|event| &event.deps)
     }
 }
 
-/// Whether the event has content. The others only note what their author has seen or closed.
+/// Whether the event has content. Events without content only record what their author has seen or closed.
 fn says_something(event: &Event) -> bool {
     matches!(event.payload, Payload::Tree(_) | Payload::Other { .. })
 }
 
-/// Adds dependencies to a sorted list. Each feed stands there once, with the greatest number.
+/// Adds dependencies to a sorted list. Each feed appears once, with the highest event number.
 pub(crate) fn join_deps(known: &mut Vec<Dep>, more: impl IntoIterator<Item = Dep>) {
     for dep in more {
         match known.binary_search_by_key(&dep.dot.feed, |own| own.dot.feed) {
@@ -59,7 +63,8 @@ pub(crate) fn join_deps(known: &mut Vec<Dep>, more: impl IntoIterator<Item = Dep
     }
 }
 
-/// The transactions with content among these events, as drafts. If their feed was left, `after` is its end before them.
+/// Converts the transactions in `events` to drafts, skipping transactions without content. If their feed was abandoned,
+/// `after` is the feed's end just before these events.
 pub(crate) fn drafts_of(
     feed: &FeedId,
     why: DraftCause,
@@ -98,7 +103,7 @@ pub(crate) fn drafts_of(
 }
 
 impl Replica {
-    /// Keeps events as drafts. If there already is a draft with the same name, it stays. The other events were written
+    /// Keeps events as drafts. An existing draft with the same id is not replaced: the conflicting events were written
     /// elsewhere with the same key, and are a draft there.
     pub(crate) fn keep_as_drafts(
         &mut self,
@@ -121,7 +126,7 @@ impl Replica {
         self.forget_drafts(all);
     }
 
-    /// Removes drafts that were written again or dropped. Their stored events do not become drafts again.
+    /// Removes drafts that were reapplied or dropped. Their stored events do not become drafts again.
     pub(crate) fn forget_drafts(&mut self, ids: impl IntoIterator<Item = DraftId>) {
         for name in ids {
             let Some(draft) = self.drafts.remove(&name) else {
@@ -137,8 +142,8 @@ impl Replica {
         }
     }
 
-    /// Keeps own events as drafts that are void because they depend on a lost branch of another feed. Their own feed
-    /// continues.
+    /// Turns our events into drafts if they depend on the losing branch of another, forked feed, and are therefore
+    /// invalid. Our feed itself continues.
     pub(crate) fn keep_void_as_drafts(&mut self) {
         let mut void = self.reducer.take_void();
         void.retain(|(event, _)| event.dot.feed.author == self.key());
@@ -153,8 +158,8 @@ impl Replica {
         }
     }
 
-    /// Withdraws the events of a feed above a number, because the feed ends there or another branch of it counts. They
-    /// become drafts, and this replica no longer writes to the feed.
+    /// Withdraws a feed's events after a sequence number, because the feed ends there or another branch of it has won.
+    /// The events become drafts, and this replica stops writing to the feed.
     pub(crate) fn withdraw(&mut self, feed: &FeedId, at: u64, why: DraftCause) {
         if feed.author == self.key() {
             self.leave_shares();

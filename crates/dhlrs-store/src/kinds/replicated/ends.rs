@@ -1,4 +1,4 @@
-//! The ends of feeds: events above an end become drafts, and their author writes them again.
+//! Feed closures: events after a feed's end become drafts, and their author reapplies them.
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{CloseProof, FeedClosed, FeedId};
@@ -8,17 +8,18 @@ use crate::durable::record::{Left, Merged};
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 
-/// Events that a replica reduces again in a millisecond, at least.
+/// A lower bound on the number of events that a replica can reapply to the tree per millisecond.
 const REDUCED_AGAIN_A_MS: u64 = 100;
-/// Reducing again takes at most one part in so many of the time. Any author can fork its own feeds for ever.
+/// Reapplying events to the tree may use at most 1/N of the time, because any author can fork its own feeds
+/// indefinitely.
 const SHARE: u64 = 10;
 
-/// Ends of feeds that wait to be applied together, and their proofs.
+/// Feed closures that wait to be applied together, and their proofs.
 #[derive(Debug, Default)]
 pub(crate) struct Ends {
     parts: Vec<Merged>,
     closed: Vec<FeedClosed>,
-    /// Monotonic time in ms from which they may be applied.
+    /// Monotonic time in ms from which the closures may be applied.
     due_ms: u64,
 }
 
@@ -37,7 +38,7 @@ impl Ends {
 }
 
 impl Replicated {
-    /// Applies the ends that wait if it is time, or if one of them is that of the feed that this process writes.
+    /// Applies the pending feed ends if they are due, or if one of them ends the feed that this process writes.
     pub(crate) fn apply_due_ends(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let is_due = now.monotonic_ms >= self.ends.due_ms;
         let mut closed = self.ends.closed.iter();
@@ -46,8 +47,8 @@ impl Replicated {
         }
     }
 
-    /// Applies the ends that wait. A checkpoint needs that too: it has the proofs, so the log behind it does not repeat
-    /// them.
+    /// Applies the pending feed ends. This must also precede a checkpoint: the checkpoint contains the proofs, so the
+    /// log after it does not repeat them.
     pub(crate) fn apply_ends(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let (parts, closed) = (
             std::mem::take(&mut self.ends.parts),
@@ -68,7 +69,7 @@ impl Replicated {
         self.ends.due_ms = now.monotonic_ms.saturating_add(took_ms * SHARE);
     }
 
-    /// Stops writing to an own feed, and withdraws its events from this one on.
+    /// Stops writing to one of our feeds, and withdraws its events starting at `void_from`.
     pub(crate) fn leave_from(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -96,7 +97,8 @@ impl Replicated {
         let left = incoming.left.map(|left| left.feed);
         let feeds: Vec<FeedId> = closed.chain(left).collect();
         let drafts = self.replica.drafts.len();
-        // No peer has heard of the end of a continued feed that is left, so its copies are ordinary concurrent writes.
+        // If a continued feed is abandoned, no peer has seen its last events. Copies of those events are therefore
+        // ordinary concurrent writes.
         let unheard =
             left.filter(|feed| cx.state.continues_shares && self.replica.continued == Some(*feed));
         self.merge(cx, now, parts, incoming);
@@ -104,7 +106,7 @@ impl Replicated {
             return;
         }
         for feed in feeds {
-            // The comparison looks at all withdrawn events: not for the feeds of others.
+            // The comparison examines all withdrawn events, so skip it for the feeds of other authors.
             if self.replica.written.contains_key(&feed) {
                 self.copy_withdrawn(cx, now, feed, unheard != Some(feed));
             }

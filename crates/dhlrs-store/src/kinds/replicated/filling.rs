@@ -1,4 +1,5 @@
-//! The first catch-up of a replica after its start. Until it ends, the replica may lack much that its mirrors have seen.
+//! The first catch-up of a replica after its start. Until the catch-up ends, the replica may lack much data that its
+//! mirrors have seen.
 
 use dhlrs_clock::Time;
 use dhlrs_rules::CATCH_UP_MS_MAX;
@@ -7,7 +8,8 @@ use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::provenance::Currency;
 use crate::state::State;
 
-/// The time in ms after its start for which a replica with data expects a peer. It may be the only copy.
+/// How long a non-empty replica waits for a peer after start-up, in ms. The wait is limited because there may be no
+/// other replica.
 const PEER_MS_MAX: u64 = 30_000;
 
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +23,7 @@ pub(super) enum Filling {
 }
 
 impl Replicated {
-    /// Call it after each input of the exchange of feeds.
+    /// Updates the catch-up state. Call it after each input to the feed exchange.
     pub(super) fn note_filling(&mut self, cx: &ReplicaContext<'_>, now: Time) {
         if matches!(self.filling, Filling::Done(_)) {
             return;
@@ -35,7 +37,7 @@ impl Replicated {
                     at_ms: now.monotonic_ms,
                 };
             }
-        // Two empty replicas prove nothing to each other.
+        // Syncing two empty replicas does not show that either has caught up.
         } else if revision > 0
             && let Some(machine) = self.replica.machine_mut()
             && cx
@@ -49,10 +51,12 @@ impl Replicated {
 
     pub(crate) fn currency(&self, state: &State, now: Time) -> Currency {
         let since = |at_ms| now.monotonic_ms.saturating_sub(at_ms);
-        // A new log, or one from a backup, still lacks history when the peer has gone.
+        // If the log is new or was restored from a backup, assume that history is still missing even after the peer has
+        // disconnected.
         let expects_more =
             state.begins.is_some() || self.replica.is_catching_up() || self.joining.is_some();
-        // A writer on this node would fill a new disk with a few bag nodes before a peer comes.
+        // On a new disk, a non-empty tree may still be incomplete: a local writer can add bag nodes before any peer
+        // connects.
         let has_new_disk = state.begins.is_some() && state.config.logged && !state.config.restored;
         let may_be_whole = state.head.revision > 0 && !has_new_disk;
         match self.filling {

@@ -1,7 +1,8 @@
 //! Replaced bags in the batch of a forward.
 //!
-//! A forward sends a replaced bag as its removal, and then each node in it. A replica joins these edits again, so that it can
-//! write the difference. This is done at the target, because a forward must repeat the same messages after an upgrade.
+//! A forward sends a replaced bag as its removal, and then each node in it. A replica recombines these edits, so that
+//! it can write the difference. This is done at the target, because a forward must resend the same messages after an
+//! upgrade.
 
 use std::collections::BTreeMap;
 
@@ -20,23 +21,23 @@ pub(super) struct Joined {
     replaced: Vec<Path<'static>>,
     /// The new content at these paths.
     content: Bag,
-    /// Whether the batch is so large that the content may continue in the next one.
+    /// Whether the batch is so large that the content may continue in the next batch.
     may_continue: bool,
 }
 
 impl Joined {
-    /// `None`: the intent is no batch of a forward, or replaces nothing.
+    /// Joins the edits of a forward's batch. Returns `None` if the intent is not such a batch, or replaces nothing.
     pub(super) fn of(intent: &Intent) -> Option<Self> {
         if intent.atomic || !cause::replaces(&intent.cause) || !intent.edits.iter().any(removes) {
             return None;
         }
         let (mut edits, mut content) = (Vec::new(), Bag::new());
-        // The place of each removal in `edits`, by its path.
+        // The index of each removal in `edits`, keyed by its path.
         let mut removals: BTreeMap<&str, usize> = BTreeMap::new();
         for edit in &intent.edits {
             let path = target(edit)?;
             let is_removed = |depth| removals.contains_key(path.head(depth).as_str());
-            // The attributes of the root outlive a clear.
+            // Clearing the root does not remove its attributes.
             if !path.is_root() && (0..=path.depth()).any(is_removed) {
                 content.edit(edit.clone()).ok()?;
                 continue;
@@ -67,8 +68,8 @@ impl Joined {
         })
     }
 
-    /// The replaced paths at which a counter, or a value under a policy, is removed only to be written anew. `is_used`: the
-    /// joined edits are written, not those of the batch.
+    /// Returns the replaced paths that contain a counter or policy-merged value which is removed and then rewritten.
+    /// `is_used` is true if the combined edits are written instead of the batch's original edits.
     pub(super) fn cleared_shares(
         &self,
         reducer: &Reducer,
@@ -92,7 +93,7 @@ fn removes(edit: &GuardedEdit) -> bool {
     matches!(edit.edit, Edit::Remove { .. } | Edit::Clear { .. })
 }
 
-/// The path of the one node that an edit concerns. `None`: no forward sends such an edit.
+/// Returns the path of the one node that an edit concerns. `None`: no forward sends such an edit.
 fn target(edit: &GuardedEdit) -> Option<Path<'_>> {
     let path = match &edit.edit {
         Edit::Merge { path, branch } if let [row] = branch.rows() => path.child(&row.label).ok()?,

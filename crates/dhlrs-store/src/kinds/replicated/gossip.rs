@@ -1,5 +1,5 @@
-//! The exchange of a replica with its neighbours. Their messages go to the anti-entropy of `dhlrs-feed`, and its outputs are
-//! carried out here.
+//! Replication between a replica and its neighbours. This module passes their messages to the anti-entropy state
+//! machine of `dhlrs-feed` (the *feed exchange*), and executes its outputs.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,8 @@ use crate::kinds::replicated::replica::{Replica, reduced_at};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::{Output, Outputs};
 
-/// Bytes of received runs after which a record ends. The last run may exceed it.
+/// A log record is closed once it contains this many bytes of received event batches. The last batch may exceed this
+/// size.
 const MERGED_BYTES_MAX: usize = 1 << 20;
 
 impl Replicated {
@@ -30,12 +31,13 @@ impl Replicated {
         self.follow_control(cx, now, out);
         self.follow_withdrawn(cx, now);
         self.tell_of_drafts(drafts, out);
+        self.follow_return(cx, now, out);
         if self.next_beacon_ms.is_none() {
             self.next_beacon_ms = Some(self.beacon_after_ms(now));
         }
     }
 
-    /// Warns if own writes have become drafts. `before` is the earlier number of drafts.
+    /// Warns if local writes have become drafts. `before` is the draft count to compare with.
     pub(crate) fn tell_of_drafts(&self, before: usize, out: &mut Outputs) {
         let replica = &self.replica;
         let new = replica.drafts.len().saturating_sub(before);
@@ -50,16 +52,18 @@ impl Replicated {
                 "the root key has revoked this node, so it cannot write them again"
             }
             true => {
-                "they are written again as soon as the root key's node has answered, unless other nodes have changed the same data"
+                "they are written again as soon as the root-key node has answered, unless other nodes have changed the same data"
             }
-            false => "`dhlrs drafts apply` writes them again, over later writes of other nodes",
+            false => {
+                "`dhlrs drafts apply` writes them again, overwriting later writes of other nodes"
+            }
         };
         out.push(Output::Warning(format!(
             "{count}: `dhlrs drafts list` shows the reason; {rest}"
         )));
     }
 
-    /// Calls the exchange of feeds, and carries out its outputs.
+    /// Calls the exchange of feeds, and executes its outputs.
     pub(crate) fn drive(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -76,7 +80,7 @@ impl Replicated {
         done
     }
 
-    /// Carries out outputs of the exchange of feeds, and everything that follows from them.
+    /// Executes the outputs of the feed exchange, and any further outputs that they cause.
     pub(crate) fn carry_out_all(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -115,7 +119,8 @@ impl Replicated {
         }
     }
 
-    /// `is_live` is set if the outputs follow from a message of a peer whose history has arrived before.
+    /// `is_live` is true if the outputs result from a message of a peer whose history this replica has already
+    /// received.
     fn feed_outputs(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -128,7 +133,7 @@ impl Replicated {
         let (mut parts, mut incoming, mut bytes) = (Vec::new(), Incoming::default(), 0);
         for output in outputs {
             match output {
-                // The message joins the ticket. So everything that it tells of is on disk before it is sent.
+                // The message joins the commit group, so everything that it refers to is on disk before it is sent.
                 FeedOutput::Send { link, bytes } => cx.state.tickets.send(link, bytes),
                 FeedOutput::Store(new) => {
                     self.leave_if_overtaken(cx, now, &new);
@@ -150,23 +155,24 @@ impl Replicated {
                     feed,
                     after,
                 } => {
-                    // The runs that have just arrived may include the requested one, or remove it. So the lookup is done
-                    // before and after they are taken in.
+                    // The signed event batches that have just arrived may include the requested batch, or remove it. So
+                    // the lookup is done before and after those batches are merged.
                     let run = self.replica.run_after(&feed, &after);
                     self.merge_so_far(cx, now, &mut parts, &mut incoming);
                     let run = run.or_else(|| self.replica.run_after(&feed, &after));
                     inputs.push_back(FeedInput::Read { ticket, run });
                 }
                 FeedOutput::OwnAhead { feed, end } => {
-                    // In a store without a root, a new run of the own author has caused this already.
+                    // In a store without a root key, a new event batch signed by our own key has already made us
+                    // abandon the feed.
                     if self.replica.is_rooted() && self.replica.written_to(&feed).is_some() {
                         self.merge_so_far(cx, now, &mut parts, &mut incoming);
                         self.leave_from(cx, now, feed, DraftCause::Overtaken, end.seq + 1);
                     }
                 }
                 FeedOutput::StoreRecord(record) => {
-                    // The record may withdraw runs that have just arrived, so they are taken in first. The withdrawal
-                    // follows from the record, and is not logged by itself.
+                    // The control record may withdraw event batches that have just arrived, so those batches are merged
+                    // first. The withdrawal follows from the record, and is not logged separately.
                     if !incoming.runs.is_empty() {
                         self.merge_so_far(cx, now, &mut parts, &mut incoming);
                     }
@@ -182,10 +188,9 @@ impl Replicated {
                 }
                 FeedOutput::StoreControlFork(proof) => {
                     out.push(Output::Warning(format!(
-                        "the root key was used in two places: no grant is possible any more, and replicas with \
-                         different control records exchange nothing; the records differ from number {} on: see `dhlrs \
-                         control show`",
-                        proof.number()
+                        "the root key was used in two places: the control records differ from number {} on, and a \
+                         replica that has the other records needs a new invitation. See `dhlrs control show`",
+proof.number()
                     )));
                     parts.push(Merged::ControlFork(Box::new(proof)));
                 }
@@ -228,7 +233,8 @@ impl Replicated {
         self.apply_due_ends(cx, now);
     }
 
-    /// Gives each recent transaction a revision of its own, so that rules see a match that the next one ends.
+    /// Gives each recent transaction its own revision, so that rules see a match even if the next transaction ends the
+    /// match.
     fn merge_in_steps(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -247,9 +253,9 @@ impl Replicated {
         }
     }
 
-    /// Leaves the own feed if another replica has events of it that are unknown here. Then the machine was cloned while it
-    /// ran, or, in a store with a root, a backup was restored. Own events that no neighbour has heard of would fork the
-    /// feed.
+    /// Abandons our feed if another replica has events in it that are unknown here. This means that the machine was
+    /// cloned while running or, in a store with a root key, that a backup was restored. Our events that no neighbour
+    /// has seen would fork the feed.
     fn leave_if_overtaken(&mut self, cx: &mut ReplicaContext<'_>, now: Time, new: &NewRun) {
         let (feed, first) = (*new.run.feed(), new.run.claim().header.first);
         let replica = &self.replica;
@@ -262,12 +268,12 @@ impl Replicated {
         }
     }
 
-    /// Logs a part that brings no events.
+    /// Logs a part that contains no events.
     pub(crate) fn merge_alone(&mut self, cx: &mut ReplicaContext<'_>, now: Time, part: Merged) {
         self.merge(cx, now, vec![part], Incoming::default());
     }
 
-    /// Takes in the data that has arrived so far, before a step that depends on it.
+    /// Merges the data that has arrived so far, before a step that depends on it.
     fn merge_so_far(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -290,7 +296,7 @@ impl Replicated {
         }
     }
 
-    /// Logs and reduces the data that has arrived, and tells subscribers of its changes.
+    /// Logs the received data, applies it to the tree, and notifies subscribers of the changes.
     pub(crate) fn reduce(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -308,7 +314,8 @@ impl Replicated {
         self.has_withdrawn |= runs.any(|new| replica.begins_with_copy(new));
         let (list, lost) = replica.take_in(incoming, now_ms, &mut cx.state.head.bag, next);
         self.has_withdrawn |= replica.drafts.len() > drafts;
-        // Held events that were reduced without a visible change are logged too. Otherwise a replay would hold them again.
+        // Events that were delayed for having a future timestamp may be applied without a visible change. Log that step
+        // too, or a replay would delay the events again.
         if released && list.is_empty() && replica.reducer.held_until_ms() == held_before {
             return;
         }
@@ -340,7 +347,8 @@ impl Replicated {
 }
 
 impl Replica {
-    /// Whether this process writes to the feed, or has written to it and stores runs from this number on.
+    /// Whether `feed` is our current feed, or a former feed of ours with stored event batches from sequence number
+    /// `seq` onwards.
     pub(crate) fn has_own_above(&self, feed: &FeedId, seq: u64) -> bool {
         let runs = self.runs.get(feed);
         let has_more = || runs.is_some_and(|runs| runs.range(seq..).next().is_some());

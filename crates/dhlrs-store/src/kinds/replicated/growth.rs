@@ -1,25 +1,33 @@
-//! The warning of a history that is never compacted.
+//! Warnings about a history that is never compacted, and about conflicts that are never resolved.
 
 use crate::kinds::replicated::replica::Replica;
 
-/// The estimated memory of a history at which a node warns first. It warns again at each doubling.
+/// The estimated memory use of a history at which a node first warns. The node warns again at each doubling.
 const HISTORY_BYTES_WARNED: usize = 1 << 30;
-/// The memory of a stored run beside its bytes, in the indexes of the replica and of the feeds.
+/// The memory overhead per stored event batch in the indexes of the replica and of the feeds.
 const RUN_MEMORY_BYTES: usize = 150;
-/// New bytes of runs after which the history is estimated again. An estimate costs O(feeds).
+/// The history's size is re-estimated after this many bytes of new signed event batches. An estimate costs O(feeds).
 const ESTIMATE_EVERY_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Default)]
 pub(crate) struct Growth {
-    /// The bytes of all runs at the last estimate.
+    /// The bytes of all signed event batches at the last estimate.
     run_bytes: usize,
-    /// The estimate at the last warning, in bytes. 0: there was none.
+    /// The estimate at the last warning, in bytes. 0: there was no warning.
     warned_bytes: usize,
+    /// The number of dropped conflicts at the last warning.
+    dropped_conflicts: u64,
 }
 
 impl Growth {
-    /// The warning that is due now. `None`: there is none.
+    /// Returns the warning that is now due, if any.
     pub(crate) fn check(&mut self, replica: &Replica) -> Option<String> {
+        let dropped = replica.reducer.dropped_conflicts();
+        if std::mem::replace(&mut self.dropped_conflicts, dropped) < dropped {
+            return Some(format!(
+                "there was no room for the oldest open conflicts: compaction has dropped {dropped} so far"
+            ));
+        }
         let runs = || replica.runs.values().map(|runs| runs.len()).sum();
         (!replica.is_rooted()).then(|| self.warning(replica.run_bytes, runs))?
     }
@@ -29,7 +37,7 @@ impl Growth {
             return None;
         }
         self.run_bytes = run_bytes;
-        // The reducer has the events once more.
+        // The reducer keeps a second copy of the events.
         let bytes = run_bytes
             .saturating_mul(2)
             .saturating_add(runs() * RUN_MEMORY_BYTES);
@@ -38,8 +46,8 @@ impl Growth {
         }
         self.warned_bytes = bytes;
         Some(format!(
-            "the history takes about {} GiB of memory, and grows with each write: only a store with a root key drops history; \
-             export the store, and import it into one with `serve --root-key FILE`",
+            "the history uses about {} GiB of memory, and grows with each write: only a store with a root key drops history; \
+             export the store, and import it into a store created with `serve --root-key FILE`",
             bytes >> 30
         ))
     }

@@ -1,4 +1,4 @@
-//! Takes the image of a replica for a checkpoint, and restores a replica from it.
+//! Takes a snapshot of a replica for a checkpoint, and restores a replica from it.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,12 @@ use crate::kinds::keys;
 use crate::kinds::replicated::replica::{Feeds, OwnFeed, Replica};
 
 impl ReplicaHead {
-    /// The key that decides which authors may write. `None`: the store has no root.
+    /// Returns the key that decides which authors may write. `None`: the store has no root key.
     pub(crate) const fn root(&self) -> Option<PublicKey> {
         self.root
     }
 
-    /// The own feed without its unsigned events. `None`: there is no own feed.
+    /// Returns our feed without its unsigned events. `None`: this replica has no feed.
     pub(crate) fn own_feed(&self, id: StoreId, replication: &Replication) -> Option<OwnFeed> {
         let (epoch, end, stamp) = self.own?;
         let feed = FeedId::new(replication.keys.signer.public_key(), epoch);
@@ -28,7 +28,8 @@ impl ReplicaHead {
 }
 
 impl Replica {
-    /// Takes an image. This copies the reducer's data for bag nodes, and 40 bytes and a pointer for each run.
+    /// Takes a snapshot. This copies the reducer's data for bag nodes, and 40 bytes and a pointer for each signed event
+    /// batch.
     pub(crate) fn image(&self) -> ReplicaImage {
         let own = self.own.as_ref();
         ReplicaImage {
@@ -117,7 +118,7 @@ impl ReplicaReader {
         Ok(())
     }
 
-    /// The restored replica. `None`: the image had no replica.
+    /// Returns the restored replica. `None`: the image had no replica.
     pub(crate) fn finish(
         self,
         replication: Option<&Replication>,
@@ -135,12 +136,12 @@ impl ReplicaReader {
                 .map_err(|error| corrupt("the feeds", error))?,
         };
         let key = replica.key();
-        // These runs had not joined the set when the image was taken.
+        // These signed event batches had not been added to the feed set when the snapshot was taken.
         for (feed, runs) in self.runs.iter().filter(|(feed, _)| feed.author == key) {
             let held = set.head(feed).seq;
             for (_, run) in runs.range(held..) {
                 let read = run.read(&head.id, feed);
-                let (run, _) = read.map_err(|error| corrupt("an own run", error))?;
+                let (run, _) = read.map_err(|error| corrupt("a local run", error))?;
                 if head.is_unheard && head.root.is_some() && replica.unheard.is_none() {
                     replica.unheard = Some((*feed, run.claim().header.first));
                 }
@@ -160,7 +161,7 @@ impl ReplicaReader {
         if let Some(mut own) = head.own_feed(head.id, replication) {
             for record in self.unsigned {
                 let events = own.writer.replay(&record);
-                let events = events.map_err(|error| corrupt("own events", error))?;
+                let events = events.map_err(|error| corrupt("local events", error))?;
                 own.take(record, &events);
             }
             replica.own = Some(own);

@@ -1,4 +1,4 @@
-//! Warnings of counters and merge policies that do not work as a user expects.
+//! Warnings about counters and merge policies that do not work as a user expects.
 
 use std::collections::BTreeSet;
 
@@ -13,16 +13,16 @@ use crate::port::{Output, Outputs};
 pub(super) struct MergeWarnings {
     /// The warnings that are not in the log yet.
     due: Vec<String>,
-    /// The policies of whose missing functions this process has warned.
+    /// The policies for which this process has already warned about a missing function.
     lacking: BTreeSet<PolicyName>,
-    /// The bound patterns that were found to name a bag, each with the path of that bag.
+    /// The patterns that are bound to a policy but match a bag, each with that bag's path.
     pub(super) naming_bags: Vec<(Pattern, Path<'static>)>,
-    /// The number of copied writes against which a policy has kept a value.
+    /// The number of copied writes that lost to an existing value under a policy.
     outranked_copies: u64,
 }
 
 impl MergeWarnings {
-    /// Notes the bags that one write has cleared together with their shares.
+    /// Records the bags that one write has cleared together with their shares.
     pub(super) fn note_cleared(&mut self, bags: &[Path<'static>]) {
         let [first, others @ ..] = bags else { return };
         let first = if first.is_root() {
@@ -35,27 +35,27 @@ impl MergeWarnings {
             count => format!(", like {count} more,"),
         };
         self.due.push(format!(
-            "{first}{others} was cleared and written anew, because its difference exceeds a limit or the grant, or \
-             moves the items of a list. Policies in it were bypassed, and a concurrent add can double a counter there: \
-             write its fields singly"
+            "{first}{others} was cleared and rewritten, because its difference exceeds a limit or the grant, or moves \
+             the items of a list. Policies in it were bypassed, and a concurrent add can double a counter there: write \
+             its fields one by one"
         ));
     }
 
-    /// Notes that a policy has kept a value against a forward or a topic. This is usual for a store that collects maxima, so
-    /// the warnings become rarer.
+    /// Records that a policy preferred the existing value to a write from a forward or a topic. This is normal in a
+    /// store that collects maxima, so the warnings become less frequent.
     pub(super) fn note_outranked_copy(&mut self, path: &Path<'_>) {
         self.outranked_copies += 1;
         if self.outranked_copies.is_power_of_two() {
             self.due.push(format!(
-                "a policy keeps the value of {path} against a forwarded one, so this store differs from the sender \
-                 there. Such writes since the start: {}",
+                "a policy keeps the value of {path} against a forwarded value, so this store differs from the \
+                 sender there. Such writes since the start: {}",
                 self.outranked_copies
             ));
         }
     }
 
-    /// Looks for bags under a policy: among the changes of a write, or in the whole tree after a new binding. Each pattern
-    /// gets one warning.
+    /// Looks for bags that a policy's pattern matches: among the changes of a write, or in the whole tree after a new
+    /// binding. Each pattern gets one warning.
     pub(super) fn note_written(&mut self, bag: &Bag, changes: &[Change]) {
         let mut of_bags = changes
             .iter()
@@ -79,8 +79,8 @@ impl MergeWarnings {
             {
                 self.naming_bags.push((pattern.clone(), found.clone()));
                 self.due.push(format!(
-                    "the policy `{policy}` of {pattern} has no effect on {found}, which is a bag: bind its values, such \
-                     as {pattern}.FIELD, or write it as one value"
+                    "the policy `{policy}` of {pattern} has no effect on {found}, which is a bag: bind the policy to \
+                     the bag's values, such as {pattern}.FIELD, or write the bag as one value"
                 ));
             }
         }
@@ -92,14 +92,14 @@ impl MergeWarnings {
             if !self.lacking.contains(name) {
                 self.lacking.insert(name.clone());
                 out.push(Output::Warning(format!(
-                    "this process has no function for the policy `{name}`: concurrent values under it show as conflicts here"
+                    "this process has no function for the policy `{name}`: concurrent values under that policy appear as conflicts here"
                 )));
             }
         }
     }
 }
 
-/// A bag that the pattern names, and that the change has written or bound.
+/// Returns a bag that matches the pattern, and that the change has written or bound to a policy.
 fn named_bag(bag: &Bag, change: &Change, pattern: &Pattern) -> Option<Path<'static>> {
     let is_binding = |name| change.attributes.iter().any(|written| written.name == name);
     let binds = change.path.is_root() && PolicyBindings::attribute(pattern).is_ok_and(is_binding);

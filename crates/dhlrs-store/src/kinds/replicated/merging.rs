@@ -1,4 +1,4 @@
-//! Data from other replicas, and its consequences for the own feed.
+//! Merges data from other replicas, and handles its effects on this replica's feed.
 
 use dhlrs_bag::{Bag, Change};
 use dhlrs_feed::{
@@ -10,24 +10,26 @@ use crate::durable::lost::Lost;
 use crate::durable::record::Left;
 use crate::kinds::replicated::replica::Replica;
 
-/// Data that is taken in together, in the order of these fields.
+/// Data that is merged together, in the order of these fields.
 #[derive(Debug, Default)]
 pub(crate) struct Incoming {
-    /// An own feed that this replica leaves. `None`: it leaves none.
+    /// The feed that this replica abandons, if any.
     pub(crate) left: Option<Left>,
-    /// The checkpoint of a Mark from which the replica continues. `None`: it continues from its own state.
+    /// The checkpoint of a compaction point from which the replica continues. `None`: it continues from its own state.
     pub(crate) checkpoint: Option<Vec<u8>>,
-    /// Withdrawn ends of feeds, in a store with a root.
+    /// The feeds whose last events are withdrawn, in a store with a root key.
     pub(crate) cuts: Vec<FeedCut>,
     pub(crate) records: Vec<SignedRecord>,
     pub(crate) runs: Vec<NewRun>,
-    /// Feeds that end, in a store without a root.
+    /// Feeds that end, in a store without a root key.
     pub(crate) closed: Vec<FeedClosed>,
-    /// The number of events that are reduced now. `None`: all.
+    /// The number of events to apply now. `None`: all events.
     pub(crate) step: Option<u32>,
-    /// The fields of [`Merged::Policies`](crate::durable::record::Merged::Policies). `None`: the functions stay.
+    /// The fields of [`Merged::Policies`](crate::durable::record::Merged::Policies). `None`: the merge functions are
+    /// unchanged.
     pub(crate) policies: Option<(Vec<String>, bool)>,
-    /// The names of [`Merged::StaleShares`](crate::durable::record::Merged::StaleShares). `None`: no value is forgotten.
+    /// The function names from [`Merged::StaleShares`](crate::durable::record::Merged::StaleShares). `None`: no value
+    /// is cleared.
     pub(crate) stale_under: Option<Vec<String>>,
 }
 
@@ -41,15 +43,15 @@ impl From<Left> for Incoming {
 }
 
 impl Incoming {
-    /// Adds the result of a run, a proof or a control record that was read from the log.
+    /// Adds the result of a signed event batch, a proof or a control record that was read from the log.
     pub(crate) fn take(&mut self, accepted: Accepted) {
         self.cuts.extend(accepted.cuts);
         self.runs.extend(accepted.runs);
         self.closed.extend(accepted.closed);
     }
 
-    /// The number of events in each step, if each transaction after `since_ms` is to be a revision of its own. Older
-    /// transactions join the next step.
+    /// Splits the received events into steps, and returns each step's event count. Each transaction newer than
+    /// `since_ms` ends a step, and so gets its own revision. Older transactions join the next step.
     pub(crate) fn steps(&self, since_ms: u64) -> Vec<u32> {
         let (mut steps, mut count) = (Vec::new(), 0);
         for (event, _) in self.runs.iter().flat_map(|new| &new.events) {
@@ -64,8 +66,7 @@ impl Incoming {
 }
 
 impl Replica {
-    /// Reduces data at this time, and shows its changes in the tree. The result is the same live and when the log is read
-    /// again.
+    /// Applies incoming data to the tree at time `now_ms`. Live processing and log replay produce the same result.
     pub(crate) fn take_in(
         &mut self,
         incoming: Incoming,
@@ -83,7 +84,7 @@ impl Replica {
         }
         if let Some(checkpoint) = incoming.checkpoint {
             let unlisted = self.take_unlisted(now_ms);
-            // The checkpoint was verified by the hash that the root has signed, so this cannot fail.
+            // The checkpoint was verified by the hash that the root key has signed, so this cannot fail.
             if let Ok(changes) = self.reducer.begin_at(&checkpoint, now_ms) {
                 list.extend(self.show(&changes, bag, revision, &mut lost));
             }
@@ -102,7 +103,7 @@ impl Replica {
             events.extend(new.events);
         }
         for (event, id) in &events {
-            // The event of this draft came back, so other replicas have it.
+            // The event of this draft was received from a peer, so other replicas have it.
             let name = (event.dot.feed, event.dot.seq);
             if self.drafts.get(&name).is_some_and(|draft| draft.id == *id) {
                 self.drafts.remove(&name);

@@ -1,4 +1,4 @@
-//! The neighbours that may hold a replica. A store notes them even while its log, and so its kind, is not known yet.
+//! The neighbours that may hold a replica. A store tracks them even before it has read its log and knows its kind.
 
 use std::collections::BTreeMap;
 
@@ -18,9 +18,9 @@ pub(crate) struct Met {
     pub(crate) options: LinkOptions,
     /// Whether the link is a radio.
     pub(crate) is_slow: bool,
-    /// The paths that its key may write. `None`: the whole store.
+    /// The paths that the neighbour's key may write. `None`: the whole store.
     pub(crate) writable: Option<Vec<Path<'static>>>,
-    /// Whether the log says that its events are dropped.
+    /// Whether a warning about the neighbour's dropped events has been logged.
     pub(crate) is_reported: bool,
     /// How far the neighbour's wall clock is ahead of the local one, in ms; negative if it is behind. `None`: the difference
     /// is too small for a warning.
@@ -34,13 +34,13 @@ impl Met {
             Some(_) => "has no grant within the paths that it may write",
         };
         format!(
-            "{} {cause}, and has changes that this copy does not take",
+            "{} {cause}, and has changes that this replica does not accept",
             self.neighbour.node
         )
     }
 }
 
-/// Notes which neighbours can be reached, even while the log is read. Only a replica warns of clocks.
+/// Records which neighbours can be reached, even while the log is read. Only a replica warns about clock skew.
 pub(crate) fn note_neighbour(
     neighbours: &mut Neighbours,
     config: &Config,
@@ -79,7 +79,7 @@ pub(crate) fn note_neighbour(
     }
 }
 
-/// Warns if a neighbour's clock differs much. Of two concurrent writes, the one with the later clock shows.
+/// Warns if a neighbour's clock is far off, because the later timestamp wins between two concurrent writes.
 fn note_clock(neighbours: &mut Neighbours, link: &FeedLinkId, ahead_ms: i64, out: &mut Outputs) {
     let apart_ms = ahead_ms.unsigned_abs();
     if let Some(met) = neighbours.get_mut(link)
@@ -90,7 +90,7 @@ fn note_clock(neighbours: &mut Neighbours, link: &FeedLinkId, ahead_ms: i64, out
         let (name, apart_s) = (&met.neighbour.node, apart_ms / 1_000);
         out.push(Output::Warning(format!(
             "the clock of {name} is {apart_s} s {side} this node's clock: of two concurrent writes, the one with \
-             the later clock shows"
+             the later timestamp wins"
         )));
     }
 }

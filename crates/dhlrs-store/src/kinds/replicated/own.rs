@@ -1,5 +1,5 @@
-//! Own events: those of an intent, and those that the replica writes by itself. They are logged and signed, and subscribers
-//! are told of them.
+//! Local (*own*) events, which this replica writes for a write request or automatically. This module logs and signs the
+//! events, and notifies subscribers.
 
 use dhlrs_bag::{Changes, Edit, Meta};
 use dhlrs_clock::Time;
@@ -22,10 +22,10 @@ use crate::write::apply::{Decided, Wrote};
 use crate::write::order::Ordered;
 use crate::write::room::Room;
 
-/// Stops writes after own events could not be written. The state in memory is invalid then, and the log has to be read
-/// again.
+/// Stops writes after local events could not be written. The state in memory is invalid then, and the log has to be
+/// read again.
 pub(crate) fn cannot_write(state: &mut State, error: &RunError) -> Refusal {
-    state.defect = Some(format!("own events cannot be written: {error}"));
+    state.defect = Some(format!("cannot write this node's events: {error}"));
     state.unavailable()
 }
 
@@ -39,11 +39,11 @@ impl Unwritten {
 }
 
 impl Replicated {
-    /// Tries the edits on a fork of the tree, and writes the result as events. Their actual changes are known when the
-    /// events are reduced.
+    /// Tries the edits on a fork of the tree, and writes the result as events. The actual changes are known only when
+    /// the events are applied to the tree.
     pub(crate) fn order(
         &mut self,
-        state: &mut State,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         caller: &Caller,
         (intent, extras): (&Intent, &[Extra]),
@@ -57,23 +57,23 @@ impl Replicated {
             extras,
             revision,
             room,
-            random: state.random(),
+            random: cx.state.random(),
             writes_differences: !WriteFault::BagCleared.is_planted(),
         };
-        let written = self.write_planned(state, now, planner);
-        // Differences that each fit may exceed a limit, or the bytes of the grant, together.
+        let written = self.write_planned(cx, now, planner);
+        // Diffs that fit individually may together exceed a limit, or the grant's byte quota.
         if let Err(RefusalKind::TooLarge | RefusalKind::NotGranted) =
             written.as_ref().map_err(Refusal::kind)
         {
             planner.writes_differences = false;
-            return self.write_planned(state, now, planner);
+            return self.write_planned(cx, now, planner);
         }
         written
     }
 
     fn write_planned(
         &mut self,
-        state: &mut State,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         planner: Planner<'_>,
     ) -> Result<(Ordered, Decided), Refusal> {
@@ -84,7 +84,14 @@ impl Replicated {
             replacements,
             share_writer,
             caller_bytes,
-        } = planner.plan(&self.replica, state)?;
+            saved_behind,
+        } = planner.plan(&self.replica, cx.state)?;
+        if let Some(feed) = saved_behind {
+            self.save_as_drafts(cx, now, feed, transactions, planner.room)?;
+            ordered.changes.clear();
+            return Ok((ordered, Decided::Ops(Vec::new())));
+        }
+        let state = &mut *cx.state;
         let Planner {
             revision,
             mut room,
@@ -147,7 +154,7 @@ impl Replicated {
         ))
     }
 
-    /// Logs own events. The runs that were signed for them are sent once they are on disk.
+    /// Logs local events. Their signed batches are sent once the batches are on disk.
     fn log_own(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -159,7 +166,8 @@ impl Replicated {
         self.note_signed(cx, now, runs);
     }
 
-    /// Takes own runs that were signed for events in the gathering ticket. They are sent once they are on disk.
+    /// Records the signed batches of the local events in the open commit group. The batches are sent once they are on
+    /// disk.
     pub(crate) fn note_signed(&mut self, cx: &mut ReplicaContext<'_>, now: Time, runs: Vec<Run>) {
         for run in runs {
             self.note_unheard(cx, now, &run);
@@ -167,23 +175,22 @@ impl Replicated {
         }
     }
 
-    /// Writes transactions to the own feed that no intent has asked for, and dependencies that they need before them. Logs
-    /// them, and tells subscribers of their changes. `applies` are the drafts that these transactions write again. The
-    /// revision of `meta` is set here.
+    /// Appends transactions to our feed without an intent, preceded by their dependencies. Logs them, and notifies
+    /// subscribers of their changes. `applies` lists the drafts that these transactions reapply. This function sets the
+    /// revision of `meta`.
     ///
     /// # Errors
     ///
-    /// If the replica may not write, or the events exceed a record. Nothing has changed then.
+    /// Fails without changing anything if the replica may not write, or if the events do not fit one record.
     pub(crate) fn write_own(
         &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
         meta: Meta,
-        mut transactions: Vec<Vec<Payload>>,
+        transactions: Vec<Vec<Payload>>,
         applies: Vec<DraftId>,
     ) -> Result<(), Refusal> {
         let random = cx.state.random();
-        self.replica.spare_shares(&mut transactions);
         let transactions = self.replica.below_grant(transactions);
         (self.replica).may_write(&cx.state.config.name, &cx.state.head.bag, &transactions)?;
         let mut room = Room::new(cx.state.config.logged);
@@ -194,7 +201,7 @@ impl Replicated {
         Ok(())
     }
 
-    /// Shows and logs own events, and tells subscribers of their changes.
+    /// Applies local events to the tree, logs them, and notifies subscribers of their changes.
     pub(crate) fn take_in_own(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -236,8 +243,8 @@ impl Replicated {
         cx.committer.notify(cx.state, changes, lost, before);
     }
 
-    /// Signs the unsigned events if it is time. Every acknowledged event is signed, so a copy of the disk has no events that
-    /// could be signed there in another way.
+    /// Signs the unsigned events if signing is due. Every acknowledged event is signed, so a clone of the disk has no
+    /// events that it could sign differently.
     pub(crate) fn seal_due(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let is_due = match cx.state.config.logged {
             true => cx.state.tickets.is_due(),

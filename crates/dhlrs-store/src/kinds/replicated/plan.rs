@@ -1,14 +1,14 @@
-//! The conversion of an intent to the payloads of own events. It changes nothing.
+//! Converts an intent to the payloads of local events, without changing any state.
 
 use dhlrs_bag::{Bag, Change, Edit, Op};
-use dhlrs_feed::{Payload, TRANSACTION_EVENTS_MAX, TreeOp};
+use dhlrs_feed::{FeedId, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_policy::ShareWriter;
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
 use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
 
 use crate::durable::lost::Lost;
 use crate::kinds::replicated::control::callers::CallerGrant;
-use crate::kinds::replicated::control::membership::below;
+use crate::kinds::replicated::control::membership::{below, not_allowed};
 use crate::kinds::replicated::forwarded::Joined;
 use crate::kinds::replicated::replica::Replica;
 use crate::state::State;
@@ -20,13 +20,16 @@ use crate::write::room::Room;
 pub(super) struct Plan {
     pub(super) ordered: Ordered,
     pub(super) transactions: Vec<Vec<Payload>>,
-    /// Ops that only forget overlays. They do not become events.
+    /// Ops that only remove overlays. They do not become events.
     pub(super) local: Vec<Op>,
     pub(super) replacements: Replacements,
     /// The writer of shares after these transactions.
     pub(super) share_writer: ShareWriter,
     /// The bytes that count towards the caller's grant.
     pub(super) caller_bytes: u64,
+    /// If set, the transactions are saved as drafts that follow the end of this closed feed. `None`: the transactions
+    /// are written normally.
+    pub(super) saved_behind: Option<FeedId>,
 }
 
 /// An intent that is to become the next revision.
@@ -34,11 +37,11 @@ pub(super) struct Plan {
 pub(super) struct Planner<'a> {
     pub(super) intent: &'a Intent,
     pub(super) extras: &'a [Extra],
-    /// The grant of the caller. `None`: only that of this process counts.
+    /// The grant of the caller. `None`: only this process's grant applies.
     pub(super) grant: Option<&'a CallerGrant>,
     pub(super) revision: u64,
     pub(super) room: Room,
-    /// The tag for shares and part of the name of a feed, if the process needs a new one.
+    /// A random number, used as the share tag and as part of the feed id if the process needs a new tag or feed.
     pub(super) random: u64,
     /// Whether replaced bags are written as differences. If not, they are cleared.
     pub(super) writes_differences: bool,
@@ -54,7 +57,7 @@ impl Planner<'_> {
             edits: &joined.edits,
             ..given
         };
-        // A joined edit is refused as a whole, where most of its parts may succeed.
+        // A combined edit is refused as a whole, even if most of its parts would succeed separately.
         let whole = (self
             .writes_differences
             .then(|| self.plan_edits(replica, state, edits)))
@@ -76,10 +79,23 @@ impl Planner<'_> {
             head,
             config,
             continues_shares,
+            saves_drafts,
             ..
         } = state;
-        let capability = self.grant.map(|grant| &grant.capability);
-        let shares = replica.share_writer(self.random);
+        let (saved_behind, last_capability) = saves_drafts
+            .then(|| replica.awaits_feed())
+            .flatten()
+            .unzip();
+        let capability = self
+            .grant
+            .map(|grant| &grant.capability)
+            .or(last_capability);
+        let shares = match saved_behind {
+            // The tree does not include earlier additions that were saved as drafts, so no addition can continue an
+            // existing share.
+            Some(_) => ShareWriter::new(self.random),
+            None => replica.share_writer(self.random),
+        };
         let mut trial = Trial {
             attempt: replica
                 .reducer
@@ -113,7 +129,20 @@ impl Planner<'_> {
             Some(grant) => grant.check(&head.bag, &transactions, &replica.caller_bytes)?,
             None => 0,
         };
-        if !transactions.is_empty() {
+        if let Some(last_capability) = last_capability {
+            if let Some(refused) = transactions
+                .iter()
+                .flatten()
+                .find(|own| !last_capability.allows(own))
+            {
+                return Err(not_allowed(
+                    "this process",
+                    &head.bag,
+                    last_capability,
+                    refused,
+                ));
+            }
+        } else if !transactions.is_empty() {
             replica.may_write(&config.name, &head.bag, &transactions)?;
         }
         Ok(Plan {
@@ -123,15 +152,16 @@ impl Planner<'_> {
             replacements,
             share_writer,
             caller_bytes,
+            saved_behind,
         })
     }
 }
 
-/// Tries edits on a fork of the tree. Their actual changes are known only when their events are reduced.
+/// Tries edits on a fork of the tree. Their actual changes are known only when their events are applied to the tree.
 #[derive(Debug)]
 struct Trial<'a> {
     attempt: Attempt<'a>,
-    /// Whether sets write unchanged values too.
+    /// Whether a set operation also writes a value that is unchanged.
     confirms: bool,
     local: Vec<Op>,
 }
@@ -183,7 +213,8 @@ impl Ground for Trial<'_> {
     }
 }
 
-/// The events of an intent: those of its edits, then those of other kinds. With `atomic`, they are one transaction.
+/// Returns the events of an intent: the events for its edits, then its non-tree events. With `atomic`, they form one
+/// transaction.
 ///
 /// # Errors
 ///

@@ -6,22 +6,27 @@ use dhlrs_policy::PolicyBindings;
 use dhlrs_wire::{AuthorStanding, Problem, ProblemKind};
 
 use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::replica::Replica;
 use crate::state::State;
 
-/// The bag nodes that one report searches for bags under a policy. Monitors ask often, so it cannot walk a large tree.
+/// The maximum number of bag nodes that one report scans for bags under a policy. Monitors poll often, so a report must
+/// not walk a large tree.
 const SEARCHED_NODES_MAX: usize = 4_096;
+/// The percentage at which the table of retained conflicts is reported as nearly full.
+const CONFLICTS_FULL_PERCENT: usize = 80;
 
 impl Replicated {
     pub(crate) fn problems(&mut self, state: &State) -> Vec<Problem> {
         self.drop_overtaken(state);
         let replica = &self.replica;
         let mut problems = self.policy_problems(&state.head.bag);
+        problems.extend(replica.control_problem());
         let mut add = |kind, message: &str| problems.push(Problem::new(kind, message));
         let drafts: u64 = replica.drafts.values().map(|draft| draft.count()).sum();
         if drafts > 0 {
             add(
                 ProblemKind::DraftsWaiting,
-                &format!("void writes that wait as drafts: {drafts}"),
+                &format!("withdrawn writes that are kept as drafts: {drafts}"),
             );
         }
         if replica
@@ -33,10 +38,26 @@ impl Replicated {
                 "the root key has revoked this node's key, so the node cannot write",
             );
         }
+        if self.is_returning() {
+            add(
+                ProblemKind::JoinIncomplete,
+                "the writes of the old replica wait until the new replica has the inviting node's state and its grant",
+            );
+        }
         if replica.feeds.set().is_full() {
             add(
                 ProblemKind::ReplicaFull,
-                "the replica has reached its limit of feeds, and takes no new ones",
+                "the replica has reached its limit of feeds, and accepts no new feeds",
+            );
+        }
+        let percent = replica.reducer.kept_conflicts_percent();
+        if percent >= CONFLICTS_FULL_PERCENT {
+            let dropped = replica.reducer.dropped_conflicts();
+            add(
+                ProblemKind::ConflictsFull,
+                &format!(
+                    "open conflicts use {percent}% of their capacity; dropped so far: {dropped}"
+                ),
             );
         }
         if !self.believes_clock {
@@ -79,7 +100,8 @@ impl Replicated {
         problems
     }
 
-    /// The bags of which this process has warned, and the first bags of the tree.
+    /// Returns the bags to check against merge policies: bags that already caused a warning, and bags among the first
+    /// `SEARCHED_NODES_MAX` nodes of the tree.
     fn searched_bags(&self, bag: &Bag) -> Vec<Path<'static>> {
         let warned = self
             .merge_warnings
@@ -96,5 +118,37 @@ impl Replicated {
             .filter(BagNode::is_bag)
             .map(|node| node.path())
             .collect()
+    }
+}
+
+impl Replica {
+    /// Whether this process has the root key, and may not use it before `control adopt`.
+    pub(crate) fn awaits_adoption(&self) -> bool {
+        let log = self.feeds.set().control();
+        self.replication.keeper.is_some()
+            && log.is_some_and(|log| !log.may_append() && !log.is_stopped_by_fork())
+    }
+
+    /// Returns the problem of the control log that prevents this process from writing events or control records.
+    pub(crate) fn control_problem(&self) -> Option<Problem> {
+        let log = self.feeds.set().control()?;
+        if self.awaits_adoption() {
+            let message = "a backup was restored, or the root key was moved here: this node cannot grant, compact or write \
+                           until you run `dhlrs control adopt`";
+            return Some(Problem::new(ProblemKind::AdoptionAwaited, message));
+        }
+        if let Some(fork) = log
+            .fork()
+            .filter(|_| self.replication.keeper.is_some() && !log.may_append())
+        {
+            let message = format!(
+                "the control log has forked at record {}, so this node cannot grant or compact until you run `dhlrs control adopt`",
+                fork.number()
+            );
+            return Some(Problem::new(ProblemKind::ControlForked, message));
+        }
+        let message = "this replica waits for a new feed from the root-key node, and no write takes effect until then";
+        self.awaits_feed()
+            .map(|_| Problem::new(ProblemKind::FeedAwaited, message))
     }
 }

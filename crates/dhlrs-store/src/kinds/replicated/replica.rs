@@ -1,7 +1,8 @@
-//! A replica: the state that the log of a replicated store decides, beside sessions and forwards.
+//! A replica: the state that is rebuilt from a replicated store's log, apart from sessions and forwards.
 //!
 //! `dhlrs-reducer` turns events into a tree, and `dhlrs-feed` exchanges them with peers. This module decides the order:
-//! events are logged, then reduced, then shown. The order is the same when the log is read again.
+//! events are logged, then the reducer turns them into changes, then the changes are applied to the tree. The order is
+//! the same when the log is read again.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -27,11 +28,11 @@ use crate::kinds::replicated::control::callers::CallerBytes;
 use crate::kinds::replicated::merging::Incoming;
 use crate::state::head::Head;
 
-/// The copy of a replicated store in one process.
+/// One process's replica of a replicated store.
 ///
-/// All runs stay in memory in the form in which they are sent, some 12 bytes for a small event. The reducer's data for each
-/// event comes on top. In a store with a root, only the history above the last Mark but one is kept. Without a root, nothing
-/// is compacted.
+/// All signed batches stay in memory in wire format, about 12 bytes for a small event. The reducer's data for each
+/// event needs additional memory. In a store with a root key, only the history after the second-newest compaction point
+/// is kept. Without a root key, nothing is compacted.
 #[derive(Debug)]
 pub(crate) struct Replica {
     pub(crate) id: StoreId,
@@ -39,51 +40,56 @@ pub(crate) struct Replica {
     pub(crate) feeds: Feeds,
     pub(crate) reducer: Reducer,
     pub(crate) clock: HybridClock,
-    /// The feed that this process writes. `None`: it has none yet. Without a root, the first write begins it.
-    pub(crate) own: Option<OwnFeed>,
-    /// The feed of an earlier process that this one continues with its first write. `None`: the first write begins a new
+    /// The feed that this process writes. `None`: it has no feed yet. Without a root key, the first write creates the
     /// feed.
+    pub(crate) own: Option<OwnFeed>,
+    /// The feed of an earlier process that this process continues with its first write. `None`: the first write begins
+    /// a new feed.
     pub(crate) continued: Option<FeedId>,
-    /// The first and the last own event that were written since this field was cleared.
+    /// The first and the last local event that were written since this field was cleared.
     pub(crate) appended: Option<(HistoryCursor, HistoryCursor)>,
-    /// The last event of each other feed that the own feed has named as a dependency.
+    /// The last event of each other feed that our feed has listed as a dependency.
     pub(crate) named: BTreeMap<FeedId, u64>,
-    /// Whether other feeds may have events that the own feed has not named yet.
+    /// Whether other feeds may have events that our feed has not yet listed as dependencies.
     pub(crate) has_unnamed: bool,
     pub(crate) runs: BTreeMap<FeedId, BTreeMap<u64, StoredRun>>,
-    /// Bytes of all stored runs.
+    /// Bytes of all stored signed event batches.
     pub(crate) run_bytes: usize,
     pub(crate) drafts: BTreeMap<DraftId, Draft>,
-    /// Drafts that were applied or dropped, with the id of their first event. They are listed as long as that event is
-    /// stored, so that it does not become a draft again.
+    /// Drafts that were applied or dropped, with the id of their first event. An entry is kept as long as that event is
+    /// stored, so that the event does not become a draft again.
     pub(crate) decided: BTreeMap<DraftId, EventId>,
-    /// In a store with a root: the first own run that no neighbour has heard of, as its feed and the number of its first
-    /// event. If the log is restored from a backup, this run would fork the feed. `None`: neighbours have heard of all own
-    /// runs.
+    /// Identifies the first locally signed batch of events that no neighbour knows about, as (feed, sequence number of
+    /// the first event). If the log is restored from a backup, sending this batch would fork the feed. Used only in a
+    /// store with a root key. `None`: neighbours know about all local batches.
     pub(crate) unheard: Option<(FeedId, u64)>,
-    /// Feeds of which the log has runs that do not follow the stored ones. Neighbours send the missing runs again.
+    /// Feeds with a gap in the log: a logged batch of events does not follow the last stored batch. Neighbours resend
+    /// the missing batches.
     pub(crate) broken: BTreeSet<FeedId>,
-    /// The last own feed that this replica has left, and the reason. `None`: it has left none.
+    /// The last feed that this replica has abandoned, if any, and the reason.
     pub(crate) left: Option<(FeedId, DraftCause)>,
-    /// The last event that this log has as an own one, for each feed.
+    /// For each feed, the last event that this log records as written locally.
     pub(crate) written: BTreeMap<FeedId, u64>,
-    /// The last event of each own feed that a peer had acknowledged when a link closed. It is not stored.
+    /// The last event of each of our feeds that a peer had acknowledged when a link closed. Not persisted.
     pub(crate) confirmed: BTreeMap<FeedId, u64>,
-    /// In a store with a root: the nonce of the last request for a feed. `None`: this process has made none.
+    /// In a store with a root key: the nonce of the last request for a feed. `None`: this process has made no request.
     pub(crate) last_ask: Option<u64>,
-    /// At the root: the capability that an author gets with its next feed. Authors without an entry get the rest of their
-    /// last one.
+    /// At the root-key node: the capability that an author gets with its next feed. An author without an entry gets the
+    /// remainder of its previous capability.
     pub(crate) promised: BTreeMap<PublicKey, Capability>,
     pub(crate) caller_bytes: CallerBytes,
-    /// The number of the control record that the last own event names. The event may still wait to be reduced.
+    /// The sequence number of the control record that our last event references. The event may still wait to be applied
+    /// to the tree.
     pub(crate) named_control: u64,
-    /// The part of a Mark's checkpoint that has arrived so far.
+    /// The part of a compaction point's checkpoint that has arrived so far.
     pub(crate) arriving: Vec<u8>,
-    /// Events of stored runs that the next [steps](Merged::Step) reduce. It is empty at the end of each ticket.
+    /// Events that are stored but not yet applied to the tree. The next [steps](Merged::Step) apply them. The queue is
+    /// empty at the end of each commit group.
     pub(crate) unreduced: VecDeque<(Event, EventId)>,
-    /// This process as the writer of shares. `None`: its next write draws a new tag.
+    /// This process's state for writing shares. `None`: the next write generates a new tag.
     pub(crate) share_writer: Option<ShareWriter>,
-    /// The names of the program's functions by which readers have seen shares merged. `None`: they have seen none merged.
+    /// The names of the program's merge functions that were in use when readers last saw merged values. `None`: readers
+    /// have seen no merged values.
     pub(crate) merged_by: Option<Vec<String>>,
 }
 
@@ -98,11 +104,11 @@ pub(crate) enum Feeds {
 #[derive(Debug)]
 pub(crate) struct OwnFeed {
     pub(crate) writer: RunWriter,
-    /// The end of the signed events, and the stamp of the last of them.
+    /// The position and the timestamp of the last signed event.
     pub(crate) signed: (FeedEnd, Option<Stamp>),
     /// The log records of the events that are not signed yet.
     pub(crate) records: Vec<OwnRecord>,
-    /// The stamp of the last event, signed or not.
+    /// The timestamp of the last event, signed or not.
     pub(crate) last: Option<Stamp>,
 }
 
@@ -116,7 +122,7 @@ impl OwnFeed {
         }
     }
 
-    /// Continues a feed in which everything is signed. `last` is the stamp of its last event.
+    /// Continues a feed in which everything is signed. `last` is the timestamp of its last event.
     pub(crate) fn resumed(writer: RunWriter, last: Option<Stamp>) -> Self {
         Self {
             signed: (writer.head(), last),
@@ -141,7 +147,7 @@ impl OwnFeed {
         transactions.flatten().collect()
     }
 
-    /// Notes that the events up to this end are signed.
+    /// Records that the events up to this end are signed.
     pub(crate) fn sign(&mut self, end: FeedEnd) {
         self.signed = (end, self.last);
         self.records.clear();
@@ -156,7 +162,7 @@ impl StoredRun {
         }
     }
 
-    /// Decodes the run and its events. An error if it is not a run of this feed.
+    /// Decodes the signed batch and its events. Fails if the batch does not belong to this feed.
     pub(crate) fn read(
         &self,
         store: &StoreId,
@@ -178,7 +184,7 @@ impl Feeds {
 impl Replica {
     pub(crate) fn new(id: StoreId, root: Option<PublicKey>, mut replication: Replication) -> Self {
         let limits = replication.limits;
-        // A process may be the root of only some of its stores.
+        // A process may hold the root key of only some of its stores.
         let keeper = replication.keeper.take();
         replication.keeper = keeper.filter(|keeper| Some(keeper.signer.public_key()) == root);
         let set = match root {
@@ -228,12 +234,12 @@ impl Replica {
         self.replication.keys.signer.public_key()
     }
 
-    /// The own feed, if it is this one.
+    /// Returns the feed that this process writes, if its id is `feed`.
     pub(crate) fn written_to(&self, feed: &FeedId) -> Option<&OwnFeed> {
         self.own.as_ref().filter(|own| own.writer.feed() == feed)
     }
 
-    /// Writes to the own feed of this epoch from now on. It may be a new feed, or one that an earlier process has begun with
+    /// Switches to writing our feed for `epoch`. It may be a new feed, or one that an earlier process has begun with
     /// the same data directory.
     pub(crate) fn begin_feed(&mut self, epoch: Epoch) {
         self.named_control = 0;
@@ -251,7 +257,7 @@ impl Replica {
         self.feeds.set().control().is_some()
     }
 
-    /// The end of the last stored run of a feed, and the stamp of its last event.
+    /// Returns the end of the last stored signed batch of a feed, and the timestamp of its last event.
     fn signed_end(&self, feed: &FeedId) -> (FeedEnd, Option<Stamp>) {
         let last = self
             .runs
@@ -273,7 +279,7 @@ impl Replica {
         }
     }
 
-    /// Whether one of these neighbours has said that it has events which this replica lacks.
+    /// Whether one of these neighbours has reported that it has events which this replica lacks.
     pub(crate) fn lacks_events<'a>(&self, links: impl IntoIterator<Item = &'a FeedLinkId>) -> bool {
         let Feeds::Gossiping(machine) = &self.feeds else {
             return false;
@@ -285,7 +291,7 @@ impl Replica {
         known.any(|lag| lag.ahead > 0) || has_heard && !machine.has_all_of_a_peer()
     }
 
-    /// The exchange of feeds with peers. `None`: the log is still being read.
+    /// Returns the exchange of feeds with peers. `None`: the log is still being read.
     pub(crate) fn machine_mut(&mut self) -> Option<&mut AntiEntropy> {
         match &mut self.feeds {
             Feeds::Gossiping(machine) => Some(machine),
@@ -303,7 +309,7 @@ impl Replica {
         matches!(&self.feeds, Feeds::Gossiping(machine) if machine.awaits_events())
     }
 
-    /// A hash of the tree that the replica shows, and of the events that it has reduced.
+    /// Returns a hash of the replica's visible tree, and of the events that the replica has applied.
     pub(crate) fn state_hash(&mut self) -> [u8; 32] {
         *self.reducer.state_hash().as_bytes()
     }
@@ -351,11 +357,11 @@ impl Replica {
             list,
             transaction,
         };
-        // If the tree shows no change, there is nothing to tell.
+        // If the tree shows no change, there is nothing to report.
         Ok((!changes.list.is_empty()).then_some((changes, lost)))
     }
 
-    /// Applies own events from the log.
+    /// Applies local events from the log.
     fn replay_own(
         &mut self,
         change: &OwnChange,
@@ -369,7 +375,10 @@ impl Replica {
             if let Some(record) = &written.sealed {
                 self.replay_seal(record)?;
             }
-            let own = self.own.as_mut().ok_or_else(|| misplaced("an own event"))?;
+            let own = self
+                .own
+                .as_mut()
+                .ok_or_else(|| misplaced("a local event"))?;
             let replayed = own.writer.replay(&written.record);
             let replayed = replayed.map_err(|error| {
                 let what = match change.begins {
@@ -377,7 +386,7 @@ impl Replica {
                         "the events of this process were written with another key: restore the file `identity` that \
                          belongs to these stores"
                     }
-                    None => "own events",
+                    None => "local events",
                 };
                 StoreError::with_source(StoreErrorKind::Corrupt, what, error)
             })?;
@@ -392,7 +401,11 @@ impl Replica {
         let own = self.own.as_mut();
         let own = own.ok_or_else(|| misplaced("a signature"))?;
         let run = own.writer.replay_seal(record).map_err(|error| {
-            StoreError::with_source(StoreErrorKind::Corrupt, "a signature of own events", error)
+            StoreError::with_source(
+                StoreErrorKind::Corrupt,
+                "a signature of local events",
+                error,
+            )
         })?;
         own.sign(run.claim().end());
         self.store_run(&run);
@@ -400,7 +413,8 @@ impl Replica {
             && !set.restore_own(&run)
             && set.control().is_none()
         {
-            // With a root, the run may exceed the grant of its feed. Such a run becomes drafts once the log is read.
+            // With a root key, the signed event batch may exceed the grant of its feed. Such a batch becomes drafts
+            // once the log is read.
             self.broken.insert(*run.feed());
         }
         Ok(())
@@ -434,16 +448,16 @@ impl Replica {
             },
             Merged::Proof(proof) => incoming.take(set.restore_proof(&proof)),
             Merged::Left(left) => {
-                // The set has all own signed runs, as neighbours may have heard of them. The void ones are dropped here.
-                // Runs that follow in the log have come from other replicas since.
+                // The feed set contains all event batches that we signed, because neighbours may know about them. Drop
+                // the invalidated batches now. Any batches later in the log were received from other replicas.
                 set.forget(&left.feed, left.void_from.saturating_sub(1));
                 incoming.left = Some(left);
             }
             Merged::Draft { id, draft } => {
                 self.drafts.insert(id, *draft);
             }
-            // In a store without a root, only older versions wrote this part. There, neighbours may have heard of every run
-            // on disk.
+            // In a store without a root key, only older versions wrote this part. In such a store, neighbours may have
+            // heard of every run on disk.
             Merged::Unheard(first) => self.unheard = first.filter(|_| set.control().is_some()),
             Merged::Control { bytes, is_own } => {
                 let record = SignedRecord::decode(&bytes).map_err(control)?;
@@ -454,6 +468,7 @@ impl Replica {
                 self.last_ask = Some(ask.nonce);
                 set.restore_ask(&ask).map_err(control)?;
             }
+            Merged::DraftsArrived(ids) => self.forget_drafts(ids),
             Merged::AsksAnew(nonce) => self.last_ask = Some(nonce),
             Merged::ControlFork(proof) => set.restore_control_fork(&proof).map_err(control)?,
             Merged::Adopted(None) => set.await_adoption(),
@@ -481,7 +496,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Adds a piece of a Mark's checkpoint. Index 0 discards the pieces before it.
+    /// Adds a chunk of a compaction point's checkpoint. Index 0 discards all earlier chunks.
     pub(crate) fn take_piece(&mut self, index: u32, bytes: &[u8]) {
         if index == 0 {
             self.arriving.clear();
@@ -489,27 +504,27 @@ impl Replica {
         self.arriving.extend_from_slice(bytes);
     }
 
-    /// Stores a run, so that it can be sent to peers that request it.
+    /// Stores a signed event batch, so that it can be sent to peers that request it.
     pub(crate) fn store_run(&mut self, run: &Run) {
         self.run_bytes += run.bytes().len();
         let feed = self.runs.entry(*run.feed()).or_default();
         feed.insert(run.claim().header.first - 1, StoredRun::of(run));
     }
 
-    /// The stored run of a feed that follows this end. `None`: there is none.
+    /// Returns the feed's stored run that follows `after`, if any.
     pub(crate) fn run_after(&self, feed: &FeedId, after: &FeedEnd) -> Option<Vec<u8>> {
         let stored = self.runs.get(feed)?.get(&after.seq)?;
         (stored.prev == after.id).then(|| stored.bytes.to_vec())
     }
 
-    /// Whether an own run is still stored, and thus not void.
+    /// Whether a batch of events that we signed is still stored. Invalidated batches are not stored.
     pub(crate) fn has_run(&self, run: &Run) -> bool {
         let runs = self.runs.get(run.feed());
         let stored = runs.and_then(|runs| runs.get(&(run.claim().header.first - 1)));
         stored.is_some_and(|stored| *stored.bytes == *run.bytes())
     }
 
-    /// Notes own events that were written, and the dependencies that they name.
+    /// Records newly written local events and their dependencies.
     pub(crate) fn note_own(&mut self, record: OwnRecord, events: &[(Event, EventId)]) {
         if let Some((event, _)) = events.last() {
             self.named_control = event.control;
@@ -523,14 +538,15 @@ impl Replica {
         }
     }
 
-    /// Reduces a transaction of own events. [`Replica::show_own`] must follow before the tree is read.
+    /// Passes a transaction of local events to the reducer. [`Replica::show_own`] must follow before the tree is read.
     pub(crate) fn reduce_own(&mut self, events: WrittenEvents, now_ms: u64) {
-        // Held events may be reduced together with these. The own feed has not named them yet.
+        // Events that were delayed for having a future timestamp may be applied together with these events. Our feed
+        // has not listed the delayed events as dependencies yet.
         self.has_unnamed |= self.reducer.held_until_ms().is_some();
         if let Some((last, _)) = events.last() {
             self.reducer.release(last.dot);
         }
-        // A long transaction has a run of its own.
+        // A long transaction is signed as a separate batch.
         let is_long = events.len() > RunLimits::default().events_max;
         let own = self.own.as_ref().filter(|_| is_long);
         match own.and_then(|own| own.writer.open_run()) {
@@ -539,8 +555,8 @@ impl Replica {
         }
     }
 
-    /// Shows the changes of the own events that were reduced since the last call. The changes in each `replaced` bag are
-    /// reported as one.
+    /// Updates the tree with the local events that the reducer has processed since the last call. The changes in each
+    /// `replaced` bag are reported as one change.
     pub(crate) fn show_own(
         &mut self,
         now_ms: u64,
@@ -557,7 +573,7 @@ impl Replica {
         (list, lost)
     }
 
-    /// Shows the changes of a reduction in the tree. Nodes that are lost by them are added to `lost`.
+    /// Applies the changes that the reducer has computed to the tree, and adds the removed descendants to `lost`.
     pub(crate) fn show(
         &self,
         changes: &ViewChanges,
@@ -578,13 +594,13 @@ impl Replica {
         told
     }
 
-    /// The last event of a feed that the own feed has named; 0 if it has named none.
+    /// Returns the last event of `feed` that our feed has listed as a dependency, or 0 if there is none.
     fn named_upto(&self, feed: &FeedId) -> u64 {
         self.named.get(feed).copied().unwrap_or(0)
     }
 
-    /// Whether the own feed has named all reduced events of other feeds. Also `false` if there are more feeds than events in
-    /// these transactions: then it is cheaper to find what each event acts on.
+    /// Whether our feed already lists all applied events of other feeds as dependencies. Also `false` if there are more
+    /// feeds than events in these transactions, because it is then cheaper to find each event's dependencies.
     fn has_named_all(&self, transactions: &[Vec<Payload>]) -> bool {
         let own = self.own.as_ref().map(|own| own.writer.feed());
         let is_named =
@@ -593,9 +609,9 @@ impl Replica {
         feeds.len() <= transactions.iter().map(Vec::len).sum() && feeds.all(is_named)
     }
 
-    /// The dependencies that the own feed has to name before it can write these transactions. With a root, these are all
-    /// feeds that have advanced. Without one, they are the heads, and the feeds whose values are replaced or removed
-    /// ([`Reducer::acts_on`]).
+    /// Returns the dependencies that our feed must list before it can write these transactions. With a root key, these
+    /// are all feeds that have advanced. Without a root key, they are the heads, and the feeds whose values are
+    /// replaced or removed ([`Reducer::acts_on`]).
     pub(crate) fn to_name(&self, transactions: &[Vec<Payload>]) -> Vec<Dep> {
         let mut ends: BTreeMap<FeedId, FeedEnd> = BTreeMap::new();
         if self.has_unnamed {
@@ -603,7 +619,7 @@ impl Replica {
                 true => ends.extend(self.reducer.frontier()),
                 false => ends.extend(self.reducer.heads()),
             }
-            // Every later event depends on the events that the newest Mark lists, without naming them.
+            // Every later event implicitly depends on the events that the newest compaction point lists.
             ends.retain(|feed, end| end.seq > self.named_upto(feed).max(self.reducer.marked(feed)));
         }
         if !self.is_rooted() && !self.has_named_all(transactions) {
@@ -630,8 +646,8 @@ impl Replica {
     }
 }
 
-/// The wall-clock time for a reduction, in ms. A time after `WALL_MS_MAX` counts as that one, so that a wrong clock
-/// holds back nothing for ever.
+/// Returns the wall-clock time to use when applying events, in ms. It is clamped to `WALL_MS_MAX`, so that a wrong
+/// clock cannot hold events back for ever.
 pub(crate) fn reduced_at(now: Time) -> u64 {
     now.wall_ms.min(WALL_MS_MAX)
 }
@@ -639,6 +655,6 @@ pub(crate) fn reduced_at(now: Time) -> u64 {
 pub(crate) fn misplaced(what: &str) -> StoreError {
     StoreError::new(
         StoreErrorKind::Corrupt,
-        format!("{what} at an unexpected place"),
+        format!("{what} at an unexpected position"),
     )
 }

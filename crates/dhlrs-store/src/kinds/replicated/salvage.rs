@@ -1,8 +1,8 @@
 //! Salvage: makes a new log for a replica from the intact parts of a damaged one.
 //!
-//! Only events are indispensable, and other replicas have them too. Intact events are kept, and the others come back from
-//! other replicas. Sessions, revisions and forwards belong to this replica alone. They are given up, and a new incarnation
-//! tells clients of that.
+//! Only events are indispensable, and other replicas have them too. Intact events are kept, and the remaining events
+//! are fetched from other replicas. Sessions, revisions and forwards belong to this replica alone. They are discarded,
+//! and a new incarnation tells clients about the loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,9 +18,9 @@ use crate::durable::image::{Part, parts};
 use crate::durable::record::{Left, Merged, OwnChange, Record};
 use crate::durable::replica::{Draft, DraftId, ReplicaHead, ReplicaPart, StoredRun};
 use crate::kinds::replicated::drafts::drafts_of;
-use crate::kinds::replicated::replica::OwnFeed;
+use crate::kinds::replicated::replica::{OwnFeed, Replica};
 
-/// Bytes of runs after which a record ends. The last run may exceed it.
+/// A log record is closed once it contains this many bytes of event batches. The last batch may exceed this size.
 const RECORD_RUNS_BYTES: usize = 1 << 20;
 
 /// Collects the intact parts of a replica's damaged log.
@@ -29,26 +29,28 @@ pub struct Salvage {
     id: StoreId,
     replication: Replication,
     is_replica: bool,
-    /// The latest wall-clock time of a reduction, in ms.
+    /// The latest wall-clock time at which events were applied to the tree, in ms.
     now_ms: u64,
     own: Option<OwnFeed>,
-    /// The last own feed, and the end that its last record names. `None`: there is no own feed, or no record of it.
+    /// Our last feed, and the end position given by that feed's last log record. `None`: there is no such feed, or the
+    /// log has no record of the feed.
     last_own: Option<(FeedId, Option<FeedEnd>)>,
-    /// Reads own events after a gap in the own feed. `None`: they cannot be read.
+    /// Decodes local events after a gap in our feed. `None`: those events cannot be decoded.
     behind: Option<RunWriter>,
-    /// Whether a checkpoint was read. It has everything about the own feed that the records before it have.
+    /// Whether a checkpoint was read. A checkpoint contains all information about our feed from the records that
+    /// precede it.
     has_image: bool,
     runs: BTreeMap<FeedId, BTreeMap<u64, StoredRun>>,
     proofs: Vec<CloseProof>,
     drafts: BTreeMap<DraftId, Draft>,
-    /// The key that decides which authors may write. `None`: the store has no root.
+    /// The key that decides which authors may write. `None`: the store has no root key.
     root: Option<PublicKey>,
-    /// The control records by number. The flag is set if this process has written the record.
+    /// The control records, keyed by number. The flag is set if this process has written the record.
     records: BTreeMap<u64, (SignedRecord, bool)>,
 }
 
 impl Salvage {
-    /// Starts with nothing, for the store with this id.
+    /// Creates an empty salvage for the store with this id.
     #[must_use]
     pub fn new(id: StoreId, replication: Replication) -> Self {
         Self {
@@ -68,7 +70,20 @@ impl Salvage {
         }
     }
 
-    /// Adds a chunk of a checkpoint. All chunks come before the records. The last ones may be missing.
+    /// Starts with a whole replica of a store without a root key.
+    pub(crate) fn of_replica(replica: Replica) -> Self {
+        Self {
+            is_replica: true,
+            now_ms: replica.reducer.greatest_stamp().wall_ms(),
+            own: replica.own,
+            runs: replica.runs,
+            proofs: replica.feeds.set().proofs().cloned().collect(),
+            drafts: replica.drafts,
+            ..Self::new(replica.id, replica.replication)
+        }
+    }
+
+    /// Adds a chunk of a checkpoint. All chunks come before the records. The last chunks may be missing.
     pub fn chunk(&mut self, chunk: &[u8]) {
         // Damaged parts are skipped.
         for part in parts(chunk) {
@@ -168,8 +183,8 @@ impl Salvage {
         self.read_behind(record, before);
     }
 
-    /// Reads own events after a gap. They are no longer part of the feed, and become drafts. A draft is dropped if another
-    /// replica has its events. Events can be read from the first run that begins after the gap.
+    /// Reads local events after a gap. They are no longer part of the feed, and become drafts. A draft is dropped if
+    /// another replica has its events. Events can be read from the first run that begins after the gap.
     fn read_behind(&mut self, record: &OwnRecord, before: Option<FeedEnd>) {
         let Some((feed, _)) = self.last_own else {
             return;
@@ -208,8 +223,9 @@ impl Salvage {
         }
     }
 
-    /// Turns the unsigned events of the own feed into drafts. The record of their signature may be lost, and other replicas
-    /// may have the events. If so, they come back; if not, only the drafts have them.
+    /// Turns the unsigned events of this replica's feed into drafts. The record of their signature may be lost, and
+    /// other replicas may have the events. If so, the events are received again. Otherwise, they survive only as
+    /// drafts.
     fn leave(&mut self) {
         if let Some(own) = self.own.take() {
             let feed = *own.writer.feed();
@@ -222,7 +238,7 @@ impl Salvage {
         }
     }
 
-    /// Applies that the replica has left a feed: the events that were void then become drafts.
+    /// Handles the record that the replica abandoned a feed: the events that this invalidated become drafts.
     fn left(&mut self, left: Left) {
         let feed = left.feed;
         let runs = self.runs.get_mut(&feed);
@@ -252,7 +268,7 @@ impl Salvage {
                     let Ok(header) = dhlrs_feed::RunHeader::peek(&bytes) else {
                         continue;
                     };
-                    // The run's predecessor is known only once the runs before it are.
+                    // The id of the preceding event is unknown until the earlier event batches have been read.
                     let run = StoredRun {
                         prev: EventId::NONE,
                         bytes: bytes.into(),
@@ -264,6 +280,7 @@ impl Salvage {
                 Merged::Draft { id, draft } => {
                     self.drafts.insert(id, *draft);
                 }
+                Merged::DraftsArrived(ids) => ids.iter().for_each(|id| _ = self.drafts.remove(id)),
                 Merged::Left(_) if is_told => {}
                 Merged::Left(left) => self.left(left),
                 Merged::Control { bytes, is_own } => {
@@ -271,7 +288,7 @@ impl Salvage {
                         self.records.insert(record.number(), (record, is_own));
                     }
                 }
-                // The replica negotiates all of this with the root again.
+                // The replica negotiates all of this with the root-key node again.
                 Merged::Unheard(_)
                 | Merged::Asked(_)
                 | Merged::AsksAnew(_)
@@ -287,8 +304,8 @@ impl Salvage {
         }
     }
 
-    /// The batches of a new log, and the number of events in them. `None`: the log had no intact part of a replica. `random`
-    /// is the name of the new incarnation.
+    /// Returns the batches of a new log, and the number of events in them. `None`: the log had no intact part of a
+    /// replica. `random` is the id of the new incarnation.
     #[must_use]
     pub fn finish(mut self, random: u64) -> Option<(Vec<Vec<Vec<u8>>>, u64)> {
         if !self.is_replica {
@@ -312,7 +329,8 @@ impl Salvage {
         };
         let verifier = &*self.replication.keys.verifier;
         for (record, is_own) in self.records.into_values() {
-            // Records after a gap come from other replicas. So do those after a Mark below which nothing was kept.
+            // Stop at a gap, or at a compaction point whose earlier history was not kept. Other replicas resend the
+            // remaining control records.
             if set.accept_record(&record, verifier).is_err() {
                 break;
             }
@@ -320,7 +338,7 @@ impl Salvage {
             batches.merged(vec![Merged::Control { bytes, is_own }], self.now_ms);
         }
         if self.root.is_some() {
-            // The end of the own feed is unknown, so this process asks for another one.
+            // The end of this replica's feed is unknown, so this process asks for a new feed.
             let anew = vec![Merged::AsksAnew(random), Merged::Adopted(None)];
             batches.merged(anew, self.now_ms);
         }
@@ -329,7 +347,7 @@ impl Salvage {
         let mut came_back = BTreeSet::new();
         for (feed, runs) in self.runs {
             for run in runs.into_values() {
-                // Runs after a gap cannot be kept as part of the feed.
+                // Signed event batches after a gap cannot be kept as part of the feed.
                 let Ok(accepted) = set.accept(&feed, None, &run.bytes, verifier) else {
                     let read = run.read(&self.id, &feed);
                     if let (Some(_), Ok((_, events))) = (self.root, read)
@@ -391,7 +409,7 @@ struct Batches {
 
 impl Batches {
     fn push(&mut self, record: &Record) {
-        // This was read from a record, so it fits one.
+        // This data was read from a record, so it fits into a record.
         self.list
             .extend(record.encode().ok().map(|bytes| vec![bytes]));
     }

@@ -1,9 +1,13 @@
-//! Counters and merge policies of a replica: the tag of the process, and the functions that have merged its values.
+//! Counters and merge policies of a replica: the process's share tag, and the functions that have merged the replica's
+//! values.
+
+use std::collections::BTreeMap;
 
 use dhlrs_bag::Bag;
 use dhlrs_clock::Time;
-use dhlrs_feed::{FeedId, Payload};
-use dhlrs_policy::{ShareFault, ShareWriter};
+use dhlrs_feed::{Cell, FeedId, Payload, TreeOp};
+use dhlrs_policy::{ShareFault, ShareWriter, lowers_share};
+use dhlrs_reducer::Reducer;
 
 use crate::durable::record::Merged;
 use crate::kinds::replicated::merging::Incoming;
@@ -12,15 +16,15 @@ use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::Outputs;
 
 impl Replicated {
-    /// Reports the values that an earlier version, or other functions, have shown in another way. They are one revision.
+    /// Reports, in one revision, the values that an earlier version or other merge functions had computed differently.
     pub(crate) fn show_shares_again(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let is_stale = match &self.replica.merged_by {
             Some(names) => *names != self.replica.function_names(),
             None => self.replica.reducer.has_shares(),
         };
         if is_stale && self.replica.merged_by.is_none() {
-            // A release without policies has made other messages of the last revisions. In its sessions, the targets would
-            // take the next messages for repetitions.
+            // A release without policies produced different messages for the last revisions. If its sessions continued,
+            // the targets would mistake the next messages for duplicates.
             let cursors = cx.state.head.forwards.values_mut();
             cursors.for_each(|cursor| cursor.session = None);
         }
@@ -35,7 +39,8 @@ impl Replicated {
         }
     }
 
-    /// Logs the functions in the ticket of the first share. Until then, the log has no record that a release lacks.
+    /// Logs the merge functions in the commit group of the first share. Until then, the log contains no record that an
+    /// older release cannot read.
     pub(crate) fn note_first_share(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         if self.replica.merged_by.is_none() && self.replica.reducer.has_shares() {
             self.log_functions(cx, now, false);
@@ -62,7 +67,7 @@ impl Replicated {
 }
 
 impl Replica {
-    /// This process as the writer of shares. If it has no tag, `random` becomes that.
+    /// Returns this process's share writer. If the process has no tag yet, `random` becomes the tag.
     pub(crate) fn share_writer(&self, random: u64) -> ShareWriter {
         self.share_writer.unwrap_or_else(|| {
             let of_key = || {
@@ -77,13 +82,15 @@ impl Replica {
         })
     }
 
-    /// Gives up the tag, because own events are withdrawn. Their drafts will write its shares again.
+    /// Discards the share tag, because local events were withdrawn. The resulting drafts will rewrite that tag's
+    /// shares.
     pub(crate) fn leave_shares(&mut self) {
         self.share_writer
             .take_if(|_| !ShareFault::TagKept.is_planted());
     }
 
-    /// The feed whose shares an add may continue. `None`: there is none, or an own draft may write them again.
+    /// Returns the feed whose counter shares (per-writer totals) a new addition may update. `None`: there is no such
+    /// feed, or one of our drafts may rewrite those shares.
     pub(crate) fn feed_of_shares(&self) -> Option<FeedId> {
         let feed = self
             .own
@@ -93,20 +100,43 @@ impl Replica {
         feed.filter(|_| !self.drafts.keys().any(|id| self.wrote(id)))
     }
 
-    /// Drops the repeated writes that would take adds away from a share.
+    /// Drops reapplied writes that would undo additions to a share.
     pub(crate) fn spare_shares(&self, transactions: &mut [Vec<Payload>]) {
-        let lowers =
-            |own: &Payload| matches!(own, Payload::Tree(op) if self.reducer.lowers_share(op));
-        for transaction in transactions.iter_mut().filter(|own| own.iter().any(lowers)) {
+        // Drafts from two old replicas can contain totals for the same share in any order, so also compare the drafts
+        // with each other.
+        let mut tallies = BTreeMap::new();
+        let mut lowers = |own: &Payload| {
+            let Payload::Tree(
+                op @ TreeOp::Write {
+                    node,
+                    cell: Cell::Scalar,
+                    value,
+                },
+            ) = own
+            else {
+                return false;
+            };
+            let Some((label, _)) = Reducer::as_share(node) else {
+                return false;
+            };
+            let earlier = tallies.get(&node.id());
+            let lowers = self.reducer.lowers_share(op)
+                || earlier.is_some_and(|earlier| lowers_share(&label, earlier, value));
+            if !lowers {
+                tallies.insert(node.id(), value.clone());
+            }
+            lowers
+        };
+        for transaction in transactions {
             transaction.retain(|own| !lowers(own));
-            // The log notes with an event that a draft was applied.
+            // The log needs at least one event to record that a draft was applied.
             if transaction.is_empty() {
                 transaction.push(Payload::Seen);
             }
         }
     }
 
-    /// Forgets the values that these functions merge in another way than the former ones.
+    /// Clears the values that these functions merge differently from the previous functions.
     pub(crate) fn forget_stale(&self, names: &[String], bag: &mut Bag, revision: u64) {
         self.reducer.forget_shares(bag, revision, |share| {
             let Some(former) = &self.merged_by else {

@@ -1,19 +1,21 @@
-//! The start of a process: the feed that a replica writes, and the runs in the log that it tells neighbours of.
+//! Process start-up: chooses the feed that the replica writes, and which logged event batches to announce to
+//! neighbours.
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{AntiEntropy, Event, EventId, FeedId, FeedInput, FeedSet, Run};
 use dhlrs_wire::DraftCause;
 
 use crate::durable::record::{Left, Merged};
+use crate::kinds::replicated::drafts::saved::is_saved;
 use crate::kinds::replicated::ends::Ends;
 use crate::kinds::replicated::replica::{Feeds, Replica};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::{Output, Outputs};
 
 impl Replicated {
-    /// Begins anew after a backup was restored, or after the process has moved to another machine. In a store with a root,
-    /// other replicas may have events of the own feed that the backup lacks, so the feed is left. Without a root, no process
-    /// continues the feed anyway.
+    /// Resets the replica's write state after a backup was restored, or after the process has moved to another machine.
+    /// In a store with a root key, other replicas may have events of this replica's feed that the backup lacks, so the
+    /// feed is abandoned. Without a root key, no process continues the feed anyway.
     pub(crate) fn restored(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
         let drafts = self.replica.drafts.len();
         let own = self
@@ -32,21 +34,24 @@ impl Replicated {
     /// Starts the exchange of feeds with peers, once the log has been read.
     pub(crate) fn opened(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
         self.lanes.outdate_running();
+        self.returning = Default::default();
         self.show_shares_again(cx, now);
         let is_rooted = self.replica.is_rooted();
         if !is_rooted {
             self.leave_last_feed(cx, now);
         }
         let broken = std::mem::take(&mut self.replica.broken).into_iter();
-        let broken = broken
-            .map(|feed| format!("the log lacks events of the feed {feed}: neighbours send them"));
+        let broken = broken.map(|feed| {
+            format!("the log lacks events of the feed {feed}: neighbours will resend them")
+        });
         out.extend(broken.map(Output::Warning));
         self.listens_since_ms = now.monotonic_ms;
-        // Ends that were not applied are not in the log either. Neighbours send them again.
+        // Feed closures that were not applied were not logged either. Neighbours resend them.
         self.ends = Ends::default();
         self.has_withdrawn = match is_rooted {
-            // If there is an own feed, the drafts are older, and wait for a person.
-            true => self.replica.own.is_none(),
+            // If we have a feed, the drafts predate it and need a manual decision, unless some drafts were saved for
+            // that feed.
+            true => self.replica.own.is_none() || self.replica.drafts.keys().any(is_saved),
             false => !self.replica.drafts.is_empty(),
         };
         if !self.has_withdrawn && !self.replica.drafts.is_empty() {
@@ -59,8 +64,8 @@ impl Replicated {
         let continues = cx.state.continues_feed;
         if !cx.state.config.restored && self.replica.continue_last_feed(continues) && !continues {
             out.push(Output::Warning(format!(
-                "the store takes no new feed of this process, which continues an earlier one (limits: --authors-max feeds \
-                 in all, {} of one key): from now on, start a restored backup with --restored",
+                "the store accepts no new feed from this process, which continues an earlier feed (limits: \
+                 --authors-max feeds in total, {} per key): from now on, start a restored backup with --restored",
                 dhlrs_feed::FEEDS_OF_A_KEY_MAX
             )));
         }
@@ -81,9 +86,9 @@ impl Replicated {
         self.look_for_mark(cx, now, out);
     }
 
-    /// Leaves the feed that the log has. A process never writes to a feed that it found on disk: a copy of the disk may be
-    /// in use elsewhere, or be newer. An older version may have left unsigned events there. No other replica has them, so
-    /// they are written again in another feed.
+    /// Abandons the feed recorded in the log. A process never writes to a feed that it found on disk: a copy of the
+    /// disk may be in use elsewhere, or be newer. An older version may have left unsigned events in that feed. No other
+    /// replica has them, so they are reapplied in a new feed.
     fn leave_last_feed(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &mut self.replica;
         replica.own.take_if(|own| own.records.is_empty());
@@ -99,7 +104,8 @@ impl Replicated {
         }
     }
 
-    /// Leaves the own feed if the log has runs that exceed the grant, and thus are not part of the feed.
+    /// Abandons this replica's feed if the log has signed event batches that exceed the grant. Such batches are not
+    /// part of the feed.
     fn leave_refused_feed(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &self.replica;
         let Some(own) = replica.own.as_ref().filter(|_| replica.is_rooted()) else {
@@ -112,8 +118,9 @@ impl Replicated {
         }
     }
 
-    /// In a store with a root, notes an own run in its own ticket if no neighbour can hear of it. The log may be restored
-    /// from a backup later. Then the next process must not send the run before a neighbour has said how far it has the feed.
+    /// Logs that no neighbour can receive a batch of events that we signed. The record is in the same commit group as
+    /// the batch, and is needed only in a store with a root key. If the log is later restored from a backup, the next
+    /// process must not send the batch until a neighbour has reported its position in the feed.
     pub(crate) fn note_unheard(&mut self, cx: &mut ReplicaContext<'_>, now: Time, run: &Run) {
         let feed = *run.feed();
         let is_heard = match self.replica.machine_mut() {
@@ -139,7 +146,7 @@ impl Replicated {
 }
 
 impl Replica {
-    /// The stored runs of an own feed above a number, with their events.
+    /// Returns the stored signed batches of one of our feeds after event number `above`, with their events.
     pub(crate) fn own_runs(
         &self,
         feed: &FeedId,
@@ -152,8 +159,8 @@ impl Replica {
         read.filter_map(Result::ok)
     }
 
-    /// Continues the last feed of this data directory, if no other one may begin or the program wants it. Returns whether it
-    /// does.
+    /// Continues this data directory's last feed, if the program requests that or no new feed may be started. Returns
+    /// whether the feed is continued.
     fn continue_last_feed(&mut self, is_wanted: bool) -> bool {
         let (set, key) = (self.feeds.set(), self.key());
         if self.is_rooted() || self.own.is_some() || set.may_begin(&key) && !is_wanted {
@@ -166,11 +173,13 @@ impl Replica {
     }
 
     fn begin_gossip(&mut self) {
-        // The last own events may still wait to be reduced. The next stamp must be above theirs all the same.
+        // The last local events may still wait to be applied to the tree. The next timestamp must be later than their
+        // timestamps anyway.
         if let Some(last) = self.own.as_ref().and_then(|own| own.last) {
             self.clock.raise(last);
         }
-        // The checkpoint of the Mark before the last one has ended with the earlier process, so no peer could join there.
+        // Drop the history before the newest compaction point. No peer could join from the second-newest point, because
+        // that point's checkpoint was lost when the previous process ended.
         self.drop_below(self.reducer.mark());
         let none = FeedSet::new(self.id, self.replication.limits);
         match std::mem::replace(&mut self.feeds, Feeds::Reading(Box::new(none))) {
@@ -178,8 +187,9 @@ impl Replica {
                 let verifier = Box::new(self.replication.keys.verifier.clone());
                 let mut machine = AntiEntropy::new(*set, Some(self.key()), verifier);
                 let held = match self.continued {
-                    // All copies of the disk have the first run, so neighbours may hear of it at once. A full replica must
-                    // name the feed, because peers send it only feeds that it names.
+                    // All copies of the disk have the feed's first signed batch, so that batch can be announced at
+                    // once. A replica at its feed limit must announce the feed, because peers send such a replica only
+                    // the feeds that it announces.
                     Some(feed) => machine
                         .feeds()
                         .ends(&feed)

@@ -1,4 +1,4 @@
-//! Writes transactions to the own feed.
+//! Writes transactions to this replica's feed.
 
 use dhlrs_bag::Bag;
 use dhlrs_clock::{HybridClock, Stamp, Time};
@@ -13,25 +13,29 @@ use crate::kinds::replicated::replica::{Replica, reduced_at};
 use crate::write::apply::Wrote;
 use crate::write::room::Room;
 
-/// The most dependencies that an ordinary event names. If there are more, separate events name them before it.
+/// The maximum number of dependencies that an ordinary event lists. If there are more, separate preceding events list
+/// them.
 const EVENT_DEPS_MAX: usize = 8;
-/// The most dependencies of an event that does nothing but name them. A run has room for several times as many.
+/// The maximum number of dependencies in an event that only lists dependencies. A signed batch has room for several
+/// times as many.
 pub(crate) const SEEN_DEPS_MAX: usize = 2_048;
-/// The most bytes of the time, the epoch and the lengths in a record of own events.
+/// The maximum size in bytes of the time, the epoch and the lengths in a record of local events.
 const OWN_CHANGE_BYTES_MAX: usize = 48;
-/// The most bytes of a logged transaction beside its events, with the signature of the run before it.
+/// The maximum overhead in bytes of a logged transaction, excluding its events but including the previous event batch's
+/// signature.
 const OWN_WRITTEN_BYTES_MAX: usize = 256;
-/// The most bytes of an encoded dependency.
+/// The maximum size in bytes of an encoded dependency.
 const DEP_BYTES_MAX: usize = 128;
-/// The most bytes that an event takes in a run beyond its payload, encoded alone.
+/// The maximum overhead in bytes of an event in a signed batch, compared with its separately encoded payload.
 const EVENT_HEAD_BYTES_MAX: usize = 16;
 
-/// Why own events were not written.
+/// Why local events were not written.
 #[derive(Debug)]
 pub(crate) enum Unwritten {
-    /// Nothing has changed.
+    /// The write was refused, and nothing has changed.
     Refused(Refusal),
-    /// The state is invalid. The limits of transactions rule this out.
+    /// Writing failed and left the in-memory state invalid. The size limits on transactions should make this
+    /// impossible.
     Broken(RunError),
 }
 
@@ -40,8 +44,8 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// Those of [`check_granted`](Self::check_granted), and [`StoreFull`](RefusalKind::StoreFull) if the replica has no room
-    /// for a feed of this process.
+    /// The errors of [`check_granted`](Self::check_granted), and [`StoreFull`](RefusalKind::StoreFull) if the replica has no
+    /// room for a feed of this process.
     pub(crate) fn may_write(
         &self,
         store: &StoreName,
@@ -50,14 +54,15 @@ impl Replica {
     ) -> Result<(), Refusal> {
         self.check_granted(store, bag, transactions)?;
         if self.own.is_none() && self.continued.is_none() && !self.has_room() {
-            let message = "the replica has reached authors_max, its limit of feeds, and this process has none of them: \
+            let message = "the replica has reached authors_max, its limit of feeds, and this process has no feed yet: \
                            raise authors_max";
             return Err(Refusal::new(RefusalKind::StoreFull, message));
         }
         Ok(())
     }
 
-    /// Whether this process may begin a feed. An author that has written here before may exceed the limit for authors.
+    /// Whether this process may begin a feed. An author that has written to this store before may exceed the limit for
+    /// authors.
     fn has_room(&self) -> bool {
         let (set, key) = (self.feeds.set(), self.key());
         match !self.is_rooted() && set.feeds_of(&key).next().is_none() {
@@ -66,12 +71,12 @@ impl Replica {
         }
     }
 
-    /// Writes transactions to the own feed, and reduces them. If there is no own feed, this begins one, and `random` becomes
-    /// part of its name.
+    /// Writes transactions to our feed, and passes them to the reducer. If this process has no feed, starts a feed
+    /// whose id includes `random`.
     ///
     /// # Errors
     ///
-    /// If the events exceed `room`, or cannot be encoded.
+    /// Fails if the events exceed `room`, or cannot be encoded.
     pub(crate) fn write(
         &mut self,
         now: Time,
@@ -90,7 +95,7 @@ impl Replica {
         }
         let unnamed = self.to_name(&transactions);
         if let Err(refusal) = self.check_room(now, &unnamed, &transactions, room) {
-            // The log has to learn of a feed with its first event.
+            // A new feed must be logged together with its first event.
             self.own.take_if(|_| wrote.begins.is_some());
             return Err(Unwritten::Refused(refusal));
         }
@@ -103,8 +108,8 @@ impl Replica {
         Ok(wrote)
     }
 
-    /// Refuses transactions whose events exceed the record. Runs compress their paths, so near the limit only a trial on a
-    /// copy of the writer gives their size.
+    /// Refuses transactions whose events do not fit one record. Signed batches compress their paths, so near the limit
+    /// only a trial on a copy of the writer determines the exact size.
     fn check_room(
         &self,
         now: Time,
@@ -139,7 +144,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Writes one transaction to the own feed, and reduces it.
+    /// Writes one transaction to this replica's feed, and passes the transaction to the reducer.
     pub(crate) fn append(
         &mut self,
         now: Time,
@@ -178,7 +183,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Signs the events that are not signed yet. `None`: there are none.
+    /// Signs the events that are not signed yet. `None`: all events are already signed.
     pub(crate) fn seal(&mut self, now: Time) -> Option<dhlrs_feed::Sealed> {
         let own = self.own.as_mut()?;
         let sealed = own.writer.seal(now, &*self.replication.keys.signer)?;
@@ -188,7 +193,8 @@ impl Replica {
     }
 }
 
-/// The transactions, each with the dependencies that it names. Many dependencies get transactions of their own.
+/// Pairs each transaction with the dependencies that it lists. A long list of dependencies is written in separate
+/// transactions.
 fn with_deps(
     unnamed: &[Dep],
     transactions: impl IntoIterator<Item = Vec<Payload>>,
@@ -201,7 +207,7 @@ fn with_deps(
     seen.chain((transactions.into_iter()).map(move |events| (std::mem::take(&mut deps), events)))
 }
 
-/// The events of one transaction. The first one names the dependencies.
+/// Returns the timestamped events of one transaction. The first event lists the dependencies.
 fn stamped(
     clock: &mut HybridClock,
     now: Time,

@@ -9,23 +9,24 @@ use dhlrs_rules::Rules;
 use crate::durable::standing::UpToDate;
 use crate::kinds::ruled::analysis::Analysis;
 
-/// The greatest age in ms of a source for which no `fact` line says `fresh`.
+/// Maximum age in ms of a source, unless a `fact` line specifies `fresh`.
 const FRESH_MS: u64 = 30_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Ages {
-    /// The sources that have an age.
+    /// The time at which each source was last up to date. Lists only sources that have an age.
     up_to_date: BTreeMap<StoreName, UpToDate>,
-    /// The greatest age in ms of each source of the rules in force.
+    /// The maximum allowed age in ms of each source of the active rules.
     limits_ms: BTreeMap<StoreName, u64>,
-    /// The greatest age in ms of each store with facts for these rules, also through other rule stores.
+    /// The maximum allowed age in ms, keyed by store. Includes every store that supplies facts to these rules, directly
+    /// or through other rule stores.
     origin_limits_ms: BTreeMap<StoreName, u64>,
-    /// The mirrors that were fresh at the last look.
+    /// The mirrors that were fresh at the last check.
     fresh: BTreeSet<StoreName>,
 }
 
 impl Ages {
-    /// Takes the limits of a text that comes into force.
+    /// Sets the age limits from a newly activated rule set.
     pub(super) fn limit_by(&mut self, rules: &Rules, analysis: &Analysis) {
         let mut named: BTreeMap<StoreName, Option<u64>> = BTreeMap::new();
         for fact in rules.types() {
@@ -60,7 +61,7 @@ impl Ages {
         }
     }
 
-    /// `None`: the source has no age.
+    /// Records when a source was last up to date. `None`: the source has no age.
     pub(super) fn note(&mut self, store: &StoreName, up_to_date: Option<UpToDate>) {
         match up_to_date {
             Some(up_to_date) => self.up_to_date.insert(store.clone(), up_to_date),
@@ -68,7 +69,7 @@ impl Ages {
         };
     }
 
-    /// The time at which the oldest source was up to date. `None`: no source has an age.
+    /// Returns the time at which the oldest source was up to date. `None`: no source has an age.
     pub(super) fn oldest(&self) -> Option<UpToDate> {
         self.limited(&self.limits_ms)
             .map(|(_, up_to_date, _)| up_to_date)
@@ -80,7 +81,7 @@ impl Ages {
             .map(move |(store, up_to_date, _)| (store, up_to_date.age_ms(now)))
     }
 
-    /// The mirrors that are too old.
+    /// Returns the mirrors that are too old.
     pub(super) fn stale(&self, now: Time) -> BTreeSet<StoreName> {
         self.mirrors(now)
             .filter(MirrorAge::is_stale)
@@ -88,14 +89,14 @@ impl Ages {
             .collect()
     }
 
-    /// A sentence for each mirror that is too old.
+    /// Returns a message for each stale mirror.
     pub(super) fn too_old(&self, now: Time) -> impl Iterator<Item = String> {
         self.mirrors(now)
             .filter(MirrorAge::is_stale)
             .map(|age| age.problem())
     }
 
-    /// A line for the log for each mirror that has become too old since the last look.
+    /// Returns a log line for each mirror that has become stale since the last check.
     pub(super) fn newly_too_old(&mut self, now: Time) -> Vec<String> {
         let (stale, fresh): (Vec<_>, Vec<_>) = self.mirrors(now).partition(MirrorAge::is_stale);
         let new = stale.iter().filter(|age| self.fresh.contains(age.store));
@@ -104,7 +105,7 @@ impl Ages {
         lines
     }
 
-    /// Monotonic time in ms at which the next mirror becomes too old. `None`: none is fresh.
+    /// Returns the monotonic time in ms at which the next mirror becomes too old. `None`: no mirror is fresh.
     pub(super) fn next_wake_ms(&self, now: Time) -> Option<u64> {
         let fresh = self
             .mirrors(now)
@@ -147,7 +148,7 @@ impl MirrorAge<'_> {
     fn problem(&self) -> String {
         let [age, limit] = [self.age_ms, self.limit_ms].map(|ms| ms as f64 / 1_000.0);
         format!(
-            "reactions wait: the store {} is {age:.1} s old, and may be {limit} s; rules that do not depend on it go on",
+            "reactions wait: the store {} is {age:.1} s old, and the limit is {limit} s; rules that do not depend on it keep running",
             self.store
         )
     }

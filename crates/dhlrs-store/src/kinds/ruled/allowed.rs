@@ -1,4 +1,5 @@
-//! The writes that a rule store accepts from others: a new text, and the removal of records, so that matches react again.
+//! The external writes that a rule store accepts: a new rule text, and the removal of records. Removing a record lets
+//! its match react again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,7 +53,7 @@ impl Ruled {
                 let rules = self.read_new_rules(cx, text)?;
                 Ok(Happened::Text(rules, skips))
             }
-            // A forward sends the attributes beside the text.
+            // A forward sends the attributes along with the rule text.
             Edit::SetAttributes { path, .. } if path.as_str() == RULES_NODE => {
                 Ok(Happened::Forgotten(Vec::new()))
             }
@@ -60,7 +61,7 @@ impl Ruled {
                 if let Some(leading) = self.leading.as_ref().filter(|own| !own.reacts()) =>
             {
                 let message = format!(
-                    "this member does not react: remove records at the leader of {}, which `dhlrs status` names",
+                    "this member does not react: remove records at the leader of {}, which `dhlrs status` shows",
                     leading.store
                 );
                 Err(Refusal::new(RefusalKind::Invalid, message))
@@ -87,7 +88,8 @@ impl Ruled {
         }
     }
 
-    /// Like [`read_rules`](Self::read_rules), for a text that is not stored yet. It must not name an unknown time zone.
+    /// Like [`read_rules`](Self::read_rules), for a rule set that is not stored yet. The rule set must not use an
+    /// unknown time zone.
     pub(super) fn read_new_rules(
         &self,
         cx: &RuleContext<'_>,
@@ -99,11 +101,11 @@ impl Ruled {
         Ok(rules)
     }
 
-    /// Parses and checks a text of rules.
+    /// Parses and checks a rule set.
     ///
     /// # Errors
     ///
-    /// [`Invalid`](RefusalKind::Invalid) with the mistakes in the text, each with its place and a remedy.
+    /// [`Invalid`](RefusalKind::Invalid) with the mistakes in the text, each with its position and a suggested fix.
     pub(super) fn read_rules(&self, cx: &RuleContext<'_>, text: &str) -> Result<Rules, Refusal> {
         let ruling = Ruling::default();
         let ruling = cx.setup.ruling.as_ref().unwrap_or(&ruling);
@@ -116,12 +118,12 @@ impl Ruled {
 }
 
 impl Ruling {
-    /// Checks the text of the file before the store `name` is opened. `stores` has the stores of the process, each with
-    /// those that its rules read. `None`: there is no file.
+    /// Checks the text of the file before the store `name` is opened. `stores` maps each store of the process to the
+    /// stores that its rules read. `None`: there is no file.
     ///
     /// # Errors
     ///
-    /// The mistakes in the text, with a remedy.
+    /// Returns the errors in the rule text, with a suggested fix.
     pub fn check(
         &self,
         name: &StoreName,
@@ -169,13 +171,13 @@ fn check_sources(
         if !stores.contains_key(&store) {
             let known: Vec<&str> = stores.keys().map(|store| store.as_str()).collect();
             return Err(format!(
-                "the rules read the store {store}, and this process has {}: add --store {store}, or change the `fact` line",
+                "the rules read the store {store}, but this process has {}: add --store {store}, or change the `fact` line",
                 known.join(", ")
             ));
         }
         if let Some(circle) = circle(name, &store, stores) {
             return Err(format!(
-                "rule stores read each other in a circle, and would keep each other's conclusions alive: {}. Put their rules into \
+                "rule stores read each other in a cycle, and would keep each other's conclusions alive: {}. Put their rules into \
                  one store",
                 circle.join(" reads ")
             ));
@@ -184,11 +186,12 @@ fn check_sources(
     Ok(())
 }
 
-/// Refuses rules that write to one of these mirrors. If the leader of a strong store reacts, they can write only to that.
+/// Refuses rules that write to one of these mirrors. If the leader of a strong store executes the reactions, the rules
+/// may write only to that store.
 ///
 /// # Errors
 ///
-/// The mistake, with a remedy.
+/// Returns a description of the error, with a suggested fix.
 #[doc(hidden)]
 pub fn check_writes(
     rules: &Rules,
@@ -198,8 +201,8 @@ pub fn check_writes(
     for store in rules.written() {
         if mirrors.contains(store) {
             return Err(format!(
-                "a rule writes to the mirror {store}: run this rule beside the original, or write to a store of this node \
-                 and forward it"
+                "a rule cannot write to the mirror {store}: run this rule on the node of the source store, or write to \
+                 a store of this node and forward it"
             ));
         }
         if let Some(strong) = leader_of.filter(|strong| *strong != store) {
@@ -212,7 +215,7 @@ pub fn check_writes(
     Ok(())
 }
 
-/// The stores that the rules read.
+/// Returns the stores that the rules read.
 #[must_use]
 pub fn rules_read(rules: &Rules) -> BTreeSet<StoreName> {
     let sources = rules.types().iter().filter_map(|fact| fact.source());
@@ -220,12 +223,12 @@ pub fn rules_read(rules: &Rules) -> BTreeSet<StoreName> {
 }
 
 fn refusal() -> Refusal {
-    let message = "the rules write to this store: change the facts that they read, or write another text to `rules`. \
-                   Others can only remove records, as `fired.RULE.KEY`, so that matches react again";
+    let message = "only the rules write to this store: change the facts that they read, or write a new rule text to \
+                   `rules`. Clients can only remove records, such as `fired.RULE.KEY`, so that matches react again";
     Refusal::new(RefusalKind::Invalid, message)
 }
 
-/// A circle of stores that read each other, from `own` through `through` and back. `None`: there is none.
+/// Finds a cycle of stores that read each other, from `own` via `through` back to `own`, if any.
 fn circle(
     own: &StoreName,
     through: &StoreName,

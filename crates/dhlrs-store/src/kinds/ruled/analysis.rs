@@ -1,10 +1,10 @@
-//! The stores on which each type and each reaction of a text depends.
+//! The stores on which each type and each reaction of a rule set depends.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use dhlrs_bag::Text;
-use dhlrs_path::StoreName;
+use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{FactType, Origin, RuleOutline, Rules};
 
 use crate::kinds::ruled::RULES_NODE;
@@ -16,14 +16,14 @@ use crate::port::provenance::{Dependencies, Lineage};
 pub(super) struct Analysis {
     pub(super) lineage: Arc<Lineage>,
     types: Vec<(Text, Dependencies)>,
-    /// A line for each type that names something which its rule store does not conclude.
+    /// Warnings about fact types that read a type or field which their source rule store does not produce.
     unknown_names: Vec<String>,
     /// The rules that react.
     reactions: Vec<(RuleOutline, Dependencies)>,
 }
 
 impl Analysis {
-    /// `frozen` has the types of the text's own stopped rules.
+    /// `frozen` lists the types of this rule set's own stopped rules.
     pub(super) fn new(
         rules: &Rules,
         frozen: &BTreeSet<&str>,
@@ -77,14 +77,15 @@ impl Analysis {
         }
     }
 
-    /// For each type in the order of the text, the stores that it depends on. None of them is a rule store.
+    /// Returns the stores that each type depends on, with the types in the order of the rule text. None of these stores
+    /// is a rule store.
     pub(super) fn origins(&self) -> impl Iterator<Item = &BTreeSet<StoreName>> {
         self.types
             .iter()
             .map(|(_, dependencies)| &dependencies.stores)
     }
 
-    /// The types that depend on one of these stores.
+    /// Returns the types that depend on one of these stores.
     pub(super) fn types_of(&self, stores: &BTreeSet<StoreName>) -> BTreeSet<Text> {
         let types = self
             .types
@@ -93,7 +94,7 @@ impl Analysis {
         types.map(|(name, _)| name.clone()).collect()
     }
 
-    /// The reacting rules that read or make a type that depends on one of these stores.
+    /// Returns the rules whose reactions depend on one of `stores`, through a type that the rule reads or concludes.
     pub(super) fn reactions_of(&self, stores: &BTreeSet<StoreName>) -> BTreeSet<Text> {
         let depends = |fact: &usize| !self.types[*fact].1.stores.is_disjoint(stores);
         let rules = self
@@ -103,7 +104,25 @@ impl Analysis {
         rules.map(|(rule, _)| rule.name.clone()).collect()
     }
 
-    /// The reacting rules that depend on a stopped rule, or on one of the `stale` mirrors.
+    /// Returns the reacting rules that depend on facts in or above a branch, directly or through other rule stores.
+    pub(super) fn reactions_to(
+        &self,
+        store: &str,
+        branch: &Path<'_>,
+    ) -> impl Iterator<Item = &Text> {
+        let rules = self.reactions.iter().filter(move |(_, dependencies)| {
+            dependencies.places.iter().any(|(source, pattern)| {
+                source.as_str() == store
+                    && (pattern.intersects_subtree(branch)
+                        || (0..branch.depth())
+                            .any(|depth| pattern.matches_path(&branch.head(depth))))
+            })
+        });
+        rules.map(|(rule, _)| &rule.name)
+    }
+
+    /// Returns the rules whose reactions must wait. Such a rule depends on a `stale` mirror, or on a rule that is no
+    /// longer evaluated (stopped).
     pub(super) fn held_reactions(&self, stale: &BTreeSet<StoreName>) -> BTreeSet<Text> {
         let held = self.reactions.iter().filter(|(_, dependencies)| {
             dependencies.is_frozen || !dependencies.stores.is_disjoint(stale)
@@ -111,7 +130,7 @@ impl Analysis {
         held.map(|(rule, _)| rule.name.clone()).collect()
     }
 
-    /// The stores that a reacting rule depends on.
+    /// Returns the stores that a reacting rule depends on.
     pub(super) fn origins_of(&self, rule: &str) -> Option<&BTreeSet<StoreName>> {
         let (_, dependencies) = self
             .reactions
@@ -124,7 +143,7 @@ impl Analysis {
         !self.reactions.is_empty()
     }
 
-    /// The places of the text that are probably wrong.
+    /// Warnings about likely mistakes in the rule set.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         self.unknown_names
             .iter()
@@ -132,7 +151,7 @@ impl Analysis {
             .chain(self.early_reactions())
     }
 
-    /// The concluded types of which `next` lacks all or a field.
+    /// Returns the concluded types that `next` lacks, or that lose a field in `next`.
     pub(super) fn types_lost_in(&self, next: &Self) -> Vec<&str> {
         let lost = self.lineage.concluded.iter().filter(|(name, old)| {
             let new = next.lineage.concluded.get(*name);
@@ -145,7 +164,7 @@ impl Analysis {
         lost.map(|(name, _)| name.as_str()).collect()
     }
 
-    /// A warning for each reaction that a late mirror can set off.
+    /// Returns a warning for each reaction that a lagging mirror can trigger.
     fn early_reactions(&self) -> impl Iterator<Item = String> {
         self.reactions.iter().filter(|(rule, _)| !rule.waits).filter_map(|(rule, dependencies)| {
             let [mirror, other] = dependencies.unordered.as_ref()?;
@@ -158,7 +177,7 @@ impl Analysis {
     }
 }
 
-/// A warning if a type reads a type or a field that its rule store does not conclude.
+/// Returns a warning if a type reads a type or a field that its rule store does not conclude.
 fn unknown_name(fact: &FactType, sources: &Sources) -> Option<String> {
     let (store, pattern) = fact
         .source()
@@ -172,7 +191,7 @@ fn unknown_name(fact: &FactType, sources: &Sources) -> Option<String> {
     let name = fact.name();
     if lineage.at(&prefix).is_none() {
         return Some(format!(
-            "{name} has no facts, because the store {store} concludes no type {top}: compare the two texts"
+            "{name} has no facts, because the store {store} concludes no type {top}: compare the rules of the two stores"
         ));
     }
     let read = lineage
@@ -183,7 +202,7 @@ fn unknown_name(fact: &FactType, sources: &Sources) -> Option<String> {
         |field| matches!(field.origin(), Origin::Path(path) if !has_field(read, path.as_str())),
     )?;
     Some(format!(
-        "{name}.{} is always null, because {store}/{top} has no such field: compare the two texts",
+        "{name}.{} is always null, because {store}/{top} has no such field: compare the rules of the two stores",
         missing.name()
     ))
 }
@@ -207,12 +226,13 @@ fn of_fact_line(fact: &FactType, frozen: &BTreeSet<&str>, sources: &Sources) -> 
             .unwrap_or_default(),
         None => Dependencies {
             stores: [source.store().clone()].into(),
+            places: [(source.store().clone(), source.pattern().clone())].into(),
             ..Dependencies::default()
         },
     }
 }
 
-/// Gives each type the dependencies of the rules that make it.
+/// Propagates to each type the dependencies of the rules that conclude it.
 fn spread(rules: &[RuleOutline], types: &mut [Dependencies], mirrors: &BTreeSet<StoreName>) {
     let mut readers = vec![Vec::new(); types.len()];
     for rule in rules {

@@ -1,5 +1,5 @@
-//! Questions about the rules. A read can name `why`, `why_not`, `status`, `trial` or `evaluate` in the place of a reducer,
-//! and the answer is a small tree.
+//! Queries about the rules. A read can specify `why`, `why_not`, `status`, `trial` or `evaluate` instead of a reducer
+//! name, and the answer is a small tree.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
 use dhlrs_wire::status_view::STATUS;
-use dhlrs_wire::{AnyAnswer, Read, ReadTree, Refusal, RefusalKind, Selection};
+use dhlrs_wire::{AnyAnswer, Read, ReadTree, Refusal, RefusalKind, Selection, views};
 
 use crate::kinds::ruled::allowed::rules_read;
 use crate::kinds::ruled::analysis::Analysis;
@@ -17,9 +17,9 @@ use crate::kinds::ruled::{RuleContext, Ruled, facts, nodes};
 use crate::kinds::shown::{Shown, number};
 use crate::request::Caller;
 
-/// The most conclusions, and repeated reactions, that a trial names one by one.
+/// The maximum number of conclusions, and of repeated reactions, that a trial lists individually.
 const TRIED_MAX: usize = 100;
-/// The most bytes that a trial shows of one reaction.
+/// The maximum number of bytes that a trial shows of one reaction.
 const ACTION_BYTES_MAX: usize = 500;
 
 impl Shown {
@@ -55,10 +55,10 @@ impl Ruled {
         read: Read,
     ) -> AnyAnswer {
         let ReadTree::Reduced(question) = &read.tree else {
-            let message = "a rule store has no history: it shows the present conclusions only";
+            let message = "a rule store has no history: it shows the current conclusions only";
             return Err(Refusal::new(RefusalKind::Unsupported, message));
         };
-        if let Some(subject) = dhlrs_wire::views::subject(question) {
+        if let Some(subject) = views::subject(question) {
             return Err(crate::kinds::owned::not_replicated(subject));
         }
         let Some(reasoner) = self.whole_reasoner() else {
@@ -74,14 +74,38 @@ impl Ruled {
             STATUS => shown = Shown::of(&self.view(cx.state, now, reasoner))?,
             "trial" => self.try_out(cx, now, reasoner, &read, &mut shown)?,
             "evaluate" => shown = evaluate(reasoner, now, &read.arguments)?,
+            views::REACTIONS => self.show_reactions(&read, &mut shown)?,
             other => {
                 let message = format!(
-                    "unknown question {other} to the rules: known are why, why_not, status, trial and evaluate"
+                    "unknown question {other} to the rules: expected one of why, why_not, status, trial and evaluate"
                 );
                 return Err(Refusal::new(RefusalKind::Unsupported, message));
             }
         }
         Ok(shown.first_page((cx.state, cx.reads), now, caller, read))
+    }
+
+    fn show_reactions(&self, read: &Read, shown: &mut Shown) -> Result<(), Refusal> {
+        let argument = |name| {
+            read.arguments
+                .get(name)
+                .and_then(Value::as_text)
+                .unwrap_or_default()
+        };
+        let branch = Path::parse(argument(views::PATH))
+            .map_err(|error| Refusal::new(RefusalKind::Invalid, error))?;
+        let node = match &self.options.reacts {
+            _ if self.reacts() => Value::Null,
+            Some(node) => Value::from(node.as_str()),
+            None => return Ok(()),
+        };
+        for rule in self
+            .analysis
+            .reactions_to(argument(views::STORE_ARGUMENT), &branch)
+        {
+            shown.set([rule.as_str()], node.clone());
+        }
+        Ok(())
     }
 
     /// Shows the stored values of the fields that are null because they cannot be converted.
@@ -101,7 +125,7 @@ impl Ruled {
         Some(())
     }
 
-    /// Shows how the conclusions would change if another text came into force.
+    /// Shows how the conclusions would change if another rule set were activated.
     fn try_out(
         &self,
         cx: &RuleContext<'_>,
@@ -192,7 +216,7 @@ impl Ruled {
                 shown.set(["reactions", rule, "matches_now"], number(known));
             }
         }
-        // The brake is not tried: it counts reactions, which the lines above predict.
+        // The trial ignores the rate limit. The limit counts reactions, which the lines above predict.
         for halted in trial
             .halted()
             .iter()
@@ -247,7 +271,7 @@ fn why_not(
         let message = match (halted.filter(|own| nodes::is_stopped(&own.why)), unknown) {
             (Some(stopped), _) => nodes::described(&stopped),
             (None, Some((field, _))) if known.contains(&rule) => format!(
-                "rule {rule} has no {field}: name one of its variables, and a field of that variable's type"
+                "rule {rule} has no {field}: specify one of its variables, and a field of that variable's type"
             ),
             _ => format!(
                 "there is no rule {rule:?}; known rules: {}",

@@ -1,4 +1,4 @@
-//! The question `evaluate`: the conclusions of the rules from given facts alone.
+//! The `evaluate` query: computes the rules' conclusions from only the given facts.
 //!
 //! | argument | text |
 //! |---|---|
@@ -17,12 +17,12 @@ use crate::kinds::ruled::nodes::branch;
 use crate::kinds::shown::Shown;
 use crate::serving::records::content_from_json;
 
-/// The most bytes of JSON with the facts of one evaluation.
+/// The maximum size in bytes of the JSON facts for one evaluation.
 #[doc(hidden)]
 pub const EVALUATION_BYTES_MAX: usize = 64 << 10;
-/// The most partial matches and compared pairs of facts of one evaluation. The node does nothing else meanwhile.
+/// The maximum number of partial matches and compared fact pairs per evaluation. The evaluation blocks the node.
 const WORK_MAX: u64 = 100_000;
-/// The most bytes of the paths, names and values of the conclusions in an answer.
+/// The maximum size in bytes of the paths, names and values of the conclusions in an answer.
 const ANSWER_BYTES_MAX: usize = 256 << 10;
 
 pub(super) fn evaluate(
@@ -58,13 +58,13 @@ fn given_facts(rules: &Rules, json: &str, single: Option<&str>) -> Result<Change
         r#"write {"TYPE":[{"FIELD":VALUE}]}, or one fact with the option fact=TYPE"#;
     if json.len() > EVALUATION_BYTES_MAX {
         return Err(too_large(&format!(
-            "the facts have over {EVALUATION_BYTES_MAX} bytes"
+            "the facts have more than the limit of {EVALUATION_BYTES_MAX} bytes"
         )));
     }
     let content = content_from_json(json.as_bytes()).map_err(|error| invalid(error.to_string()))?;
     let mut bag = Bag::new();
     if !matches!(content, Content::Branch(_)) || bag.set("", content).is_err() {
-        return Err(invalid(format!("the facts are no object: {SHAPE}")));
+        return Err(invalid(format!("the facts must be an object: {SHAPE}")));
     }
     let mut changes = Changes::new();
     if let Some(name) = single {
@@ -85,7 +85,9 @@ fn given_facts(rules: &Rules, json: &str, single: Option<&str>) -> Result<Change
             item.is_bag() && item.label().as_str() == place.to_string()
         };
         if !(is_empty || list.is_bag() && list.children().enumerate().all(is_item)) {
-            return Err(invalid(format!("{name} is no list of objects: {SHAPE}")));
+            return Err(invalid(format!(
+                "{name} must be a list of objects: {SHAPE}"
+            )));
         }
         let fact = fact_type(rules, name, Use::Read)?;
         for item in list.children() {
@@ -95,7 +97,7 @@ fn given_facts(rules: &Rules, json: &str, single: Option<&str>) -> Result<Change
     Ok(changes)
 }
 
-/// The values of a fact, in the order of its type. A missing field is null.
+/// Returns the values of a fact, in the field order of its type. A missing field is null.
 fn values(fact: &FactType, given: BagNode<'_>) -> Result<Vec<Value>, Refusal> {
     let names: Vec<&str> = fact.fields().iter().map(FactField::name).collect();
     let mut values = vec![Value::Null; names.len()];
@@ -105,7 +107,7 @@ fn values(fact: &FactType, given: BagNode<'_>) -> Result<Vec<Value>, Refusal> {
             (Some(place), Some(value)) => values[place] = value.clone(),
             (Some(_), None) => {
                 return Err(invalid(format!(
-                    "{fact}.{name} is no value, and no list of values"
+                    "{fact}.{name} must be a value or a list of values"
                 )));
             }
             // Each call of a rule has this argument.
@@ -164,7 +166,7 @@ fn answer(step: Step, only: Option<&FactType>) -> Result<Shown, Refusal> {
                 .sum::<usize>();
         if bytes > ANSWER_BYTES_MAX {
             return Err(too_large(&format!(
-                "the conclusions have over {ANSWER_BYTES_MAX} bytes"
+                "the conclusions have more than the limit of {ANSWER_BYTES_MAX} bytes"
             )));
         }
         let place: usize = *counts
@@ -176,7 +178,7 @@ fn answer(step: Step, only: Option<&FactType>) -> Result<Shown, Refusal> {
             Some(_) if place == 0 => shown.set([], branch(fields.to_vec())),
             Some(_) => {
                 return Err(invalid(format!(
-                    "the facts lead to several conclusions of the type {name}: ask without the option conclusion, for a list"
+                    "the facts lead to several conclusions of the type {name}: omit the option `conclusion` to get a list"
                 )));
             }
         }

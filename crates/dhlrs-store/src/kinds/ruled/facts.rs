@@ -1,4 +1,4 @@
-//! The facts in a store: their nodes, their values, and the ones that a revision has changed.
+//! The facts in a store: their nodes, their values, and the facts that a revision has changed.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ pub(super) struct Facts {
 }
 
 impl Facts {
-    /// The facts of all types that are read from this store.
+    /// Returns the facts of all types that are read from this store.
     pub(super) fn of(rules: &Rules, store: &str) -> Vec<Self> {
         let types = rules.types().iter();
         let facts = types.filter_map(|fact| {
@@ -31,7 +31,7 @@ impl Facts {
         facts.collect()
     }
 
-    /// The values of the fact at a path. `None`: there is no node.
+    /// Returns the values of the fact at a path. `None`: there is no node.
     pub(super) fn values(&self, tree: &Snapshot, path: &Path<'_>) -> Option<Vec<Value>> {
         let node = tree.stored_node(path)?;
         let value = |origin: &Origin| match origin {
@@ -61,7 +61,8 @@ impl Facts {
     }
 }
 
-/// The items of a list, with null for each that is no scalar, as a query sees them. `None`: the bag is no list, or too long.
+/// Returns the items of a list as a query sees them, with null for each non-scalar item. `None`: the bag is not a list,
+/// or is too long.
 fn as_list(bag: BagNode<'_>) -> Option<Value> {
     if bag.len() > LIST_ITEMS_MAX as u64 {
         return None;
@@ -75,7 +76,7 @@ fn as_list(bag: BagNode<'_>) -> Option<Value> {
     List::new(scalars.collect()).ok().map(Value::List)
 }
 
-/// All facts of these types in the present states of the sources.
+/// Returns all facts of these types in the current snapshots of the sources.
 pub(super) fn all<'a>(
     rules: &Rules,
     types: impl IntoIterator<Item = &'a FactType>,
@@ -113,8 +114,8 @@ fn in_tree(
     changes
 }
 
-/// Adds the facts that differ between two states of a store. If `revised` lacks a revision between them, this looks at all
-/// facts.
+/// Adds the facts that differ between two snapshots of a store. If `revised` lacks a revision between the two
+/// snapshots, all facts are examined.
 pub(super) fn between(
     facts: &[Facts],
     [from, to]: [&Seen; 2],
@@ -178,7 +179,7 @@ fn changed(facts: &[Facts], revised: &Revised, found: &mut Changes) {
     }
 }
 
-/// All facts that the rules find in a tree, if it is that of the store with this name.
+/// Returns all facts that the rules find in `tree`, treating that tree as the tree of `store`.
 #[must_use]
 pub fn rules_facts(rules: &Rules, store: &str, tree: &Snapshot) -> Changes {
     let types = rules.types().iter().map(FactType::name).collect();

@@ -1,7 +1,8 @@
-//! `reacts=//STORE`: all members of a strong store run the rules, and its leader reacts.
+//! `reacts=//STORE`: all members of a strong store run the rules, and only the store's leader executes reactions.
 //!
-//! The leader keeps a copy of its records below `rules.NAME` in the strong store, from which the next leader takes over. Its
-//! first write there is the *fence*: each later one holds only if no other member has written a fence since.
+//! The leader stores a copy of its reaction records below `rules.NAME` in the strong store, and the next leader resumes
+//! from that copy. A leader's first write there is its *fence*: the leader's later writes succeed only if no other
+//! member has written a fence since.
 
 mod roles;
 
@@ -25,7 +26,7 @@ use crate::serving::forward::translate::packed;
 use crate::serving::whole_states::WholeStates;
 use crate::state::State;
 
-/// Time in ms after which a leader whose write has failed begins again.
+/// Time in ms after which a leader whose write has failed retries.
 const AGAIN_AFTER_MS: u64 = 500;
 
 #[derive(Debug)]
@@ -36,27 +37,30 @@ pub(super) struct Leading {
     /// The role under which the phase began.
     role: Role,
     phase: Phase,
-    /// Whether the rule store may have records of an earlier time as the leader.
+    /// Whether the rule store may contain records from an earlier term as leader.
     has_records: bool,
     /// The edits of the steps that are not sent yet.
     steps: VecDeque<Vec<GuardedEdit>>,
     /// The write in flight, with the number of its steps.
     in_flight: Option<(ErrandId, u64)>,
-    /// The number of steps that were queued, and of those that are committed.
+    /// The number of queued steps and the number of committed steps.
     counts: (u64, u64),
-    /// The hash of the text that the strong store was told last.
+    /// The hash of the rule set that was last written to the strong store.
     told_text: Option<u64>,
     /// Why the last write has failed. `None`: this member has reacted since.
     failure: Option<String>,
-    /// The revision of the strong store whose answers a member has taken that does not react, and the monotonic time in ms
-    /// before which it takes no others.
+    /// A member that does not execute reactions loads the results of the leader's calls from the strong store. The
+    /// first field is the strong store's revision at the last load. The second is the earliest monotonic time in ms for
+    /// the next load.
     answers_taken: (u64, u64),
-    /// Whether conclusions follow from the answers of calls, and so from the records.
+    /// Whether conclusions depend on call results, and therefore on the records.
     pub(super) has_answers: bool,
-    /// Whole states that readers must not see yet, each with the number of the step that has to be committed first.
+    /// Snapshots that readers must not see yet. Each is paired with the sequence number of the step that must be
+    /// committed first.
     held: VecDeque<(u64, Arc<WholeState>)>,
-    /// The time at which the fence was answered. A mirror that is older may lack facts to which the last leader has reacted.
-    /// `None`: all mirrors are newer, or this member does not lead.
+    /// The time at which this leader's first write (its fence) was acknowledged. A mirror that was last up to date
+    /// before this time may lack facts to which the previous leader has reacted. `None`: all mirrors are newer, or this
+    /// member does not lead.
     doubt: Option<UpToDate>,
 }
 
@@ -65,9 +69,9 @@ enum Phase {
     /// If this member leads, it writes its fence at this monotonic time in ms.
     Idle(u64),
     Fencing,
-    /// The fence has this revision, which the rules have not seen yet.
+    /// The fence was written at this revision, which the rules have not seen yet.
     CatchingUp(u64),
-    /// The fence has this revision.
+    /// This member executes reactions. Its fence was written at this revision.
     Reacting(u64),
 }
 
@@ -91,7 +95,7 @@ impl Leading {
         }
     }
 
-    /// The condition of each write of this member. `None`: it does not react.
+    /// Returns the precondition for each of this member's writes. `None`: this member does not execute reactions.
     pub(super) fn fence(&self) -> Option<Extra> {
         let Phase::Reacting(number) = self.phase else {
             return None;
@@ -113,8 +117,8 @@ impl Leading {
         self.reacts() && self.doubt.is_some()
     }
 
-    /// Takes a new whole state, and gives readers those that the next leader would reach too. Otherwise their matches could
-    /// end and come back, and their calls would get new keys.
+    /// Queues a new snapshot of the rule store. Readers receive a snapshot only when a new leader would produce it too.
+    /// Otherwise readers' matches could disappear and reappear, and their calls would get new idempotency keys.
     pub(super) fn pass_on(&mut self, new: Option<Arc<WholeState>>, states: &mut WholeStates) {
         let lacks_answers =
             self.has_answers && matches!(self.role, Role::Leads(_)) && !self.reacts();
@@ -136,8 +140,8 @@ impl Leading {
         }
     }
 
-    /// Queues a write that changes nothing. When it is committed, so are the steps before it, and this member has still
-    /// led. Returns its number.
+    /// Queues a no-op write, and returns its sequence number. Committing the write proves that all earlier steps are
+    /// committed, and that this member was still the leader.
     pub(super) fn confirm(&mut self) -> u64 {
         self.counts.0 += 1;
         self.steps.push_back(Vec::new());
@@ -148,7 +152,7 @@ impl Leading {
         step <= self.counts.1 || MirrorFault::CallUnfenced.is_planted()
     }
 
-    /// Takes the answer to a write. Returns `false` if the request was another one.
+    /// Handles the answer to the write in flight. Returns `false` if the answer belongs to another request.
     pub(super) fn answered(
         &mut self,
         now: Time,
@@ -187,7 +191,7 @@ impl Leading {
         self.stop(now.monotonic_ms + AGAIN_AFTER_MS);
     }
 
-    /// Queues the hash of this member's text, so that the others can compare theirs.
+    /// Queues the hash of this member's rule text, so that other members can compare it with their own.
     fn tell_text(&mut self, hash: u64) {
         if self.told_text.replace(hash) != Some(hash) {
             self.counts.0 += 1;
@@ -211,7 +215,7 @@ impl Leading {
         self.send(state, (vec![fence.into()], 0), out);
     }
 
-    /// Sends the waiting steps that fit one write, unless a write is in flight. No step is cut in two.
+    /// Sends the waiting steps that fit one write, unless a write is in flight. A step is never split.
     pub(super) fn send_steps(&mut self, state: &mut State, out: &mut Outputs) {
         if self.in_flight.is_some() || self.steps.is_empty() {
             return;
@@ -258,7 +262,8 @@ impl Leading {
     }
 }
 
-/// The edit that names the leader. The random number makes it a change even if the same lead writes it again.
+/// Returns the edit that identifies the leader. The random number makes the edit change the tree even if it is repeated
+/// in the same leadership term.
 fn naming(path: Path<'static>, node: &NodeName, lead: u64, random: u64) -> Edit {
     let attributes = [("lead", lead), ("fence", random)].into_iter();
     let attributes = attributes.filter_map(|(name, number)| {
@@ -273,7 +278,7 @@ fn naming(path: Path<'static>, node: &NodeName, lead: u64, random: u64) -> Edit 
     }
 }
 
-/// An edit of a record as it is below `place`. `None`: it is no such edit.
+/// Relocates an edit of a record to below `place`. `None`: the edit does not concern a record.
 fn below(place: &Path<'_>, edit: &Edit) -> Option<Edit> {
     let top = edit.path().step_texts().next()?;
     let mut edit = KEPT_BY_LEADER.contains(&top).then(|| edit.clone())?;

@@ -1,4 +1,4 @@
-//! Texts come into force: at the start, when one is written, and when the rules begin anew.
+//! Activates rule sets: at start-up, when a new one is written, and when the rules restart.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,8 @@ use crate::serving::forward::named;
 use crate::serving::readers::Readers;
 
 impl Ruled {
-    /// Loads the text: that of the file if it has changed since it was loaded last, else the one in the store.
+    /// Loads the rule text from the file if the file has changed since it was last loaded, and otherwise from the
+    /// store.
     pub(super) fn begin(&mut self, cx: &mut RuleContext<'_>, out: &mut Outputs) -> Concluded {
         if let Some(options) = cx.setup.rule_options()
             && options != self.options
@@ -58,7 +59,7 @@ impl Ruled {
         self.id = (of_cluster.or(id)).unwrap_or_else(|| (random() << 64 | random()).to_be_bytes());
         if id.is_some_and(|id| id != self.id) {
             concluded.warnings.push(format!(
-                "a leader reacts from now on, and lacks the records of this node: present matches react again, and {} pending \
+                "a leader reacts from now on, and lacks the records of this node: current matches react again, and {} pending \
                  calls are dropped",
                 nodes::count(tree.root(), nodes::PENDING)
             ));
@@ -101,20 +102,21 @@ impl Ruled {
         }
         match self.read_rules(cx, &text.unwrap_or_default()) {
             Ok(rules) => {
-                // Another text has other facts, for which the missed revisions are old history.
+                // Resume from the logged progress only if the rule text is unchanged. A different rule set has
+                // different facts, so it treats the missed revisions as old history.
                 self.resumes = self
                     .progress
                     .as_ref()
                     .is_some_and(|progress| progress.text == text_hash(&rules));
                 self.want(rules, false, out);
             }
-            // The program checks a text before it starts, so another program has written this one.
+            // The program checks a rule set before it starts, so another program has written this invalid rule set.
             Err(refusal) => out.push(Output::Warning(format!("no rule runs: {refusal}"))),
         }
         concluded
     }
 
-    /// Whether a changed file may replace the stored text. Warns of the rules that go with it.
+    /// Whether a changed file may replace the stored rule set. Warns about the rules that this removes.
     fn admits_file(&mut self, file: &str, stored: Option<&str>, out: &mut Outputs) -> bool {
         let Ok(new) = Rules::parse(file) else {
             return true;
@@ -122,8 +124,9 @@ impl Ruled {
         if let Err(error) = new.check_zones()
             && stored != Some(file)
         {
-            let problem =
-                format!("the changed file is not loaded, and the earlier rules stay: {error}");
+            let problem = format!(
+                "the changed file was not loaded, and the earlier rules stay in effect: {error}"
+            );
             self.file_problem = Some(problem);
             return false;
         }
@@ -139,9 +142,9 @@ impl Ruled {
         true
     }
 
-    /// Notes a text that comes into force as soon as all stores that it reads were seen.
+    /// Records a pending rule set. It takes effect as soon as every store that it reads has supplied a tree.
     pub(super) fn want(&mut self, rules: Rules, skips: bool, out: &mut Outputs) {
-        // The stores that the present text reads are needed until the new one replaces it.
+        // The stores that the active rule set reads are needed until the new rule set replaces it.
         self.wanted.extend(self.needed_by(&rules));
         out.push(Output::Reads(self.wanted.clone()));
         self.next = Some((rules, skips));
@@ -161,20 +164,21 @@ impl Ruled {
         (self.last_state, self.resumes) = (None, false);
     }
 
-    /// The stores that a text reads, and the one with the records of a leader.
+    /// Returns the stores that a rule set reads, and the strong store that holds the leader's records.
     fn needed_by(&self, rules: &Rules) -> BTreeSet<StoreName> {
         let mut stores = rules_read(rules);
         stores.extend(self.leading.as_ref().map(|leading| leading.store.clone()));
         stores
     }
 
-    /// Whether the first tree of a store is on its way. That of a mirror may never come, and may depend on these rules.
+    /// Whether the first tree of a store is on its way. A mirror's first tree may never arrive, and may depend on these
+    /// rules.
     pub(super) fn awaits(&self, readers: &Readers, store: &StoreName) -> bool {
         self.sources.newest_revision(store).is_none()
             && (readers.awaits_readers || !readers.mirrors.contains(store))
     }
 
-    /// The stores without a tree in the present cut, among these and the sources of their rules.
+    /// Returns the stores that have no tree in the current cut. Checks `stores` and the sources of their rules.
     pub(super) fn absent_among(&self, stores: &BTreeSet<StoreName>) -> BTreeSet<StoreName> {
         let direct = stores
             .iter()
@@ -191,8 +195,8 @@ impl Ruled {
             .collect()
     }
 
-    /// Brings the waiting text into force if all stores that it reads were seen. At the start, it does so without the rules
-    /// that depend on absent mirrors. `None`: no text is ready.
+    /// Activates the pending rule set once all stores that it reads have been seen. At start-up, rules that depend on
+    /// absent mirrors are left out. `None`: no rule set is ready.
     pub(super) fn take_on(
         &mut self,
         cx: &RuleContext<'_>,
@@ -233,7 +237,8 @@ impl Ruled {
         let tree = cx.state.head.bag.snapshot();
         let [mut step, skipped] = self.first_steps(cx, now, rules, skips)?;
         let reasoner = self.reasoner.as_ref()?;
-        // Later texts do not need this list: their steps name the conclusions that have gone.
+        // Only the first rule set needs the list of all conclusions. For later rule sets, the evaluation step reports
+        // which conclusions were retracted.
         let said: Option<BTreeSet<Path<'static>>> = begins.then(|| {
             reasoner
                 .conclusions()
@@ -241,7 +246,7 @@ impl Ruled {
                 .collect()
         });
         warnings.extend(nodes::warnings(&step));
-        // Of two changes of a record, the later one counts.
+        // If a record changes twice, the later change wins.
         let again: BTreeSet<_> = skipped.records.iter().map(|record| record.key).collect();
         step.records.retain(|record| !again.contains(&record.key));
         let (mut halted, mut frozen) = (reasoner.halted(), reasoner.frozen_types());
@@ -263,7 +268,8 @@ impl Ruled {
     }
 
     fn note_text(&mut self, rules: &Rules) {
-        self.has_calls = self.reacts() && !rules.called().is_empty();
+        self.has_effects =
+            self.reacts() && !(rules.called().is_empty() && rules.written().is_empty());
         self.facts = self
             .wanted
             .iter()
@@ -278,7 +284,8 @@ impl Ruled {
         }
     }
 
-    /// Gives the reasoner a text. Returns the step that evaluates it, and the one that skips its matches.
+    /// Loads a rule set into the reasoner. Returns the step that evaluates the rule set, and the step that skips its
+    /// matches.
     fn first_steps(
         &mut self,
         cx: &RuleContext<'_>,
@@ -287,7 +294,7 @@ impl Ruled {
         skips: bool,
     ) -> Option<[Step; 2]> {
         let (time, may_react) = (self.sources.advance_time(now), self.may_react());
-        // Matches that do not react need no brake.
+        // Matches that do not react need no rate limit.
         let brake = match may_react {
             true => self.options.reactions_max.unwrap_or(REACTIONS_MAX),
             false => u64::MAX,
@@ -322,7 +329,7 @@ impl Ruled {
         Some([step, skipped])
     }
 
-    /// A new reasoner with the records of a tree.
+    /// Creates a reasoner from the records in a tree.
     fn restored(&self, cx: &RuleContext<'_>, rules: Rules, tree: &Snapshot) -> Option<Reasoner> {
         let mut reasoner =
             Reasoner::with_options(rules, self.functions.clone(), Options::of_store(self.id))
@@ -342,7 +349,7 @@ impl Ruled {
         Some(reasoner)
     }
 
-    /// Analyses the text in force again. Returns the new warnings.
+    /// Analyses the active rule set again. Returns the new warnings.
     pub(super) fn analyse(&mut self, cx: &RuleContext<'_>) -> Vec<String> {
         let Some(reasoner) = &mut self.reasoner else {
             return Vec::new();
@@ -360,19 +367,19 @@ impl Ruled {
         self.note_problems(cx)
     }
 
-    /// The warnings of a text in this store.
+    /// Returns the warnings of a rule set in this store.
     pub(super) fn warnings_of(&self, analysis: &Analysis) -> Vec<String> {
         let is_idle =
             self.options.reacts.is_none() && self.reads_replicas() && analysis.has_reactions();
         let idle = is_idle.then(|| {
-            "these rules never react, because they read a store that other nodes hold too: name the node that reacts with \
-             reacts=here or reacts=MACHINE/PROCESS, or the leader of a cluster with reacts=//STORE"
+            "these rules never react, because they read a store that other nodes hold too: specify the node that reacts \
+             with reacts=here or reacts=MACHINE/PROCESS, or the leader of a cluster with reacts=//STORE"
                 .to_owned()
         });
         idle.into_iter().chain(analysis.warnings()).collect()
     }
 
-    /// Notes the problems and the warnings of the text in force, and returns those that are new.
+    /// Records the problems and the warnings of the active rule set, and returns those that are new.
     fn note_problems(&mut self, cx: &RuleContext<'_>) -> Vec<String> {
         let Some(reasoner) = &self.reasoner else {
             return Vec::new();
@@ -412,7 +419,7 @@ impl Ruled {
     }
 }
 
-/// Returns the lines that are new.
+/// Replaces `lines` with `by`, and returns the lines that are new.
 fn replace_lines(lines: &mut Vec<String>, by: Vec<String>) -> Vec<String> {
     let known = BTreeSet::from_iter(std::mem::replace(lines, by));
     lines

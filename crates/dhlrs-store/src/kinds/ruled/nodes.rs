@@ -24,13 +24,13 @@ const STATES: [&str; 4] = [WAITING, FIRED, FAILED, PENDING];
 pub(super) const KEPT_BY_LEADER: [&str; 5] = [WAITING, FIRED, FAILED, PENDING, HALTED];
 /// The attribute of a record with the answer to its call.
 const ANSWER: &str = "answer";
-/// The attribute of a record with its time, if the value is a text.
+/// The attribute of a record that stores the record's time, if the record's value is a string.
 const AT: &str = "at";
 /// The attribute of a pending call with the name of its function.
 const FUNCTION: &str = "function";
 /// The attribute of a pending call with the key of its match.
 const MATCH: &str = "match";
-/// The attribute of a halted rule with the limit of the brake.
+/// The attribute that stores the rate limit of a rule that was halted for exceeding that limit.
 const BRAKE: &str = "brake";
 
 /// The difference between a tree and the state of the rules, as edits.
@@ -74,7 +74,7 @@ impl<'a> Difference<'a> {
 
     fn conclude(&mut self, path: Path<'static>, fields: Fields) {
         if let Some(node) = self.tree.stored_node(&path).filter(BagNode::is_bag) {
-            // An earlier text may have given the conclusion other fields.
+            // An earlier rule set may have given the conclusion other fields.
             let is_field = |name: &str| fields.iter().any(|(field, _)| field == name);
             let others = node.children();
             let others = others.filter(|child| !is_field(child.label().as_str()));
@@ -109,7 +109,7 @@ impl<'a> Difference<'a> {
         self.edits.push(edit.into());
     }
 
-    /// Writes the new state of a match, and removes its earlier one.
+    /// Writes the new state of a match, and removes its previous state.
     fn record(&mut self, record: RecordChange) {
         let RecordChange { rule, key, state } = record;
         let place = |state: &str| Path::from_labels([state, &rule, &key.to_string()]).ok();
@@ -166,8 +166,8 @@ impl<'a> Difference<'a> {
         }
     }
 
-    /// Removes the nodes of rules that are no longer halted, of types that the rules no longer have, and of conclusions that
-    /// are not in `said`. `said` is `None` if the steps have named the removed conclusions.
+    /// Removes obsolete nodes: halt markers of rules that run again, types that the rule set no longer has, and
+    /// conclusions that are not in `said`. `said` is `None` if the steps have already reported the removed conclusions.
     pub(super) fn remove_others(
         &mut self,
         rules: &Rules,
@@ -207,7 +207,7 @@ impl<'a> Difference<'a> {
         }
     }
 
-    /// The edits. Bags that become empty are removed too, except at the top level.
+    /// Returns the edits. Bags that become empty are removed too, except at the top level.
     pub(super) fn edits(mut self) -> Vec<GuardedEdit> {
         let deepest = self.gone.iter().map(Path::depth).max().unwrap_or(0);
         for depth in (3..=deepest).rev() {
@@ -234,7 +234,7 @@ impl<'a> Difference<'a> {
     }
 }
 
-/// Why a rule was halted or stopped, and the remedy.
+/// Returns why a rule no longer reacts (halted) or is no longer evaluated (stopped), and the remedy.
 pub(super) fn reason(why: &HaltReason) -> String {
     const REMEDY: &str = "join its conditions by a field, and load the text again";
     match why {
@@ -252,7 +252,7 @@ pub(super) fn reason(why: &HaltReason) -> String {
     }
 }
 
-/// `halted` for a rule that only does not react, `stopped` for one that is not evaluated.
+/// `halted` for a rule that is evaluated but does not react; `stopped` for a rule that is not evaluated.
 pub(super) const fn state(why: &HaltReason) -> RuleState {
     if is_stopped(why) {
         RuleState::Stopped
@@ -266,13 +266,13 @@ pub(super) const fn is_stopped(why: &HaltReason) -> bool {
     !matches!(why, HaltReason::Flood { .. })
 }
 
-/// One sentence with the rule, its state and the reason.
+/// Returns one sentence with the rule, its state and the reason.
 pub(super) fn described(halted: &Halted) -> String {
     let Halted { rule, why } = halted;
     format!("rule {rule} is {}: {}", state(why), reason(why))
 }
 
-/// The lines that a step has for the log.
+/// Returns the log lines for a step.
 pub(super) fn warnings(step: &Step) -> Vec<String> {
     let halted = step.halted.iter().map(described);
     let others = step.warnings.iter().map(ToString::to_string);
@@ -296,7 +296,7 @@ fn attributes<const N: usize>(list: [(&str, Option<Value>); N]) -> Attributes {
         .collect()
 }
 
-/// The records of matches in a tree.
+/// Returns the records of matches in a tree.
 pub(super) fn records(tree: &Snapshot) -> Vec<Record> {
     let mut found = Vec::new();
     for state in STATES {
@@ -355,14 +355,14 @@ fn pending(node: &BagNode<'_>) -> Option<RecordState> {
     })
 }
 
-/// The number of records in a state.
+/// Returns how many reaction records have the given status.
 pub(super) fn count(records: BagNode<'_>, state: &str) -> u64 {
     let rules = records.child(state).into_iter();
     let rules = rules.flat_map(|state| state.children());
     rules.map(|rule| rule.stored_len()).sum()
 }
 
-/// The keys of the records at or below a path.
+/// Returns the keys of the records at or below a path.
 pub(super) fn keys_at(tree: &Snapshot, path: &Path<'_>) -> Vec<Key> {
     let nodes = tree.stored_node(path).into_iter();
     let nodes = nodes.flat_map(|node| {
@@ -374,7 +374,7 @@ pub(super) fn keys_at(tree: &Snapshot, path: &Path<'_>) -> Vec<Key> {
         .collect()
 }
 
-/// The rules that the brake has halted, each with the limit of the brake.
+/// Returns the rules that were halted for exceeding their rate limit, each with that limit.
 pub(super) fn braked(tree: &Snapshot) -> Vec<Halted> {
     let halted = tree.root().child(HALTED).into_iter();
     let rules = halted.flat_map(|halted| halted.children());

@@ -1,8 +1,8 @@
 //! How far the rules have read their sources.
 //!
-//! A source and a rule store have a log each, so a crash can leave revisions in the source that the rules have not
-//! processed. A match may have begun and ended in them. So the rule store logs its [`Progress`], a source keeps the newest
-//! revisions of its log, and the rules process the difference after a restart.
+//! A source and a rule store have separate logs, so a crash can leave revisions in the source that the rules have not
+//! processed. A match may have begun and ended within those revisions. So the rule store logs its [`Progress`], a
+//! source keeps the newest revisions of its log, and the rules process the difference after a restart.
 
 use std::sync::Arc;
 
@@ -17,9 +17,10 @@ use crate::serving::readers::CatchUp;
 use crate::serving::whole_states::WholeStates;
 use crate::state::head::Head;
 
-/// The most revisions of one source whose steps are left out of the log because they have no edits.
+/// A rule step without edits need not be logged. This is the maximum number of revisions per source that may go
+/// unlogged.
 const UNLOGGED_REVISIONS_MAX: u64 = 32;
-/// The longest time in ms after the logged progress in which steps are left out.
+/// Maximum time in ms after the last progress record during which steps without edits may go unlogged.
 const UNLOGGED_MS_MAX: u64 = 1_000;
 
 pub(super) fn text_hash(rules: &Rules) -> u64 {
@@ -36,14 +37,15 @@ impl Ruled {
         self.progress = Some(progress).filter(|own| !own.revisions.is_empty());
     }
 
-    /// Logs the progress. Call it before the edits of a step: if a crash cuts them off, the first step after the restart
-    /// finds the same difference.
+    /// Logs the progress. Call it before the edits of a step: if a crash loses those edits, the first step after the
+    /// restart finds the same difference.
     pub(super) fn log_progress(&mut self, cx: &mut RuleContext<'_>, has_edits: bool) {
-        // Only calls tell whether a short match was seen. They may be those of rules that read this store.
+        // Only reactions reveal whether a short-lived match or a restore was seen. This includes the reactions of rules
+        // that read this store.
         let is_needed = cx.state.config.logged
             && self.leading.is_none()
             && self.absent.is_empty()
-            && (self.has_calls || cx.readers.is_read(&cx.state.config.name));
+            && (self.has_effects || cx.readers.is_read(&cx.state.config.name));
         if !self.has_begun() || !is_needed && self.progress.is_none() {
             return;
         }
@@ -54,12 +56,13 @@ impl Ruled {
             wall_ms: u64::try_from(self.sources.time().as_ns()).unwrap_or(0) / 1_000_000,
             revisions: revisions.collect(),
         };
-        // Without such a record, the next process takes the step again, and finds no edits again.
+        // A step without edits needs no progress record: after a restart, the step is repeated and again produces no
+        // edits.
         let logged = self
             .progress
             .as_ref()
             .filter(|logged| !has_edits && follows(&progress, logged));
-        // Other rules need each state.
+        // Rules that read this store need every state.
         if logged.is_some_and(|logged| is_near(&progress, logged))
             && !cx.readers.is_read(&cx.state.config.name)
         {
@@ -72,7 +75,8 @@ impl Ruled {
         self.set_progress(progress);
     }
 
-    /// Notes head as a whole state for readers, unless it is the last one again. Call it between steps.
+    /// Takes a snapshot of the newest tree for readers, unless nothing has changed since the last snapshot. Call it
+    /// between steps.
     pub(crate) fn note_whole_state(&mut self, head: &Head, states: &mut WholeStates) {
         let Some(reasoner) = &self.reasoner else {
             return;
@@ -107,18 +111,21 @@ impl Ruled {
         }
     }
 
-    /// A warning for each source that cannot begin where the last process has left it.
+    /// Returns a warning for each source that cannot resume at the revision where the previous process stopped.
     pub(super) fn gaps(&self) -> Vec<String> {
         let progress = self.progress.iter().filter(|_| self.resumes);
         let gap = |(name, last): &(String, u64)| {
             let seen = self.sources.get(&StoreName::new(name).ok()?);
-            // After a start, a source with an age is too old for calls anyway. The gap of a rule store is one of its sources.
+            // Skip sources that are or depend on mirrors: after a restart, they are too stale to trigger calls anyway.
+            // Skip rule stores too, because a gap in a rule store is really a gap in one of its sources.
             let seen = seen.filter(|seen| seen.up_to_date.is_none() && seen.basis().is_none())?;
-            let (first, end) = (last.saturating_add(1), seen.revision);
+            let first = last.saturating_add(1);
+            // The revisions that a restored store skips have no changes.
+            let end = seen.revision.min(seen.tree.image_counters().revision);
             (first <= end).then(|| {
                 format!(
-                    "the rules cannot replay revisions {first} to {end} of {name}: \
-                     if the node has crashed, short matches in them may have got no call"
+                    "the rules cannot replay revisions {first} to {end} of {name}: if the node has \
+                     crashed, short-lived matches in those revisions may not have triggered a call"
                 )
             })
         };
@@ -126,7 +133,8 @@ impl Ruled {
         revisions.filter_map(gap).collect()
     }
 
-    /// Notes how far a source is old history. Call it before the revisions are handed over.
+    /// Records which revisions of a source are old history from a catch-up. Call it before the revisions are handed
+    /// over.
     pub(crate) fn note_catch_up(&mut self, store: &StoreName, catch_up: CatchUp) {
         if catch_up.revision > 0 {
             self.history.insert(store.clone(), catch_up);
@@ -148,7 +156,7 @@ impl Ruled {
     }
 }
 
-/// Whether a replay from `logged` reaches `next`. A power cut or a restore can set a source back.
+/// Whether a replay from `logged` reaches `next`. A power cut or a restore can roll a source back.
 fn follows(next: &Progress, logged: &Progress) -> bool {
     let mut sources = next.revisions.iter().zip(&logged.revisions);
     next.text == logged.text
@@ -156,7 +164,8 @@ fn follows(next: &Progress, logged: &Progress) -> bool {
         && sources.all(|((store, new), (logged_store, old))| store == logged_store && new >= old)
 }
 
-/// Whether only a few revisions of one source lie between the two. A replay could give two sources another order.
+/// Whether the two positions differ by only a few revisions of a single source. A replay could interleave two sources
+/// differently.
 fn is_near(next: &Progress, logged: &Progress) -> bool {
     let sources = next.revisions.iter().zip(&logged.revisions);
     let mut advances = sources

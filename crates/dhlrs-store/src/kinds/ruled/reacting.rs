@@ -15,7 +15,7 @@ use crate::request::ErrandId;
 use crate::state::State;
 
 impl Ruled {
-    /// Whether this process carries out the reactions of the rules.
+    /// Whether this process executes the reactions of the rules.
     pub(super) fn reacts(&self) -> bool {
         if let Some(leading) = &self.leading {
             return leading.reacts();
@@ -29,7 +29,7 @@ impl Ruled {
 
     /// Whether reactions may begin. Calls that were logged before are delivered in any case.
     pub(super) fn may_react(&self) -> bool {
-        // The matches of a text are skipped only when the whole text comes into force.
+        // The matches of a rule set are skipped only when the whole rule set takes effect.
         let will_skip = !self.absent.is_empty() && matches!(self.next, Some((_, true)));
         self.reacts() && !will_skip
     }
@@ -47,8 +47,8 @@ impl Ruled {
         }
     }
 
-    /// Whether the rules must see no new state before the outcome of their write. The first tree of an absent mirror lets
-    /// them begin anew, which would repeat that write.
+    /// Whether the rules must wait for the outcome of their write before processing a new snapshot. This applies while
+    /// a mirror has not supplied its first tree: that tree restarts the rules, which would then repeat the write.
     pub(super) fn awaits_own_write(&self) -> bool {
         let mut reactions = self.under_way.values();
         !self.absent.is_empty()
@@ -63,7 +63,7 @@ impl Ruled {
             .any(|store| self.sources.is_replicated(store))
     }
 
-    /// Begins the next reaction. `None`: none is due.
+    /// Begins the next reaction. `None`: no reaction is due.
     pub(super) fn react(
         &mut self,
         state: &mut State,
@@ -75,7 +75,7 @@ impl Ruled {
         }
         let (reasoner, time) = (self.reasoner.as_mut()?, self.sources.advance_time(now));
         let Some(reaction) = reasoner.next(time) else {
-            // The search for a reaction may have halted a rule, or given up a match.
+            // While searching for a reaction, the reasoner may have suspended a rule's reactions, or abandoned a match.
             let step = reasoner
                 .has_news()
                 .then(|| reasoner.step(time, Changes::new()))?;
@@ -99,7 +99,8 @@ impl Ruled {
                 let Ok(store) = StoreName::new(&transaction.store) else {
                     return Some(concluded);
                 };
-                // Rules that wait for another rule store would never be at the newest revision of a busy store.
+                // Use the newest revision up to which the paths in `reads` are unchanged. Rules that wait for another
+                // rule store always lag behind a busy store.
                 let revision = self.sources.unchanged_upto(&store, &reads).unwrap_or(0);
                 out.push(Output::React(Box::new(Reacting::Write {
                     errand,
@@ -129,7 +130,8 @@ impl Ruled {
         Some(concluded)
     }
 
-    /// Starts the calls whose records are on disk, and committed if there is a leader.
+    /// Starts the calls whose records are on disk. If a leader executes the reactions, the records must also be
+    /// committed.
     pub(crate) fn begin_calls(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
         if let Some(leading) = &mut self.leading {
             let mut confirmation = None;
@@ -186,7 +188,7 @@ impl Ruled {
         }
     }
 
-    /// Handles the answer to the write of a reaction or of records.
+    /// Handles the answer to a reaction's write, or to a write of records.
     pub(crate) fn answered(
         &mut self,
         now: Time,
@@ -223,7 +225,8 @@ impl Ruled {
         self.hear(Happened::Settled(errand, outcome));
     }
 
-    /// The places on which a write depends: those whose change may end the match, and those that it writes.
+    /// Returns the paths on which a write depends: the paths whose change may end the match, and the paths that are
+    /// written.
     fn reads(&self, transaction: &Transaction) -> Vec<Pattern> {
         let written = transaction.writes.iter().filter_map(|write| match write {
             Write::Put { path, .. } => Some(path.as_str()),
@@ -231,8 +234,8 @@ impl Ruled {
         });
         let named = transaction.reads.iter().map(|id| id.as_str());
         let mut places: Vec<String> = named.chain(written).map(ToOwned::to_owned).collect();
-        // The match also depends on the absence of facts, or on conclusions from other facts. So every fact in that store
-        // counts, also those that other rules have read for these.
+        // The match also depends on the absence of facts, or on conclusions from other facts. Every fact in that store
+        // is therefore a dependency, including facts that are read through other rules.
         if transaction.reads_more {
             let lineages = self
                 .sources
@@ -259,7 +262,7 @@ impl Ruled {
     }
 }
 
-/// The edits of a transaction. Each value is written to the path from which its field is read.
+/// Returns the edits of a transaction. Each value is written to the path from which its field is read.
 fn edits(transaction: &Transaction) -> Vec<GuardedEdit> {
     let mut edits = Vec::new();
     let set = |path: &Path<'_>, field: &Path<'_>, value: &dhlrs_bag::Value| {

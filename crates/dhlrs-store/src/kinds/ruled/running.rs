@@ -1,4 +1,4 @@
-//! The work of the rules. They process one input after the other, and the conclusions from each are the store's next
+//! Runs the rules. They process one input at a time, and the conclusions from each input become the store's next
 //! revision.
 
 use dhlrs_bag::{SubscriberId, Text};
@@ -8,13 +8,13 @@ use dhlrs_rules::{Changes, Step};
 use crate::kinds::Concluded;
 use crate::kinds::ruled::nodes::{self, Difference};
 use crate::kinds::ruled::sources::{Advance, Cut, Seen};
-use crate::kinds::ruled::{Happened, RuleContext, Ruled, facts};
+use crate::kinds::ruled::{Happened, RuleContext, Ruled, facts, restores};
 use crate::port::{Output, Outputs};
 use crate::serving::forward::cause::{answer_id, mark_answered};
 use crate::state::State;
 
 impl Ruled {
-    /// Starts anew when the store has opened: the text is loaded, and all trees are read again.
+    /// Restarts the rules when the store has opened: the rule text is loaded, and all trees are read again.
     pub(crate) fn opened(&mut self, cx: &RuleContext<'_>) {
         let ruling = cx.setup.ruling.as_ref();
         *self = Self {
@@ -27,8 +27,8 @@ impl Ruled {
         };
     }
 
-    /// Processes the next input, and logs the progress. Returns the edits that follow, which the caller executes. `None`: there
-    /// is nothing left to do, or the gathering ticket is full.
+    /// Processes the next input, and logs the progress. Returns the resulting edits, which the caller executes. `None`:
+    /// there is nothing left to do, or the open commit group is full.
     pub(crate) fn conclude(
         &mut self,
         cx: &mut RuleContext<'_>,
@@ -46,7 +46,7 @@ impl Ruled {
         Some(concluded)
     }
 
-    /// Notes whether the store itself is writing, and the number of the gathering ticket.
+    /// Records whether the store itself is writing, and the sequence number of the open commit group.
     pub(crate) fn set_concluding(&mut self, concludes: bool, ticket: u64) {
         self.concludes = concludes;
         self.ticket = ticket;
@@ -89,7 +89,8 @@ impl Ruled {
         if self.awaits_own_write() {
             return None;
         }
-        // The first step comes before the revisions that the last process has missed. A later text comes after all revisions.
+        // The first step runs before the revisions that the previous process missed. A later rule set is activated
+        // after all revisions.
         if !self.has_begun() {
             if let Some(concluded) = self.take_on(cx, now, out) {
                 return Some(concluded);
@@ -104,7 +105,8 @@ impl Ruled {
             }
         }
         if let Some(cut) = self.sources.next_cut(now) {
-            // The conclusions that time makes must not get a cause, or the rules that read them would see a loop.
+            // Evaluate time conditions in a separate step first. Otherwise their conclusions would inherit this
+            // change's cause, and the rules that read those conclusions would wrongly detect a loop.
             let by_clock = self
                 .sources
                 .has_cause(&cut)
@@ -182,7 +184,7 @@ impl Ruled {
         self.concluded(state, step)
     }
 
-    /// Takes a step if a test with `now` has changed.
+    /// Runs a step if the result of a condition that uses `now` has changed.
     fn follow_clock(&mut self, state: &State, now: Time) -> Option<Concluded> {
         let reasoner = self.reasoner.as_mut()?;
         let (due, time) = (reasoner.next_step()?, self.sources.advance_time(now));
@@ -199,7 +201,7 @@ impl Ruled {
     /// Processes all changes up to a cut in one step.
     fn follow_sources(&mut self, cx: &RuleContext<'_>, now: Time, cut: Cut) -> Concluded {
         let advances = self.sources.take(now, cut);
-        // A new age counts only after the step: the changes of an outage are not fresh.
+        // A mirror's new age takes effect only after the step, because the changes made during an outage are not fresh.
         let mut stale = self.ages.stale(now);
         let mut has_other_lineage = false;
         for Advance { store, before, .. } in &advances {
@@ -228,7 +230,7 @@ impl Ruled {
         concluded
     }
 
-    /// `None`: the rules have not begun.
+    /// Runs one step for these source advances. Returns `None` if the rules have not started.
     fn step_by(&mut self, state: &State, advances: &[Advance]) -> Option<Concluded> {
         if !self.has_begun() {
             return None;
@@ -260,7 +262,7 @@ impl Ruled {
             }
             if known == 0 {
                 source = Some((store, seen.revision));
-                // Revisions with different causes are no loop as a whole.
+                // A group of revisions with different causes is not a loop.
                 let mut causes = revised.iter().map(|revised| &revised.changes.meta.cause);
                 cause = causes
                     .next()
@@ -268,6 +270,14 @@ impl Ruled {
                     .cloned()
                     .unwrap_or_default();
             }
+        }
+        // The advances include the stores that these rules read only through other rules.
+        let is_restore = advances
+            .iter()
+            .flat_map(|advance| &advance.revised)
+            .any(restores::is_restore);
+        if is_restore {
+            changes = changes.restoring();
         }
         mark_answered(&mut cause);
         let causes: Vec<Text> = cause.iter().map(|id| self.name_of(id)).collect();
@@ -277,15 +287,19 @@ impl Ruled {
         let reason = source
             .filter(|_| !step.is_empty())
             .map(|(store, revision)| format!("{store}@{revision}"));
+        let mut concluded = self.concluded(state, step);
+        if is_restore {
+            restores::mark_records(&mut concluded.edits);
+        }
         Some(Concluded {
             reason,
             cause,
             has_read,
-            ..self.concluded(state, step)
+            ..concluded
         })
     }
 
-    /// The edits and warnings of a step.
+    /// Returns the edits and warnings of a step.
     pub(super) fn concluded(&mut self, state: &State, step: Step) -> Concluded {
         if step.is_empty() {
             return Concluded::default();
@@ -302,9 +316,10 @@ impl Ruled {
         }
     }
 
-    /// The name of a cause as rules see it: the name of a rule, or the digits of another subscriber.
+    /// Returns the name under which rules see a cause: the rule's name, or the formatted id if the subscriber is not
+    /// one of these rules.
     fn name_of(&self, cause: &SubscriberId) -> Text {
-        // An earlier release has given the id of a rule no role.
+        // An earlier release did not encode a role in a rule's id.
         let rule = self.rules.get(&answer_id(*cause)).cloned();
         rule.unwrap_or_else(|| Text::from(cause.to_string()))
     }

@@ -1,8 +1,9 @@
-//! The stores that rules read, and the order in which the rules see their states.
+//! The stores that rules read, and the order in which the rules see their snapshots.
 //!
-//! The rules go from one *consistent cut* to the next: a state of each source, such that each rule store among them has
-//! processed exactly these states of its own sources, and the same time. So they also follow the stores that they read only
-//! through other rules. Without such rule stores, each revision makes a cut.
+//! The rules advance from one *consistent cut* to the next. A cut consists of one snapshot per source store. If a
+//! source is itself a rule store, its snapshot must be derived from exactly the snapshots in the cut, at the same time.
+//! The rules therefore also track stores that they read only indirectly. If no source is a rule store, each revision is
+//! a cut.
 
 mod queue;
 
@@ -20,41 +21,42 @@ use crate::planted::MirrorFault;
 use crate::port::provenance::{Basis, Provenance};
 use crate::port::{Revised, Source};
 
-/// The time in ms after which the wait for another rule store is a problem.
+/// The time in ms after which the wait for another rule store is reported as a problem.
 const WAIT_MS_MAX: u64 = 5_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Sources {
     queues: BTreeMap<StoreName, Queue>,
-    /// The number of the last delivery.
+    /// The sequence number of the last delivery.
     deliveries: u64,
     /// The time that the rules have reached. `None`: they have taken no step.
     time: Option<Timestamp>,
-    /// `None`: no source holds the rules back.
+    /// The current wait for a source. `None`: no source is blocking the rules.
     wait: Option<Wait>,
 }
 
 #[derive(Debug)]
 struct Wait {
     store: StoreName,
-    /// Monotonic time in ms at which the wait becomes a problem. `None`: it has become one.
+    /// Monotonic time in ms at which the wait becomes a problem. `None`: the wait is already a problem.
     problem_ms: Option<u64>,
 }
 
-/// The number of states to take from each source, in the order of their names.
+/// The number of snapshots to take from each source, ordered by source name.
 pub(super) struct Cut(Vec<usize>);
 
-/// The way of one source from a cut to the next.
+/// The progress of one source from one cut to the next.
 pub(super) struct Advance {
     pub(super) store: StoreName,
-    /// `None`: this is its first state.
+    /// The source's previous snapshot. `None`: the source had no earlier snapshot.
     pub(super) before: Option<Seen>,
-    /// The revisions on the way. Some may be missing.
+    /// The revisions between the two snapshots. Some may be missing.
     pub(super) revised: Vec<Revised>,
 }
 
 impl Sources {
-    /// Queues the new states of a source. With the progress of the last process, a new source begins at its revision there.
+    /// Queues the new snapshots of a source. If the previous process logged its progress, a new source starts at the
+    /// logged revision.
     pub(super) fn push(
         &mut self,
         now: Time,
@@ -63,7 +65,8 @@ impl Sources {
         resumed: Option<&Progress>,
     ) {
         self.deliveries += 1;
-        // At an earlier time, matches that have reacted could be missing, and would lose their records.
+        // Never resume at a time before the logged progress. Matches that have already reacted could be missing at that
+        // time, and would lose their reaction records.
         self.time = self
             .time
             .max(resumed.map(|progress| Timestamp::from_ms(progress.wall_ms)));
@@ -89,24 +92,24 @@ impl Sources {
         self.queues.retain(|store, _| stores.contains(store));
     }
 
-    /// The state of a source in the present cut.
+    /// Returns the snapshot of a source in the current cut.
     pub(super) fn get(&self, store: &StoreName) -> Option<&Seen> {
         self.queues.get(store)?.present.as_ref()
     }
 
-    /// The present cut.
+    /// Returns the current cut.
     pub(super) fn iter(&self) -> impl Iterator<Item = (&StoreName, &Seen)> {
         self.queues
             .iter()
             .filter_map(|(store, queue)| Some((store, queue.present.as_ref()?)))
     }
 
-    /// The bases of the rule stores in the present cut.
+    /// Returns the `Basis` of each rule store in the current cut: the source snapshots that it has processed.
     pub(super) fn bases(&self) -> impl Iterator<Item = &Basis> {
         self.iter().filter_map(|(_, seen)| seen.basis())
     }
 
-    /// The newest revision that has arrived. `None`: the source has given no tree.
+    /// Returns the newest revision that has arrived. `None`: the source has supplied no tree.
     pub(super) fn newest_revision(&self, store: &StoreName) -> Option<u64> {
         Some(self.queues.get(store)?.newest()?.revision)
     }
@@ -117,17 +120,17 @@ impl Sources {
             .is_some_and(|queue| queue.is_replicated)
     }
 
-    /// The last revision of a source up to which these places are known to be as in the present cut.
+    /// Returns the last revision of a source up to which these paths are known to be unchanged since the current cut.
     pub(super) fn unchanged_upto(&self, store: &StoreName, places: &[Pattern]) -> Option<u64> {
         self.queues.get(store)?.unchanged_upto(places)
     }
 
-    /// The time that the rules have reached.
+    /// Returns the time that the rules have reached.
     pub(super) fn time(&self) -> Timestamp {
         self.time.unwrap_or(Timestamp::MIN)
     }
 
-    /// Goes to the latest time at which the present cut is known to hold, and returns it.
+    /// Advances to the latest time at which the current cut is known to be valid, and returns that time.
     pub(super) fn advance_time(&mut self, now: Time) -> Timestamp {
         const MS_NS: i64 = 1_000_000;
         let next = self
@@ -138,7 +141,7 @@ impl Sources {
             if basis.is_logged {
                 return Some(self.time());
             }
-            // Other rules wake at whole ms, and see no time between two of them.
+            // Other rules wake only at whole milliseconds, and never see a time in between.
             let last_ns = basis.until?.as_ns().saturating_sub(1);
             Some(Timestamp::from_ns(
                 last_ns.saturating_sub(last_ns.rem_euclid(MS_NS)),
@@ -149,7 +152,8 @@ impl Sources {
         *self.time.insert(latest.max(self.time()).min(wall))
     }
 
-    /// The smallest step towards the oldest waiting state. `None`: no state waits, or a rule store has not reached it.
+    /// Returns the smallest step towards the oldest waiting state. `None`: no state waits, or a rule store has not
+    /// reached that state.
     pub(super) fn next_cut(&mut self, now: Time) -> Option<Cut> {
         let next = self
             .queues
@@ -176,7 +180,8 @@ impl Sources {
         None
     }
 
-    /// A rule store may have taken a step of its own before the oldest state, and have published it later.
+    /// Returns the smallest consistent cut within `cut`. A smaller cut can exist if a rule store ran a step before the
+    /// oldest queued snapshot, but published the step later.
     fn smallest_within(&self, now: Time, cut: Cut) -> Cut {
         let size = |cut: &Cut| cut.0.iter().sum::<usize>();
         let moved = (0..cut.0.len()).filter(|index| cut.0[*index] > 0 && size(&cut) > 1);
@@ -186,7 +191,8 @@ impl Sources {
             .unwrap_or(cut)
     }
 
-    /// The first consistent cut with the next state of a source. The error is the index of a source that lacks a state.
+    /// Returns the first consistent cut that includes the next snapshot of `source`. If another source has not yet
+    /// supplied a required snapshot, the error is that source's index.
     fn cut_with(&self, now: Time, source: usize) -> Result<Cut, usize> {
         let mut cut = Cut(vec![0; self.queues.len()]);
         cut.0[source] = 1;
@@ -200,7 +206,8 @@ impl Sources {
         Ok(cut)
     }
 
-    /// The index of a source whose state is too old for the others. `None`: the cut is consistent.
+    /// Returns the index of a source whose snapshot is too old to be consistent with the other sources. `None`: the cut
+    /// is consistent.
     fn behind(&self, now: Time, cut: &Cut) -> Option<usize> {
         self.states(cut).enumerate().find_map(|(index, seen)| {
             let basis = seen?.basis()?;
@@ -242,7 +249,7 @@ impl Sources {
         latest.min(Timestamp::from_ms(now.wall_ms))
     }
 
-    /// Whether a rule or a trigger may have led to a cut.
+    /// Whether a rule, a trigger or a restore may have led to a cut.
     pub(super) fn has_cause(&self, cut: &Cut) -> bool {
         self.queues
             .values()
@@ -250,7 +257,7 @@ impl Sources {
             .any(|(queue, count)| *count > 0 && queue.has_cause())
     }
 
-    /// Goes to a cut and to its time.
+    /// Advances to a cut and to the cut's time.
     pub(super) fn take(&mut self, now: Time, cut: Cut) -> Vec<Advance> {
         self.time = Some(self.time_of(now, &cut));
         let moved = self
@@ -269,17 +276,17 @@ impl Sources {
         advances.collect()
     }
 
-    /// Whether the time of the rules stands still until another rule store goes on.
+    /// Whether the clock of the rules is paused until another rule store advances.
     pub(super) const fn waits(&self) -> bool {
         self.wait.is_some()
     }
 
-    /// Monotonic time in ms at which the wait becomes a problem.
+    /// Returns the monotonic time in ms at which the wait becomes a problem.
     pub(super) fn next_wake_ms(&self) -> Option<u64> {
         self.wait.as_ref()?.problem_ms
     }
 
-    /// The line for the log, if the wait has become a problem since the last call.
+    /// Returns the line for the log, if the wait has become a problem since the last call.
     pub(super) fn new_problem(&mut self, now: Time) -> Option<String> {
         self.wait
             .as_mut()?
@@ -291,7 +298,7 @@ impl Sources {
     pub(super) fn problem(&self) -> Option<String> {
         let store = self.stalled_by()?;
         Some(format!(
-            "the rules wait until the store {store} has processed the same changes: look at its status"
+            "the rules wait until the store {store} has processed the same changes: check that store's status"
         ))
     }
 

@@ -93,15 +93,15 @@ impl Ruled {
         }
     }
 
-    /// The reason why the store has no reasoner with the whole text.
+    /// Returns the reason why the store has no reasoner that runs the complete rule set.
     pub(super) fn why_no_rule_runs(&self) -> String {
         let unseen = self.absent_among(&self.wanted);
         let unseen: Vec<&str> = unseen.iter().map(StoreName::as_str).collect();
         match unseen.as_slice() {
-            [] => "no rule runs: the text in `rules` has a mistake, which the process has logged"
+            [] => "no rule runs: the text in `rules` has an error, which the process has logged"
                 .to_owned(),
             _ if self.has_begun() && self.may_react() => format!(
-                "the rules wait for the stores that they read: {}; rules that do not depend on them go on",
+                "the rules wait for the stores that they read: {}; rules that do not depend on them keep running",
                 unseen.join(", ")
             ),
             _ => format!(
@@ -111,18 +111,18 @@ impl Ruled {
         }
     }
 
-    /// The reasons for the status `degraded`, beside halted rules.
+    /// Returns the reasons for the status `degraded`, other than rules whose reactions are suspended.
     fn degradations(&self, state: &State, now: Time, reasoner: &Reasoner) -> Vec<String> {
         let mut problems = self.problems.clone();
         for (function, (calls, why)) in reasoner.failing() {
             problems.push(format!(
-                "function {function} fails, and {calls} of its calls will be repeated: {why}"
+                "function {function} fails, and {calls} of its calls will be retried: {why}"
             ));
         }
         let tree = state.head.bag.snapshot();
         if let failed @ 1.. = nodes::count(tree.root(), nodes::FAILED) {
             problems.push(format!(
-                "`failed` has {failed} reactions that were given up: look at them, and remove `failed.RULE`"
+                "`failed` has {failed} reactions that were given up: inspect them, and remove `failed.RULE`"
             ));
         }
         if let pending @ 1.. = nodes::count(tree.root(), nodes::PENDING)
@@ -137,7 +137,7 @@ impl Ruled {
             .map(|records| nodes::count(records, nodes::FAILED))
         {
             problems.push(format!(
-                "the leader has given up {failed} reactions: look at them there, and remove `failed.RULE`"
+                "the leader has given up {failed} reactions: inspect them at the leader, and remove `failed.RULE`"
             ));
         }
         problems.extend(self.sources.problem());
@@ -146,7 +146,7 @@ impl Ruled {
     }
 }
 
-/// Shows the calls of the leader at a member that makes none.
+/// Shows the leader's calls in the status of a member that makes no calls itself.
 fn show_records(records: BagNode<'_>, rule: &str, view: &mut RuleView) {
     let [pending, failed] =
         [nodes::PENDING, nodes::FAILED].map(|state| records.child(state)?.child(rule));

@@ -1,4 +1,5 @@
-//! Reads and new watches of a strong store. Each waits for a confirmation that was asked for after it arrived.
+//! Linearizable reads and new watches of a strong store. Each request waits for a confirmation that was requested after
+//! the request arrived.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +13,11 @@ use crate::serving::questions::Question;
 /// The requests that wait. The engine bounds their number, and cancels each at its timeout.
 #[derive(Debug, Default)]
 pub(crate) struct Confirming {
-    /// The number of the last question.
+    /// The sequence number of the last confirmation request.
     number: u64,
-    /// The requests that arrived before the question in flight. `None`: no question is in flight.
+    /// The requests that arrived before the confirmation in flight was requested. `None`: no confirmation is in flight.
     asked: Option<BTreeMap<RequestId, Held>>,
-    /// The requests that arrived after it.
+    /// The requests that arrived after the confirmation in flight was requested.
     next: BTreeMap<RequestId, Held>,
 }
 
@@ -28,7 +29,7 @@ pub(crate) enum Held {
         deadline_ms: u64,
         request: AnyRequest,
     },
-    /// The question of a mirror, and the time in ms for which it has waited for a change.
+    /// A mirror's poll, and the time in ms for which it has waited for a change.
     Question(Question, u64),
 }
 
@@ -45,7 +46,7 @@ impl Confirming {
         }
     }
 
-    /// Returns the requests that may use the local copy now, and asks for the next ones.
+    /// Returns the requests that may use the local replica now, and requests a confirmation for the remaining requests.
     pub(crate) fn confirmed(
         &mut self,
         number: u64,

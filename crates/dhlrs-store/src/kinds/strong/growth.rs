@@ -1,4 +1,4 @@
-//! Tells the writes that a nearly full cluster still takes from those that it refuses.
+//! Decides which writes a nearly full cluster still accepts.
 
 use dhlrs_bag::{Attributes, Bag, Content, Edit, Value};
 use dhlrs_path::Path;
@@ -6,15 +6,15 @@ use dhlrs_wire::{Extra, Intent};
 
 use crate::kinds::cluster_layout::BAGS_OF_MEMBERS;
 
-/// The most bytes of a value that replaces another, or of new attributes. Larger ones would fill the log.
+/// The maximum size in bytes of a replacement value or of new attributes. Larger writes would fill the log.
 const SMALL_BYTES_MAX: usize = 256;
-/// The same for a record of the members, and for the notes of a job.
+/// The size limit in bytes for the cluster members' own records, and for the metadata of a job.
 const RECORD_BYTES_MAX: usize = 4 << 10;
 
-/// Whether a write may add bag nodes, or more than a few bytes to those that exist.
+/// Whether a write may add bag nodes, or more than a few bytes to existing bag nodes.
 pub(super) fn may_grow(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
     let edits = || intent.edits.iter().map(|guarded| &guarded.edit);
-    // A queue moves an item into a bag that it makes, and notes the tries there.
+    // A queue moves an item into a bag that it creates, and records the attempts there.
     let moved_to = edits().find_map(|edit| {
         if let Edit::Move { to, .. } = edit {
             Some(to)
@@ -59,8 +59,8 @@ pub(super) fn may_grow(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
     !edits().all(is_harmless) || !Extra::adds(extras).all(|(path, _)| exists(path))
 }
 
-/// Without these records, no program could start and remove data.
-/// Users may have data in their bags too, so the edit must be small.
+/// Whether an edit writes the cluster members' own records. Such edits must work on a nearly full disk, or no program
+/// could start in order to remove data. Users may keep data in the same bags, so the edit must also be small.
 fn is_record_of_members(edit: &Edit) -> bool {
     let top = edit.path().step_texts().next();
     top.is_some_and(|top| BAGS_OF_MEMBERS.contains(&top))

@@ -1,7 +1,7 @@
 //! The backlog of one outlet: the entries that no durable cursor has passed.
 //!
-//! New entries gather in the tail. A full tail becomes a chunk, which goes to the spool and leaves the memory until the
-//! reader comes near. An outlet that keeps up never fills its tail.
+//! New entries accumulate in the tail. A full tail becomes a chunk, which is written to the spool and evicted from
+//! memory until the reader approaches it. An outlet that keeps up never fills its tail.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -9,15 +9,15 @@ use std::sync::Arc;
 use crate::durable::chunk::{Amount, ENTRY_FILE_BYTES, Entry, Span};
 use crate::durable::cursor::ForwardId;
 
-/// The size at which the tail becomes a chunk. The last entry may exceed it.
+/// The size at which the tail becomes a chunk. The last entry may exceed this size.
 const CHUNK_BYTES_MAX: u64 = 1 << 20;
-/// A chunk takes at most one part in so many of the bound, because it is given up as a whole.
+/// A chunk is at most 1/N of the backlog's size limit, because chunks are dropped whole.
 const CHUNKS_MIN: u64 = 8;
-/// Chunks that stay in memory, from the reader's position on.
+/// The number of chunks that stay in memory, starting at the reader's position.
 const LOADED_CHUNKS: usize = 2;
-/// The bytes of an entry in memory, beside its payload.
+/// The memory overhead of an entry in bytes, excluding its payload.
 const ENTRY_MEMORY_BYTES: u64 = 64;
-/// The bytes that a backlog may take of a disk's reserve.
+/// The number of bytes of the disk's reserved space that a backlog may use.
 const DISK_BYTES_MIN: u64 = 4 << 20;
 
 #[derive(Debug)]
@@ -28,11 +28,11 @@ pub(crate) struct Backlog {
     /// The revision of the entry before the tail.
     tail_after: u64,
     tail_bytes: u64,
-    /// The sum over `chunks`.
+    /// The total size of `chunks` in bytes.
     chunk_bytes: u64,
-    /// The sum over the chunks that are only in memory.
+    /// The total size in bytes of the chunks that exist only in memory.
     unwritten_bytes: u64,
-    /// The revision up to which the target has all entries, or they were given up.
+    /// The revision up to which every entry has been delivered or dropped.
     passed: u64,
     /// The revision after which the reader continues. It is at least `passed`.
     read: u64,
@@ -40,13 +40,13 @@ pub(crate) struct Backlog {
     pub(super) obsolete: Vec<Span>,
     pub(super) is_spooled: bool,
     pub(super) configured_bytes_max: u64,
-    /// The bound that follows from the free room of the disk.
+    /// The size limit that results from the free disk space.
     disk_bytes_max: u64,
-    /// The size at the start, which the disk has held already. 0: most of it is sent.
+    /// The backlog's size at start-up, which is known to fit on the disk. 0: most of that backlog has been sent.
     inherited_bytes: u64,
 }
 
-/// A chunk that is neither written nor in memory is lost.
+/// One chunk of a backlog. If it is neither on disk nor in memory, it is lost.
 #[derive(Debug)]
 struct Chunk {
     span: Span,
@@ -85,14 +85,14 @@ impl Backlog {
         }
     }
 
-    /// The revision of the last entry, even if that is lost or released.
+    /// Returns the revision of the last entry, even if that entry is lost or released.
     pub(crate) fn last(&self) -> u64 {
         self.tail
             .back()
             .map_or(self.tail_after, |entry| entry.revision)
     }
 
-    /// Appends the entry of a revision. `None` leaves a hole.
+    /// Appends the entry of a revision. If `entry` is `None`, the backlog gets a hole.
     pub(crate) fn push(&mut self, revision: u64, entry: Option<Entry>) {
         let Some(entry) = entry else {
             self.seal();
@@ -129,9 +129,9 @@ impl Backlog {
         });
     }
 
-    /// Continues from a checkpoint of `revision`, whose last entry has the revision `last`.
+    /// Continues from a checkpoint of `revision`. `last` is the revision of the last backlog entry at that checkpoint.
     ///
-    /// Later chunks are dropped, and made again from the log. So the spool never has a change that the log has lost.
+    /// Later chunks are dropped, and rebuilt from the log. So the spool never has a change that the log has lost.
     pub(crate) fn begin_history(&mut self, revision: u64, last: u64) {
         self.seal();
         while let Some(chunk) = self.chunks.pop_back_if(|chunk| chunk.span.upto > revision) {
@@ -170,7 +170,7 @@ impl Backlog {
         }
     }
 
-    /// Notes the newest cursor, which a crash can still take back.
+    /// Records the newest cursor, which a crash can still roll back.
     pub(crate) fn pass(&mut self, revision: u64) {
         self.read = if revision < self.passed {
             revision
@@ -188,7 +188,7 @@ impl Backlog {
         }
     }
 
-    /// Moves the reader behind a revision, and looks ahead. `O(log entries)`.
+    /// Moves the reader past a revision, and peeks at the next entry. `O(log entries)`.
     pub(crate) fn next_after(&mut self, revision: u64) -> Next {
         self.read = revision;
         let is_behind = |entry: &Entry| entry.revision <= revision;
@@ -206,7 +206,8 @@ impl Backlog {
         entry.cloned().map_or(Next::End, Next::Entry)
     }
 
-    /// The last revision before the first entry that only the log could restore. `None`: the spool has all entries.
+    /// Returns the revision up to which this backlog no longer needs the log: the revision just before the first
+    /// unspooled entry. `None`: the spool has all entries.
     pub(crate) fn can_do_without(&self) -> Option<u64> {
         let unwritten = self
             .first_unwritten()
@@ -216,31 +217,31 @@ impl Backlog {
             .map(|entry| entry.revision.saturating_sub(1))
     }
 
-    /// The place of the first chunk that ends after a revision.
+    /// Returns the index of the first chunk that ends after a revision.
     fn place_after(&self, revision: u64) -> usize {
         self.chunks
             .partition_point(|chunk| chunk.span.upto <= revision)
     }
 }
 
-/// The size and the bound.
+/// The backlog's size and size limit.
 impl Backlog {
     pub(crate) fn bytes_max(&self) -> u64 {
         self.configured_bytes_max
             .min(self.disk_bytes_max.max(self.inherited_bytes))
     }
 
-    /// Spares the present entries, however full the disk is. An earlier release has kept them in its log.
+    /// Exempts the current entries from the disk limit. An earlier release kept them in its log.
     pub(crate) fn note_inherited(&mut self) {
         self.inherited_bytes = self.bytes();
     }
 
-    /// The bytes by which the bound may be exceeded while answers are in flight.
+    /// Returns the bytes by which the size limit may be exceeded while answers are in flight.
     pub(crate) fn slack_bytes(&self) -> u64 {
         self.bytes_max() / CHUNKS_MIN
     }
 
-    /// The bytes of the tail, and of the chunks that the cursor has not passed wholly.
+    /// Returns the bytes of the tail, and of the chunks that the cursor has not completely passed.
     pub(crate) fn bytes(&self) -> u64 {
         let behind = self.chunks.range(..self.place_after(self.passed));
         behind.fold(
@@ -249,8 +250,8 @@ impl Backlog {
         )
     }
 
-    /// The revision up to which entries must go, so that at most `bytes_max` remain. The newest chunk always stays, so a
-    /// single large revision is still sent. `None`: none must go.
+    /// Returns the revision up to which entries must be dropped, so that at most `bytes_max` remain. The newest chunk
+    /// always stays, so a single large revision is still sent. `None`: nothing has to be dropped.
     pub(crate) fn excess_over(&self, bytes_max: u64) -> Option<u64> {
         let mut bytes = self.bytes();
         let mut waiting = self.chunks.range(self.place_after(self.passed)..);
@@ -263,7 +264,8 @@ impl Backlog {
         excess.last().map(|chunk| chunk.span.upto)
     }
 
-    /// The entries after the cursor, up to a revision. A chunk that is not in memory counts wholly.
+    /// Returns the size of the entries after the cursor, up to a revision. A chunk that is not in memory is counted in
+    /// full.
     pub(crate) fn waiting_upto(&self, revision: u64) -> Amount {
         let waits = |entry: &&Entry| entry.revision > self.passed && entry.revision <= revision;
         let chunks = self.chunks.range(self.place_after(self.passed)..);
@@ -278,7 +280,7 @@ impl Backlog {
         in_chunks.followed_by(self.sum(self.tail.iter().filter(waits)))
     }
 
-    /// Whether [`waiting_upto`](Self::waiting_upto) has the chunk in which the cursor stands.
+    /// Whether [`waiting_upto`](Self::waiting_upto) can access the chunk that contains the cursor.
     pub(crate) fn can_count(&self) -> bool {
         let first = self.chunks.get(self.place_after(self.passed));
         first.is_none_or(|chunk| chunk.span.after >= self.passed || !chunk.is_unloaded())
@@ -324,7 +326,7 @@ impl Backlog {
         Some((chunk.span, chunk.entries.as_ref()?))
     }
 
-    /// The next chunk that the reader needs from the spool.
+    /// Returns the next chunk that the reader needs from the spool.
     pub(super) fn first_wanted(&self) -> Option<Span> {
         let mut near = self
             .chunks
@@ -359,7 +361,7 @@ impl Backlog {
         }
     }
 
-    /// Sets the bound to the written bytes, and so many more.
+    /// Sets the disk limit to the bytes already written plus `room_bytes`.
     pub(super) fn note_room(&mut self, room_bytes: i64) {
         if self.bytes() < DISK_BYTES_MIN / 2 {
             self.inherited_bytes = 0;
@@ -370,7 +372,8 @@ impl Backlog {
             .max(DISK_BYTES_MIN);
     }
 
-    /// Gives up the newest chunks that wait for the spool, while those before them take over `bytes_max`.
+    /// Drops unwritten chunks, newest first, until the remaining unwritten chunks exceed `bytes_max` by at most one
+    /// chunk.
     pub(super) fn limit_unwritten(&mut self, bytes_max: u64) {
         if self.unwritten_bytes <= bytes_max {
             return;

@@ -1,11 +1,12 @@
-//! The messages of a forward that share a request.
+//! Batches a forward's messages into shared requests.
 
 use dhlrs_wire::{Intent, WRITES_MAX};
 
-/// The most bytes of the messages that share a request. A larger message gains nothing from sharing.
+/// The maximum size in bytes of the messages that share a request. A larger message gains nothing from sharing.
 const BULK_BYTES_MAX: usize = 32 << 10;
 
-/// Groups messages, in their order. The counters of a group are consecutive. Without `shares`, each message is alone.
+/// Groups messages into requests, preserving their order. The counters in a group are consecutive. If `shares` is
+/// false, each message gets its own request.
 pub(super) fn requests(messages: Vec<Intent>, shares: bool) -> Vec<Vec<Intent>> {
     if !shares || messages.len() == 1 {
         return messages.into_iter().map(|alone| vec![alone]).collect();

@@ -1,7 +1,7 @@
-//! The ids in the cause of a change, which tell a copy from an answer.
+//! The ids in a change's cause, which distinguish a copy from a reaction (an *answer*).
 //!
-//! Forwards and publications *copy* a change. Rules and triggers *answer* it. Every release passes the 16 bytes of an id on
-//! unchanged, so the id itself holds its role. Decision 0078 has the reasons.
+//! Forwards and publications *copy* a change. Rules and triggers *answer* it. Every release passes the 16 bytes of an
+//! id on unchanged, so the id itself encodes its role. Decision 0078 has the reasons.
 
 use std::ops::Range;
 
@@ -16,26 +16,27 @@ use crate::serving::forward::named;
 const TAG: Range<usize> = 0..3;
 /// The [`shift`] of a forward. 0: paths stay as they are.
 const SHIFT: Range<usize> = 3..7;
-/// The beginning of the id of the forward's store. 0: the store is not replicated.
+/// A prefix of the id of the forward's store. 0: the store is not replicated.
 const REPLICA: Range<usize> = 7..9;
-/// 1 if the removals in a message that are followed by new content stand for replaced bags.
+/// The index of a flag byte. The byte is 1 if a removal followed by new content in the message represents a replaced
+/// bag.
 const REPLACES: usize = 9;
-/// The end of the sender's plain id.
+/// A suffix of the sender's plain id.
 const SENDER: Range<usize> = 10..16;
-/// The upper half of the number of a trigger, which counts from 1 in each process.
+/// The upper half of a trigger's number. Triggers are numbered from 1 in each process.
 const TRIGGER_ZEROS: Range<usize> = 8..12;
 
 const COPY: [u8; 3] = [0xc0, 0x91, 0xed];
 const ANSWER: [u8; 3] = [0xa5, 0x3e, 0x4d];
 
-/// The part that a subscriber has had in a change.
+/// The role that a subscriber played in a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
     /// A forward or a publication has copied the change.
     Copy,
-    /// The change is an answer of this subscriber, or of a later one.
+    /// The change is a reaction by this subscriber, or by a later subscriber.
     Answer,
-    /// The id is plain: it names a forward, a publication or a rule of a release without roles.
+    /// The id is plain: it identifies a forward, a publication or a rule of a release whose ids encode no role.
     Unknown,
 }
 
@@ -51,13 +52,14 @@ impl Role {
     }
 }
 
-/// The plain id of a forward. Other processes may have the same forward, so it depends on the name of the process.
+/// Returns the plain id of a forward. Other processes may have the same forward, so the id depends on the name of the
+/// process.
 pub(super) fn plain_id(store: &StoreAddress, Forward { pattern, to }: &Forward) -> SubscriberId {
     let name = format!("{}\n{}\n{pattern}\n{to}", store.node(), store.store());
     SubscriberId(named("dhlrs forwarding subscriber 1", name))
 }
 
-/// The id that a sender with this plain id adds to the cause of its copies.
+/// Returns the id that a sender with this plain id adds to the cause of its copies.
 pub(super) fn copy_id(plain: SubscriberId, shift: u32, replica: Option<StoreId>) -> SubscriberId {
     let mut id = [0; 16];
     id[TAG].copy_from_slice(&COPY);
@@ -69,18 +71,18 @@ pub(super) fn copy_id(plain: SubscriberId, shift: u32, replica: Option<StoreId>)
     SubscriberId(id)
 }
 
-/// Whether `id` says that the sender with this plain id has copied the change.
+/// Whether `id` indicates that the sender with this plain id has copied the change.
 pub(super) fn is_copy_by(id: &SubscriberId, plain: &SubscriberId) -> bool {
     id == plain || Role::of(id) == Role::Copy && id.0[SENDER] == plain.0[SENDER]
 }
 
-/// Whether both ids are those of forwards of one replicated store.
+/// Whether both ids belong to forwards of the same replicated store.
 pub(super) fn is_same_replicated_store(id: &SubscriberId, own: &SubscriberId) -> bool {
     Role::of(id) == Role::Copy && own.0[REPLICA] != [0; 2] && id.0[REPLICA] == own.0[REPLICA]
 }
 
-/// The cause of the messages of a revision. They look alike whether it has replaced a bag, or removed it and made it anew. Only
-/// the latter resets the counters and policies of a target, so the forward's id tells them apart.
+/// Returns the cause for a revision's messages. Replacing a bag produces the same messages as removing and recreating
+/// it. Only the latter resets the target's counters and policies, so the forward's id distinguishes the two cases.
 pub(super) fn of_copy(
     mut id: SubscriberId,
     changes: &Changes,
@@ -102,13 +104,13 @@ pub(crate) fn is_copy(cause: &[SubscriberId]) -> bool {
     cause.last().is_some_and(|id| Role::of(id) == Role::Copy)
 }
 
-/// Whether a write is the message of a forward, in which a removal with new content after it stands for a replaced bag.
+/// Whether a write is a forward's message in which a removal followed by new content represents a replaced bag.
 pub(crate) fn replaces(cause: &[SubscriberId]) -> bool {
     (cause.last()).is_some_and(|id| Role::of(id) == Role::Copy && id.0[REPLACES] == 1)
 }
 
-/// The hashes of the steps that a forward adds to a path, less those of the steps that it removes. The shifts of a route
-/// that ends at its first path sum to 0.
+/// Returns the sum of the hashes of the steps that a forward adds to a path, minus the hashes of the steps that it
+/// removes. The shifts along a route that returns to its starting path sum to 0.
 pub(super) fn shift(forward: &Forward) -> u32 {
     let sum = |path: &Path<'_>| {
         let hashes = path.step_texts().map(|step| named("dhlrs step 1", step));
@@ -119,7 +121,7 @@ pub(super) fn shift(forward: &Forward) -> u32 {
     sum(forward.to.path()).wrapping_sub(sum(&forward.pattern.literal_prefix()))
 }
 
-/// Whether a route of copies ends at its first path. `None`: one of the ids has another role.
+/// Whether a route of copies ends at the path where it started. `None`: one of the ids is not the id of a copy.
 pub(super) fn keeps_path(route: &[SubscriberId]) -> Option<bool> {
     let sum = route.iter().try_fold(0_u32, |sum, id| {
         let shift = u32::from_be_bytes(id.0[SHIFT].try_into().ok()?);
@@ -128,16 +130,19 @@ pub(super) fn keeps_path(route: &[SubscriberId]) -> Option<bool> {
     sum.map(|sum| sum == 0)
 }
 
-/// Gives an id the role of an answer. No sender recognises it any more, but it still counts towards the limit of a chain.
+/// Sets an id's role to *answer*. No sender recognises the id any more, but it still counts towards the length limit of
+/// a cause.
 pub(crate) fn answer_id(mut id: SubscriberId) -> SubscriberId {
     id.0[TAG].copy_from_slice(&ANSWER);
     id
 }
 
-/// Turns the cause of a change into that of its answer, which the senders of the change pass on like a new change.
+/// Converts a change's cause to the cause of a reaction to that change. The original change's senders then pass the
+/// reaction on as a new change.
 pub(crate) fn mark_answered(cause: &mut [SubscriberId]) {
-    // A rule writes only in its own process. So a plain id that has brought the change to this release is a sender's. Other
-    // plain ids may be rules, which have to recognise themselves.
+    // A plain id (from an older release) does not show whether it belongs to a sender or a rule. Rules write only
+    // within their own process, so the plain id that delivered the change to a newer release must be a sender's. Leave
+    // other plain ids unchanged: they may belong to rules, which must still recognise their own ids.
     let mut has_arrived = true;
     for id in cause.iter_mut().rev() {
         let role = Role::of(id);

@@ -1,6 +1,6 @@
 //! One comparison of a tree with the target of a forward: it reads the target, and writes to it, one request at a time.
 //!
-//! It has a session of its own, which no log knows. After a crash it begins again, which does no harm.
+//! A comparison uses its own session, which this store does not log. After a crash, the comparison safely starts again.
 
 use std::collections::VecDeque;
 
@@ -20,7 +20,7 @@ use crate::serving::forward::sending::is_passing;
 use crate::serving::forward::translate::{drop_removals, node_edit};
 use crate::serving::forward::window::Message;
 
-/// The size at which a message ends. Its last edit may exceed it.
+/// The size in bytes at which a message is closed. The last edit may exceed this size.
 const MESSAGE_BYTES: usize = 64 << 10;
 const REASON: &str = "forward repair";
 
@@ -29,7 +29,7 @@ pub(super) enum Task {
     /// Look for a bag node that only the target has.
     Check,
     SendValues,
-    /// Remove all that only the target has, and send the values.
+    /// Remove everything that exists only in the target, and send the values.
     MakeEqual,
 }
 
@@ -51,7 +51,7 @@ pub(super) struct Comparison {
 
 #[derive(Debug)]
 enum Stage {
-    /// `None`: the first page is next.
+    /// Reading the target from this page cursor. `None`: the first page is next.
     Reading(Option<PageCursor>),
     Opening,
     Writing {
@@ -67,7 +67,7 @@ pub(super) enum Outcome {
     Retry(Refusal),
     /// The comparison must begin again.
     Failed(Refusal),
-    /// The comparison has ended. The text names a difference that remains.
+    /// The comparison has ended. The text describes a difference that remains.
     Differs(String),
     Done,
 }
@@ -133,7 +133,8 @@ impl Comparison {
         }
     }
 
-    /// The forward's pattern at the target. If that is too long for a pattern, no path below the target's can match.
+    /// Returns the forward's pattern, translated to the target's paths. If the result is too long for a pattern, no
+    /// path below the target path can match.
     fn selection(&self) -> Selection {
         let Forward { pattern, to } = &self.forward;
         let rest = pattern.step_texts().skip(pattern.literal_prefix().depth());
@@ -144,7 +145,7 @@ impl Comparison {
         }
     }
 
-    /// `newest` is the tree that the store publishes now.
+    /// Handles the target's answer. `newest` is the store's currently published tree.
     pub(super) fn take_answer(&mut self, answer: AnyAnswer, newest: &Snapshot) -> Outcome {
         match (&self.stage, answer) {
             (Stage::Reading(_), Ok(AnyReply::Page(page))) => self.take_page(&page, newest),
@@ -175,7 +176,7 @@ impl Comparison {
             (_, Err(refusal)) => Outcome::Failed(refusal),
             (_, Ok(_)) => Outcome::Failed(Refusal::new(
                 RefusalKind::Invalid,
-                "the answer does not fit the request",
+                "the answer does not match the request",
             )),
         }
     }
@@ -206,7 +207,7 @@ impl Comparison {
         Outcome::Continues
     }
 
-    /// The paths of a row in the source and at the target. `None`: the forward does not write there.
+    /// Returns the paths of a row in the source and at the target. `None`: the forward does not write to that path.
     fn paths_of(&self, row: &ReadRow) -> Option<(Path<'static>, Path<'static>)> {
         let there = Path::parse(&row.name).ok()?.into_owned();
         let rest = there.strip_prefix(self.forward.to.path())?;
@@ -271,7 +272,7 @@ impl Comparison {
     }
 }
 
-/// A read of stored values, without the bag nodes below the selected ones.
+/// Returns a read of stored values, without the descendants of the selected bag nodes.
 pub(super) fn read(selection: Selection) -> AnyRequest {
     AnyRequest::Read(Box::new(Read {
         selection,

@@ -5,15 +5,15 @@ use dhlrs_path::{Path, Pattern};
 
 use crate::config::Forward;
 
-/// The paths of the stored bag nodes that match a pattern, each bag before its content. The walk owns its tree, so that it
-/// can rest between two messages.
+/// The paths of the stored bag nodes that match a pattern, in pre-order. The iterator owns its tree, so that it can
+/// pause between messages.
 #[derive(Debug)]
 pub(super) struct MatchingPaths {
     pattern: Pattern,
     tree: Snapshot,
-    /// The path at which the walk begins. `None`: it has begun.
+    /// The path at which the walk begins. `None`: the walk has already begun.
     top: Option<Path<'static>>,
-    /// The bags around the walk's position, each with the place of its next child.
+    /// The ancestors of the current position, each with the index of its next child.
     bags: Vec<(Path<'static>, i64)>,
 }
 

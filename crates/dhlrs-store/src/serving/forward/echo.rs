@@ -1,4 +1,5 @@
-//! Echoes: copies that return to the place from which they were sent. They may be older than its content, and are dropped.
+//! Echoes: copies that return to the path from which they were sent. Echoes are dropped, because they may be older than
+//! the path's current content.
 
 use dhlrs_bag::{Edit, GuardedEdit, SubscriberId};
 use dhlrs_path::{Path, Pattern, StoreAddress, StoreName};
@@ -9,7 +10,7 @@ use crate::serving::forward::Forwards;
 use crate::serving::forward::cause::{self, Role};
 use crate::serving::forward::running::Running;
 
-/// A forward or a publication, as far as its echoes are concerned.
+/// The data needed to recognise the echoes of one forward or publication.
 #[derive(Clone, Debug)]
 pub(super) struct Sender {
     pub(super) pattern: Pattern,
@@ -17,7 +18,7 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    /// The end of a cause, from this sender on. `None`: it has not copied the change.
+    /// Returns the suffix of a cause that starts at this sender. `None`: this sender has not copied the change.
     pub(super) fn route<'a>(&self, cause: &'a [SubscriberId]) -> Option<&'a [SubscriberId]> {
         cause.get(
             cause
@@ -53,7 +54,8 @@ impl EchoFilter {
             || self.publications.iter().any(|own| returns(own, true))
     }
 
-    /// Lets the store publish an answer that a release without roles has given to one of its published changes.
+    /// Lets the store publish a reaction to one of its own published changes. This is needed for older releases, whose
+    /// ids do not distinguish reactions from copies.
     pub fn mark_answered(&self, cause: &mut [SubscriberId], reason: Option<&str>) {
         for own in &self.publications {
             if own
@@ -85,7 +87,7 @@ impl Forwards {
         }
     }
 
-    /// The message of a forward without its echoes. `None`: the intent has none.
+    /// Returns a forward's message with its echoes removed. `None`: the intent contains no echoes.
     pub(crate) fn without_echoes(&self, intent: &Intent) -> Option<Intent> {
         // Rules, triggers and the consumers of topics write atomically.
         if intent.atomic {
@@ -109,8 +111,8 @@ impl Forwards {
         })
     }
 
-    /// The warning for the first change that has left another replica of this store, and returns here. It is not dropped,
-    /// because the two replicas may have no other connection.
+    /// Returns a warning for the first change that was forwarded from another replica of this store and arrives back at
+    /// this replica. The change is not dropped, because the two replicas may have no other connection.
     pub(crate) fn replica_echo_warning(&mut self, cause: &[SubscriberId]) -> Option<String> {
         let own = cause::copy_id(SubscriberId([0; 16]), 0, self.replica);
         let route = cause.get(
@@ -124,14 +126,14 @@ impl Forwards {
                 .outlets()
                 .all(|outlet| outlet.sender.route(route).is_none());
         (returns && !std::mem::replace(&mut self.has_warned_of_replica, true)).then(|| {
-            "changes that another copy of this store has forwarded come back here, and can undo newer writes: forward \
-             back to the node that has the forward"
+            "changes that another replica of this store has forwarded come back here, and can undo newer writes: \
+             forward back to the node that has the forward"
                 .to_owned()
         })
     }
 }
 
-/// Whether a mirror has copied a change from the place to which it is about to be forwarded, with this cause.
+/// Whether forwarding a change with this cause would send it back to the address from which a mirror copied it.
 pub(super) fn returns_to_original(
     forward: &Forward,
     cause: &[SubscriberId],
@@ -144,7 +146,8 @@ pub(super) fn returns_to_original(
 }
 
 impl Running {
-    /// Whether the opposite forward of a release without roles sends a change of this forward back.
+    /// Whether the write is an echo of one of this forward's changes, sent back by a reverse forward on an older
+    /// release. That release's ids do not distinguish copies from reactions.
     fn is_returned_by_release(&self, intent: &Intent) -> bool {
         let (Some([_, last]), Some(edit)) =
             (self.outlet.sender.route(&intent.cause), intent.edits.last())
@@ -160,8 +163,8 @@ impl Running {
     }
 }
 
-/// Whether the opposite forward of a release without roles has brought the change that `edit` would send back. Such a
-/// release applies echoes.
+/// Whether `edit` would echo a change back to a reverse forward on an older release. That release's ids do not
+/// distinguish copies from reactions, so it would apply the echo.
 pub(super) fn returns_to_release(
     store: &StoreAddress,
     forward: &Forward,
@@ -174,8 +177,8 @@ pub(super) fn returns_to_release(
     })
 }
 
-/// Whether a plain id is that of a forward which undoes this one, at a path below the beginnings of both. The id is a hash, so
-/// this tries each forward that maps the one path to the other.
+/// Whether a plain id belongs to the reverse of this forward, at a path below the prefixes of both. The id is a hash,
+/// so this tries every forward that maps one path to the other.
 fn is_opposite(
     id: &SubscriberId,
     store: &StoreAddress,
@@ -206,7 +209,8 @@ fn is_opposite(
     })
 }
 
-/// Whether a rule or a trigger has answered on this route. In a release without roles, rules show only in their reasons.
+/// Whether a rule or a trigger has reacted on this route. The ids of older releases do not mark reactions, so for those
+/// releases only the write's reason reveals a rule.
 fn is_answered(route: &[SubscriberId], reason: Option<&str>) -> bool {
     let count = |role| {
         route
@@ -219,24 +223,25 @@ fn is_answered(route: &[SubscriberId], reason: Option<&str>) -> bool {
     let is_conclusion = reason
         .and_then(source_of)
         .is_some_and(|store| StoreName::new(store).is_ok());
-    // A reaction adds an id before that of its sender. A conclusion adds none.
+    // A reaction adds an id before its sender's id. A conclusion adds no id.
     count(Role::Answer) > 0
         || is_reaction && count(Role::Unknown) > 1
         || is_conclusion && count(Role::Unknown) > 0
 }
 
-/// Whether a route leads to one store and back. On a longer one, a topic may have replaced the reason of a rule.
+/// Whether a route leads to one store and back. On a longer route, a topic may have replaced the reason of a rule.
 const fn is_direct(route: &[SubscriberId]) -> bool {
     route.len() <= 2
 }
 
-/// The store in the reason `STORE@REVISION`. A conclusion has the name of a store there, and a mirror an address.
+/// Extracts `STORE` from the reason `STORE@REVISION`. `STORE` is a store name for a conclusion, and an address for a
+/// mirror.
 fn source_of(reason: &str) -> Option<&str> {
     let (store, revision) = reason.rsplit_once('@')?;
     revision.parse::<u64>().is_ok().then_some(store)
 }
 
-/// The path of the bag node that an edit writes. A forward makes a bag by merging one row into its parent.
+/// Returns the path of the bag node that an edit writes. A forward creates a bag by merging one row into its parent.
 fn written_path(edit: &Edit) -> Path<'_> {
     if let Edit::Merge { path, branch } = edit
         && let [row] = branch.rows()

@@ -20,14 +20,14 @@ pub(crate) struct Forwarding<'a> {
 }
 
 impl Forwarding<'_> {
-    /// Continues the forwards when the store has opened. New ones begin at the present revision.
+    /// Resumes the forwards when the store has opened. New forwards start at the current revision.
     pub(crate) fn begin_forwards(&mut self, now: Time, first_time: bool, out: &mut Outputs) {
         self.forwards.has_history = true;
         self.begin_publications(first_time);
         self.end_forwards(out);
         if self.forwards.spooling.spares_orphans {
-            let warning = "the spool has the backlog of a forward or publication that is no longer configured. To save it, \
-                           restart with that option now: the next checkpoint drops it";
+            let warning = "the spool has the backlog of a forward or publication that is no longer configured. To keep the \
+                           backlog, restart with that option now: the next checkpoint drops it";
             out.push(Output::Warning(warning.to_owned()));
         }
         let is_restored =
@@ -42,7 +42,7 @@ impl Forwarding<'_> {
         self.pump_forwards(out);
     }
 
-    /// Gives each forward without a cursor one at the present revision.
+    /// Creates a cursor at the current revision for each forward that has no cursor.
     pub(crate) fn begin_new_forwards(&mut self) {
         for running in &mut self.forwards.list {
             let forward = running.outlet.id;
@@ -65,8 +65,8 @@ impl Forwarding<'_> {
         }
     }
 
-    /// Forgets the cursors of forwards that are no longer configured. Such a forward gets no further changes, so it could
-    /// continue only with a hole.
+    /// Forgets the cursors of forwards that are no longer configured. Such a forward gets no further changes, so it
+    /// could resume only with a gap.
     pub(crate) fn end_forwards(&mut self, out: &mut Outputs) {
         let is_configured = |id: &ForwardId| self.forwards.outlets().any(|outlet| outlet.id == *id);
         let known = self.state.head.forwards.iter();
@@ -79,7 +79,7 @@ impl Forwarding<'_> {
         }
         out.push(Output::Warning(format!(
             "{} of this store's forwards are no longer configured: their unsent changes are dropped, and a forward \
-             that is configured again begins anew",
+             that is configured again starts afresh",
             ended.len()
         )));
         for forward in ended {
@@ -87,7 +87,8 @@ impl Forwarding<'_> {
         }
     }
 
-    /// Ends the outlets that were spared at the start. Call it before a checkpoint, behind which their changes would be missing.
+    /// Removes the forwards and publications that were kept at start-up although they are no longer configured. Call it
+    /// before a checkpoint, because their backlogs would be incomplete after the checkpoint.
     pub(crate) fn end_spared(&mut self, out: &mut Outputs) {
         if std::mem::take(&mut self.forwards.spooling.spares_orphans) {
             self.end_publications();
@@ -95,7 +96,7 @@ impl Forwarding<'_> {
         }
     }
 
-    /// Keeps all backlogs within their bounds, and sends all messages that can be sent now.
+    /// Keeps all backlogs within their size limits, and sends all messages that can be sent now.
     pub(crate) fn pump_forwards(&mut self, out: &mut Outputs) {
         self.forwards.is_due = false;
         if !self.state.is_open() || self.forwards.setting.duty == Duty::StandsBy {

@@ -1,5 +1,5 @@
-//! The driver's question for the changes that a topic lacks. It names the topic's progress, and gets the same revisions until
-//! that has passed them.
+//! The driver's request for the changes that a topic lacks. The driver reports the topic's progress, and gets the same
+//! revisions until the progress has passed them.
 
 use dhlrs_bag::Snapshot;
 
@@ -13,17 +13,18 @@ use crate::serving::forward::publishing::Publishing;
 use crate::serving::forward::recent::{Pending, PendingRevision};
 use crate::state::State;
 
-/// The most revisions of the backlog in one answer.
+/// The maximum number of revisions of the backlog in one answer.
 const REVISIONS_MAX: usize = 8_192;
 
 /// The changes that a topic lacks.
 #[derive(Clone, Debug)]
 pub enum Unpublished {
-    /// Nothing at present, or the store cannot tell. Ask again when the store has published another tree, or after a while.
+    /// No changes are pending, or the store cannot determine them now. Ask again when the store has published another
+    /// tree, or after a delay.
     Nothing,
     /// These revisions, the oldest first.
     Revisions(Vec<Revised>),
-    /// Everything in which the topic differs from this tree. Once that is appended, the topic has all changes up to this
+    /// All differences between the topic and this tree. Once they are appended, the topic has all changes up to this
     /// revision.
     Tree {
         /// The tree.
@@ -37,10 +38,10 @@ pub enum Unpublished {
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Lacking {
-    /// The cursor that the revisions follow. It replaces that of the driver.
+    /// The cursor just before these revisions. It replaces the driver's cursor.
     pub cursor: TopicCursor,
     pub revisions: Vec<PendingRevision>,
-    /// The tree that the topic should show after these revisions, and its revision. `None`: it is not known yet.
+    /// The tree that the topic should match after these revisions, and its revision. `None`: the tree is not known yet.
     pub tree: Option<(Snapshot, u64)>,
     /// Whether further revisions are being read from the spool.
     pub is_loading: bool,
@@ -67,7 +68,8 @@ impl Forwarding<'_> {
         let (own, state) = self.publishing(publication)?;
         own.note_progress(cursor, state);
         let mut lacking = own.next_part(state)?;
-        // The topic may have these events. To compare now would remove them from it.
+        // The topic may contain changes that this replica lacks. A comparison now would remove those changes from the
+        // topic.
         lacking
             .tree
             .take_if(|_| lacking.cursor.differs && lacks_events);
@@ -146,7 +148,8 @@ impl Publishing {
     fn note_progress(&mut self, mut cursor: TopicCursor, state: &mut State) {
         let published = state.published.revision;
         if (cursor.revision, cursor.records_of_next) > (published, 0) {
-            // The topic has revisions that a restored store counts again, or the driver wants only the tree.
+            // The cursor is ahead of the store. Either the store was restored and reuses revision numbers that the
+            // topic already has, or the driver wants only the tree.
             cursor = TopicCursor {
                 revision: published,
                 records_of_next: 0,
@@ -158,7 +161,8 @@ impl Publishing {
         cursor.go_to(self.skipped_upto);
         self.recent.forget_upto(cursor.revision);
         if cursor.records_of_next > 0 {
-            // This count refers to the next revision, so that one must last as long as the cursor does.
+            // `records_of_next` counts records of the next revision, so that revision must be kept as long as the
+            // cursor.
             self.translate_first(u64::MAX);
         }
         self.is_in_flight = false;
@@ -176,7 +180,7 @@ impl Publishing {
         let mut cursor = self.cursor.clone()?;
         let synced = state.synced_revision();
         let published = &state.published;
-        // Under steady writes the published tree is never synced, so an earlier one is kept until it is.
+        // Under steady writes the published tree is never synced, so keep an earlier tree until that tree is synced.
         self.next_tree.take_if(|(_, revision)| {
             synced == published.revision
                 || (*revision, 0) < (cursor.revision, cursor.records_of_next)

@@ -1,4 +1,4 @@
-//! Finds out that the target of a forward differs from its source, and schedules the comparisons that mend it.
+//! Detects that a forward's target differs from its source, and schedules the comparisons that repair the target.
 
 use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Refusal, RefusalKind, Revision, Selection};
 
@@ -13,14 +13,14 @@ use crate::serving::forward::content::is_empty;
 use crate::serving::forward::outlet::{FOREIGN, describe};
 use crate::serving::forward::sending::{Sending, is_passing};
 
-/// The time between two questions for the target's revision, in ms.
+/// Interval in ms between probes of the target's revision.
 const PROBE_MS: u64 = 600_000;
-/// The time until such a question is repeated after a failure, in ms.
+/// Delay in ms before a failed probe is retried.
 const PROBE_RETRY_MS: u64 = 30_000;
 /// The time until a failed comparison begins again, in ms. It doubles after each timeout, up to [`PROBE_MS`].
 const COMPARISON_RETRY_MS: u64 = 2_000;
-/// The time for which a target must ask for answered messages until it counts as restored, in ms. A deposed leader does
-/// so for a moment.
+/// If a target keeps requesting already answered messages for this many ms, it is assumed to have been restored from a
+/// backup. The delay is needed because a deposed leader briefly makes such requests too.
 const BEHIND_MS_MAX: u64 = 15_000;
 
 #[derive(Debug, Default)]
@@ -28,22 +28,23 @@ pub(super) struct Mending {
     comparison: Option<Comparison>,
     /// The request of the comparison that is in flight.
     errand: Option<ErrandId>,
-    /// Monotonic time in ms before which no comparison begins. `None`: one may begin.
+    /// Monotonic time in ms before which no comparison begins. `None`: a comparison may begin now.
     rests_until_ms: Option<u64>,
-    /// The last such pause, in ms.
+    /// The length of the last pause between comparisons, in ms.
     rest_ms: u64,
     /// The refusal that has ended the last attempt of a repair.
     pub(super) failure: Option<Refusal>,
-    /// Monotonic time in ms before which the target's revision is not asked for. `None`: that is due.
+    /// The earliest monotonic time in ms for the next probe of the target's revision. `None`: a probe is due.
     probe_at_ms: Option<u64>,
     /// The newest revision in an answer of the target.
     seen: Option<Revision>,
-    /// Monotonic time in ms since which the target asks for messages that it has answered. `None`: it does not.
+    /// Monotonic time in ms since which the target has been requesting messages that it has already answered. `None`:
+    /// the target is not behind.
     pub(super) behind_since_ms: Option<u64>,
 }
 
 impl Mending {
-    /// The revision after which messages wait for the comparison.
+    /// Returns the revision after which messages wait for the comparison.
     pub(super) fn holds_after(&self) -> u64 {
         let holding = self
             .comparison
@@ -52,7 +53,7 @@ impl Mending {
         holding.map_or(u64::MAX, |comparison| comparison.revision)
     }
 
-    /// Ends the comparison. If its goal stays, it begins again with a newer tree.
+    /// Cancels the comparison. If its goal is still set, the comparison restarts with a newer tree.
     pub(super) fn cancel(&mut self) {
         self.comparison = None;
         self.errand = None;
@@ -60,7 +61,7 @@ impl Mending {
         self.failure = None;
     }
 
-    /// Asks the target by this monotonic time, because it may have changed.
+    /// Schedules a probe no later than this monotonic time, because the target may have changed.
     pub(super) fn probe_by(&mut self, at_ms: u64) {
         for timer in [&mut self.probe_at_ms, &mut self.rests_until_ms]
             .into_iter()
@@ -84,7 +85,7 @@ impl Mending {
 }
 
 impl Sending<'_> {
-    /// Looks for reasons to compare, and takes the tree for a comparison that is due.
+    /// Checks whether a comparison is due and, if so, captures the tree to compare.
     pub(super) fn plan_mending(&mut self, cursor: &ForwardCursor) {
         if !self.setting.reports_gaps {
             return;
@@ -123,7 +124,7 @@ impl Sending<'_> {
         ));
     }
 
-    /// Compares the store and the mode with those that the forward last had.
+    /// Checks whether the store's incarnation or the forward's mode has changed since the forward last ran.
     fn note_source(&mut self) {
         let outlet = &mut self.running.outlet;
         let incarnation = self.state.head.incarnation();
@@ -133,7 +134,8 @@ impl Sending<'_> {
         }
         let is_exact = outlet.mode == ForwardMode::Exact;
         if std::mem::replace(&mut outlet.gaps.is_exact, is_exact) != is_exact {
-            // Emptiness counts now: the first reading of a blank gateway must not clear its centre either.
+            // Check for an empty source now. Otherwise the first value written to a blank gateway would let the repair
+            // clear the central store.
             outlet.gaps.goal = match is_exact {
                 true if is_empty(&self.running.forward, &self.state.published.tree) => {
                     Some(Goal::Check)
@@ -147,7 +149,7 @@ impl Sending<'_> {
         }
     }
 
-    /// An idle forward gets no answers that would show a restored target.
+    /// An idle forward gets no answers that would reveal a restored target.
     fn probe_if_due(&mut self) {
         let mending = &mut self.running.mending;
         if mending.probe_at_ms.is_none() && self.running.outlet.gaps.target.is_some() {
@@ -158,14 +160,14 @@ impl Sending<'_> {
         }
     }
 
-    /// `seen` is the newest revision that the target had named before the question.
+    /// Handles the answer to a probe. `seen` is the newest revision that the target had reported before the probe.
     pub(super) fn probe_answered(&mut self, seen: Option<Revision>, result: &AnyAnswer) {
         let Ok(AnyReply::Page(page)) = result else {
             self.running.mending.probe_at_ms = Some(self.now.monotonic_ms + PROBE_RETRY_MS);
             return;
         };
         let revision = page.revision;
-        // A copy of the target's files was put back, without a new incarnation.
+        // The target's files were restored from a copy, without a new incarnation.
         if seen.is_some_and(|seen| {
             seen.incarnation == revision.incarnation && seen.number > revision.number
         }) {
@@ -175,7 +177,7 @@ impl Sending<'_> {
         self.note_target(revision);
     }
 
-    /// Notes a revision of the target.
+    /// Records a revision of the target.
     pub(super) fn note_target(&mut self, revision: Revision) {
         if !self.setting.reports_gaps {
             return;
@@ -190,7 +192,7 @@ impl Sending<'_> {
         }
     }
 
-    /// Notes that the target asks for a message which it has answered.
+    /// Records that the target has requested a message that it had already answered.
     pub(super) fn note_target_behind(&mut self) {
         let now_ms = self.now.monotonic_ms;
         let since_ms = *self.running.mending.behind_since_ms.get_or_insert(now_ms);
@@ -200,7 +202,8 @@ impl Sending<'_> {
         }
     }
 
-    /// Notes that the target has forgotten the session. A cursor of an earlier release has no other sign of a restore.
+    /// Records that the target has forgotten the session. For a cursor from an earlier release, this is the only sign
+    /// of a restore.
     pub(super) fn note_unknown_session(&mut self, cursor: &ForwardCursor) {
         if self.setting.reports_gaps
             && self.running.outlet.gaps.target.is_none()
@@ -216,8 +219,8 @@ impl Sending<'_> {
         self.running.mending.cancel();
     }
 
-    /// Sends the next request of the comparison, once the target has all changes of its tree. `first` is the revision of the
-    /// first message without an answer. Returns whether later messages have become free.
+    /// Sends the comparison's next request, once the target has all changes in the compared tree. `first` is the
+    /// revision of the first unanswered message. Returns whether later messages are now unblocked.
     pub(super) fn continue_comparison(&mut self, first: u64) -> bool {
         let running = &mut *self.running;
         let Some(comparison) = &mut running.mending.comparison else {
@@ -251,7 +254,7 @@ impl Sending<'_> {
         let task = comparison.task;
         match comparison.take_answer(result, &self.state.published.tree) {
             Outcome::Retry(refusal) => return self.running.pause(self.now, Some(refusal)),
-            // A key without the right to read cannot check.
+            // A key without read permission cannot run the check.
             Outcome::Failed(refusal)
                 if self.running.outlet.gaps.goal == Some(Goal::Check)
                     && (refusal.kind() == RefusalKind::Denied || !is_passing(refusal.kind())) =>
@@ -267,7 +270,8 @@ impl Sending<'_> {
             self.running.note_success();
         }
         if let Some(revision) = revision {
-            // The session of a repair ends with the target's incarnation, so that one gets all values.
+            // A repair's session cannot outlive the target's incarnation, so the incarnation that answered receives all
+            // values of the repair.
             self.running.outlet.gaps.target = None;
             self.note_target(revision);
         }

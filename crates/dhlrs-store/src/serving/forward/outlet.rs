@@ -22,7 +22,7 @@ pub(super) const FOREIGN: &str =
 #[derive(Debug)]
 pub(crate) struct Outlet {
     pub(crate) id: ForwardId,
-    /// The id under which the log has the gaps.
+    /// The id under which the log stores the gaps.
     pub(super) gaps_id: ForwardId,
     pub(super) sender: Sender,
     /// The pattern, as the status shows it.
@@ -33,9 +33,9 @@ pub(crate) struct Outlet {
     pub(super) backlog: Backlog,
     /// The newest gaps. They are valid only while this process sends.
     pub(super) gaps: Gaps,
-    /// The gaps that head has.
+    /// The gaps recorded in head.
     logged_gaps: Gaps,
-    /// The ticket and the revision of each logged cursor that is not synced yet.
+    /// The commit group and the revision of each logged cursor that is not synced yet.
     unsynced: VecDeque<(u64, u64)>,
     has_warned_of_size: bool,
     /// Warnings for the next output of the store.
@@ -67,7 +67,7 @@ impl Outlet {
         !came_from_here && list.any(|change| touches(&self.sender.pattern, change))
     }
 
-    /// The revision of the cursor in head. `None`: the outlet has not begun.
+    /// Returns the revision of the cursor in head. `None`: the outlet has not begun.
     pub(super) fn logged_revision(&self, head: &Head) -> Option<u64> {
         let of_forward = head.forwards.get(&self.id).map(|cursor| cursor.revision);
         of_forward.or_else(|| Some(head.topics.get(&self.id)?.revision))
@@ -78,7 +78,7 @@ impl Outlet {
         cursor.and_then(Gaps::of_cursor).unwrap_or_default()
     }
 
-    /// Continues from a head of which all is durable. After a failed sync, the gaps in memory are newer, and stay.
+    /// Continues from a fully durable head. After a failed sync, the gaps in memory are newer, and are kept.
     pub(super) fn take_up(&mut self, head: &Head, first_time: bool) {
         self.unsynced.clear();
         self.logged_gaps = self.gaps_in(head);
@@ -89,7 +89,7 @@ impl Outlet {
         }
     }
 
-    /// Moves the backlog to the cursor of a head of which all is durable.
+    /// Moves the backlog to the cursor of a fully durable head.
     pub(super) fn follow(&mut self, head: &Head) {
         if let Some(revision) = self.logged_revision(head) {
             self.backlog.release(revision);
@@ -132,8 +132,8 @@ impl Outlet {
         }
     }
 
-    /// The revision up to which the backlog must be given up now. While changes are in flight, the count would be wrong,
-    /// so the bound has some slack.
+    /// Returns the revision up to which backlog entries must be dropped now. While changes are in flight, the count of
+    /// dropped changes would be wrong, so the size limit has some slack.
     pub(super) fn excess(&self, is_in_flight: bool) -> Option<u64> {
         let backlog = &self.backlog;
         if is_in_flight || !backlog.can_count() {
@@ -142,7 +142,7 @@ impl Outlet {
         backlog.excess_over(backlog.bytes_max())
     }
 
-    /// Counts the waiting changes up to a revision as lost. The caller moves the cursor there.
+    /// Counts the waiting changes up to a revision as lost. The caller moves the cursor to that revision.
     pub(super) fn give_up(&mut self, revision: u64, cause: GapCause) {
         let changes = self.backlog.waiting_upto(revision).changes;
         self.gaps.given_up = self.gaps.given_up.saturating_add(changes);
@@ -158,7 +158,7 @@ impl Outlet {
         self.plan_repair();
     }
 
-    /// Lets an exact forward repair its open gap, unless that needs an admin.
+    /// Schedules the repair of an open gap for a forward in `Exact` mode, unless the repair needs an admin.
     pub(super) fn plan_repair(&mut self) {
         if self.mode == ForwardMode::Exact
             && self.gaps.foreign == Foreign::Absent
@@ -171,7 +171,7 @@ impl Outlet {
         }
     }
 
-    /// Notes the incarnation in an answer of the target. Returns whether the target has lost changes.
+    /// Records the incarnation in an answer of the target. Returns whether the target has lost changes.
     pub(super) fn note_target(&mut self, incarnation: Incarnation) -> bool {
         let former = self.gaps.target.replace(incarnation);
         former.is_some_and(|former| !incarnation.continues(former))
@@ -181,17 +181,17 @@ impl Outlet {
         format!("{} -> {}", self.pattern, self.target)
     }
 
-    /// The text of the problem, if the backlog takes over half of its bound.
+    /// Returns the text of the problem, if the backlog exceeds half of its size limit.
     pub(super) fn size_problem(&self) -> Option<String> {
         let bytes = self.backlog.bytes();
         let bytes_max = self.backlog.bytes_max();
         let bound = match bytes_max < self.backlog.configured_bytes_max {
-            true => "the free room of the disk",
-            false => "its bound",
+            true => "the free disk space",
+            false => "its limit",
         };
         (bytes > bytes_max / 2).then(|| {
             format!(
-                "{}: the backlog takes over half of {bound}: {bytes} of {bytes_max} bytes. Beyond that, changes are given up",
+                "{}: the backlog uses more than half of {bound}: {bytes} of {bytes_max} bytes. Beyond that, changes are dropped",
                 self.name()
             )
         })
@@ -209,15 +209,15 @@ impl Outlet {
 
 pub(super) const fn describe(cause: GapCause) -> &'static str {
     match cause {
-        GapCause::Overflow => "the backlog was full, and its oldest changes were given up",
+        GapCause::Overflow => "the backlog was full, and its oldest changes were dropped",
         GapCause::Missing => "a part of the backlog is missing or damaged, and was skipped",
         GapCause::RestoredTarget => {
-            "the target was restored or has begun anew, and may lack changes that it had"
+            "the target was restored or has started afresh, and may lack changes that it had"
         }
         GapCause::RestoredSource => {
             "this store was restored, and the target may have later changes"
         }
-        GapCause::Interrupted => "the store has run without this forward, which has begun anew",
+        GapCause::Interrupted => "the store has run without this forward, which has started afresh",
         GapCause::Refused => "the target has refused changes",
     }
 }

@@ -1,7 +1,8 @@
 //! Publications: the changes that a store keeps for the topics of brokers.
 //!
-//! A publication has a backlog of the revisions that its topic still lacks, and a cursor in the log that says how far the
-//! topic has come. The store knows no brokers: the driver asks for the next revisions, as the module `lacking` describes.
+//! A publication has a backlog of the revisions that its topic still lacks, and a cursor in the log that records the
+//! topic's progress. The store knows nothing about brokers: the driver asks for the next revisions, as the module
+//! `lacking` describes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ use crate::serving::records::Recorded;
 use crate::state::State;
 use crate::state::head::Head;
 
-/// The most publications of one store.
+/// The maximum number of publications per store.
 pub const PUBLICATIONS_MAX: usize = 64;
 /// Estimated bytes of memory that the untranslated revisions of a publication may take.
 const RECENT_BYTES_MAX: usize = 8 << 20;
@@ -36,7 +37,7 @@ const RECENT_BYTES_MAX: usize = 8 << 20;
 pub struct Publication {
     /// The nodes whose changes are sent.
     pub pattern: Pattern,
-    /// The name of the topic. After a restart, a publication with the same pattern and topic continues where it was.
+    /// The name of the topic. After a restart, a publication with the same pattern and topic resumes where it stopped.
     pub topic: String,
 }
 
@@ -45,22 +46,24 @@ pub struct Publication {
 pub(crate) struct Publishing {
     pub(super) outlet: Outlet,
     pub(super) pattern: Pattern,
-    /// The revisions after those of the backlog.
+    /// The revisions that are newer than the backlog's entries.
     pub(super) recent: Recent,
-    /// `None`: the driver takes only untranslated revisions, so the backlog has no entries.
+    /// Translates revisions to records. `None`: the driver accepts only untranslated revisions, so the backlog has no
+    /// entries.
     pub(super) recorded: Option<Recorded>,
-    /// Whether such a driver gets the tree next, so that no revision is kept.
+    /// Whether the driver receives the whole tree next, in which case no revision is kept. Used only for a driver that
+    /// accepts only untranslated revisions.
     pub(super) is_given_up: bool,
-    /// The newest cursor. `None` until the store has opened, and while that of another leader is newer.
+    /// The newest cursor. `None` until the store has opened, and while another leader's cursor is newer.
     pub(super) cursor: Option<TopicCursor>,
-    /// The revision of the cursor in the checkpoint. That of a strong store or of an earlier release can be ahead of cursors
-    /// that were logged later.
+    /// The revision of the cursor in the checkpoint. In a strong store, or if an earlier release wrote the checkpoint,
+    /// this cursor can be ahead of cursors that were logged later.
     pub(super) checkpointed_upto: u64,
-    /// The last revision that was given up. The driver's cursor may still be before it.
+    /// The last revision that was dropped. The driver's cursor may still be before this revision.
     pub(super) skipped_upto: u64,
     /// Whether the driver has taken revisions, and not yet reported their outcome.
     pub(super) is_in_flight: bool,
-    /// The tree that the driver gets when the topic has all its changes, and its revision.
+    /// A tree and its revision. The driver receives the tree once the topic has all changes up to that revision.
     pub(super) next_tree: Option<(Snapshot, u64)>,
     pub(super) is_logged: bool,
     /// Monotonic time in ms at which the cursor is to be logged. `None`: the cursor is logged, or the next tick sets the
@@ -75,7 +78,7 @@ impl Publishing {
         let id = named("dhlrs publication 1", &name);
         let name = format!("{}\n{name}", store.node());
         let sender = Sender {
-            // A branch is published whole, so a change below a node concerns it.
+            // A branch is published whole, so a change below a node also affects that node's record.
             pattern: Pattern::parse(&format!("{pattern}.**")).unwrap_or_else(|_| pattern.clone()),
             plain_id: SubscriberId(named("dhlrs publishing subscriber 1", &name)),
         };
@@ -112,7 +115,7 @@ impl Publishing {
             .followed_by(self.recent.amount())
     }
 
-    /// The number of revisions up to `published` that the topic lacks.
+    /// Returns the number of revisions up to `published` that the topic lacks.
     pub(crate) fn unpublished_revisions(&self, published: u64) -> u64 {
         match &self.cursor {
             Some(cursor) if self.is_given_up => published.saturating_sub(cursor.revision),
@@ -128,7 +131,7 @@ impl Publishing {
         self.outlet.backlog.begin_history(revision, revision);
     }
 
-    /// Keeps a revision if the publication has begun and the revision concerns it.
+    /// Keeps a revision if the publication has begun and the revision affects the publication.
     pub(super) fn take(&mut self, head: &Head, revised: &Arc<Revised>) {
         let revision = revised.changes.meta.revision;
         let cursor = self.cursor.as_ref().or(head.topics.get(&self.outlet.id));
@@ -136,7 +139,7 @@ impl Publishing {
             self.recent = Recent::default();
             return self.outlet.backlog.forget_upto(revision);
         };
-        // When the log is read again, the topic already has most of its revisions.
+        // When the log is read again, the topic already has most of the log's revisions.
         self.recent.forget_upto(cursor.revision);
         if revision <= cursor.revision || !self.outlet.concerns(&revised.changes) {
             return;
@@ -152,7 +155,8 @@ impl Publishing {
         }
     }
 
-    /// Moves the oldest recent revision to the backlog, unless it comes after `upto`. Returns whether it has.
+    /// Moves the oldest recent revision to the backlog, unless it comes after `upto`. Returns whether a revision was
+    /// moved.
     pub(super) fn translate_first(&mut self, upto: u64) -> bool {
         let Some(recorded) = &self.recorded else {
             return false;
@@ -172,7 +176,8 @@ impl Publishing {
         while self.translate_first(upto) {}
     }
 
-    /// Lets the backlog end at the revision of a checkpoint. A start from that checkpoint can then see that it is whole.
+    /// Marks a checkpoint's revision at the end of the backlog. A process that starts from that checkpoint can then
+    /// verify that the backlog is complete.
     pub(super) fn mark_checkpoint(&mut self, revision: u64) {
         if !self.outlet.backlog.is_spooled {
             return;
@@ -185,7 +190,7 @@ impl Publishing {
         }
     }
 
-    /// Keeps no revision from this one on, until the driver has taken the tree.
+    /// Stops keeping revisions from `revision` onwards, until the driver has fetched the whole tree.
     pub(crate) fn forget_queue(&mut self, revision: u64) {
         self.recent = Recent::default();
         self.outlet.backlog.forget_upto(revision);
@@ -201,7 +206,7 @@ impl Publishing {
         }
     }
 
-    /// Moves the cursor past lost revisions. The topic gets the present values after the rest of the backlog.
+    /// Moves the cursor past lost revisions. The topic gets the current values after the rest of the backlog.
     pub(super) fn skip(&mut self, upto: u64, state: &mut State) {
         self.skipped_upto = upto;
         self.is_in_flight = false;
@@ -211,11 +216,11 @@ impl Publishing {
         }
         self.log_cursor(state);
         self.outlet.log_gaps(state);
-        // The files go when this cursor is synced.
+        // The files are deleted when this cursor is synced.
         state.tickets.require_sync();
     }
 
-    /// The last revision before the first recent one. `None`: there is none.
+    /// Returns the revision just before the first untranslated revision. `None`: there are no untranslated revisions.
     pub(super) fn can_do_without(&self) -> Option<u64> {
         self.recent
             .iter()
@@ -230,7 +235,8 @@ impl Publishing {
             && last.unwrap_or(self.outlet.backlog.last()) <= cursor.revision
     }
 
-    /// The cursor for a checkpoint of this revision. `untold` are the changes in the checkpoint that are not taken yet.
+    /// Returns the cursor for a checkpoint of this revision. `untold` are the changes in the checkpoint that this
+    /// publication has not received yet.
     pub(super) fn cursor_for_image(&self, revision: u64, untold: &[Batch]) -> Option<TopicCursor> {
         let mut cursor = self.cursor.clone()?;
         if self.lacks_nothing(&cursor)
@@ -244,7 +250,7 @@ impl Publishing {
     }
 
     pub(super) fn next_wake_ms(&self) -> Option<u64> {
-        // Without a time, the next tick is due at once, and sets one.
+        // If `log_at_ms` is unset, the next tick is due immediately, and sets it.
         (!self.is_logged).then(|| self.log_at_ms.unwrap_or(0))
     }
 
@@ -270,7 +276,7 @@ impl Publishing {
         }
     }
 
-    /// The cursor of a new publication. Its topic gets the changes from now on, and the present values.
+    /// Returns the cursor of a new publication. Its topic gets the changes from now on, and the current values.
     fn first_cursor(&self, head: &Head) -> TopicCursor {
         TopicCursor {
             revision: if self.recorded.is_some() {
@@ -286,7 +292,7 @@ impl Publishing {
 
 /// The publication at one member of a strong store.
 impl Publishing {
-    /// Lets a follower continue from the committed cursor, unless it knows a later one.
+    /// Lets a follower continue from the committed cursor, unless the follower knows a later cursor.
     pub(super) fn follow(&mut self, head: &Head) {
         let logged = head
             .topics
@@ -313,7 +319,8 @@ impl Publishing {
         self.log_cursor(state);
     }
 
-    /// The cursor stays: the topic has come so far, even if no ticket says so. After a skip, it has not.
+    /// Keeps the cursor, because the topic has reached that position even if no commit group records this progress. The
+    /// exception is a cursor that was moved past lost revisions.
     pub(super) fn stand_by(&mut self) {
         let skipped_upto = std::mem::take(&mut self.skipped_upto);
         self.cursor
@@ -353,7 +360,7 @@ impl Forwarding<'_> {
         if publications.len() > PUBLICATIONS_MAX {
             let found = publications.len();
             return wrong(format!(
-                "too many publications of one store: {found}, limit {PUBLICATIONS_MAX}"
+                "too many publications for one store: {found}, limit {PUBLICATIONS_MAX}"
             ));
         }
         if !self.state.config.logged && !publications.is_empty() {
@@ -367,7 +374,7 @@ impl Forwarding<'_> {
         Ok(())
     }
 
-    /// Takes up the publications when the store has opened.
+    /// Resumes the publications when the store has opened.
     pub(super) fn begin_publications(&mut self, first_time: bool) {
         self.end_publications();
         for own in &mut self.forwards.publishing {
@@ -386,7 +393,8 @@ impl Forwarding<'_> {
         }
     }
 
-    /// Forgets the publications that are no longer configured. The gaps of a forward stay, so that its return is noticed.
+    /// Forgets the publications that are no longer configured. The gaps of a forward are kept, so that the store
+    /// notices if the forward is configured again.
     pub(crate) fn end_publications(&mut self) {
         let is_configured = |id: &ForwardId| {
             self.forwards

@@ -1,7 +1,7 @@
 //! The newest revisions of a publication, which are not translated yet.
 //!
-//! The driver makes their records beside the store. So a topic that keeps up costs the store no encoding, and neither does a
-//! replay of published revisions.
+//! The driver encodes their records outside the store. The store therefore does no encoding for a topic that keeps up,
+//! or when it replays revisions that were already published.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ impl Recent {
         self.revisions.push_back((revision, bytes));
     }
 
-    /// Takes the oldest revision, unless it comes after `upto`.
+    /// Removes and returns the oldest revision, unless it comes after `upto`.
     pub(super) fn pop_upto(&mut self, upto: u64) -> Option<Untranslated> {
         let (revision, bytes) = self
             .revisions
@@ -69,7 +69,7 @@ impl Recent {
         self.bytes
     }
 
-    /// These revisions take no room in the spool.
+    /// Returns the amount of untranslated revisions. They use no space in the spool.
     pub(super) fn amount(&self) -> Amount {
         Amount {
             changes: self.revisions.len() as u64,
@@ -115,7 +115,7 @@ impl PendingRevision {
         }
     }
 
-    /// The time of the change, in ms since 1970. 0: it is unknown.
+    /// Returns the time of the change, in ms since 1970. 0: it is unknown.
     #[must_use]
     pub fn wall_ms(&self) -> u64 {
         match &self.0 {
@@ -124,7 +124,7 @@ impl PendingRevision {
         }
     }
 
-    /// The records of the revision. `None`: it only marks a checkpoint.
+    /// Returns the records of the revision. `None`: the entry only marks a checkpoint.
     #[must_use]
     pub fn payload(&self, recorded: &Recorded) -> Option<TopicPayload> {
         match &self.0 {

@@ -93,7 +93,9 @@ impl Forwards {
         let (kind, why) = match self.condition(running, head) {
             Condition::Stopped(why) => (
                 ProblemKind::ForwardStopped,
-                format!("{why}. `dhlrs forward repair //{store}` goes on with the present values"),
+                format!(
+                    "{why}. `dhlrs forward repair //{store}` continues with the present values"
+                ),
             ),
             Condition::Refused(refusal) => (ProblemKind::ForwardWaiting, refusal.to_string()),
             Condition::NotBegun => (ProblemKind::ForwardWaiting, NOT_BEGUN.to_owned()),
@@ -119,17 +121,17 @@ impl Forwards {
         let dismiss = format!("`dhlrs forward dismiss //{store}`");
         let is_exact = outlet.mode == ForwardMode::Exact;
         let remedy = if kind == ProblemKind::TopicGap {
-            format!("The topic gets the present values; {dismiss} ends this problem")
+            format!("The topic gets the current values; {dismiss} clears this problem")
         } else if is_repairing(&gaps) {
             "A repair follows the backlog".to_owned()
         } else if is_exact {
             format!(
-                "{repair} makes the target equal, and removes all else there; {dismiss} leaves it as it is"
+                "{repair} makes the target match this store, and removes all other data there; {dismiss} leaves the target unchanged"
             )
         } else if gaps.open.is_none() {
-            format!("The option `exact` removes them, and {dismiss} keeps them")
+            format!("The option `exact` removes those bag nodes, and {dismiss} keeps them")
         } else {
-            format!("{repair} sends the present values, and {dismiss} accepts the gap")
+            format!("{repair} sends the current values, and {dismiss} accepts the gap")
         };
         Some(Problem::new(
             kind,
@@ -137,7 +139,7 @@ impl Forwards {
         ))
     }
 
-    /// One report for each forward, and then one for each publication.
+    /// Returns one report for each forward, and then one for each publication.
     pub(crate) fn backlogs(&self, now: Time, head: &Head) -> Vec<BacklogReport> {
         let forwards = self.list.iter().map(|running| {
             let outlet = &running.outlet;

@@ -29,11 +29,11 @@ const RETRY_MS_MAX: u64 = 5_000;
 pub(crate) struct Running {
     pub(super) outlet: Outlet,
     pub(super) forward: Forward,
-    /// The store that has the forward.
+    /// The store that owns the forward.
     pub(super) store: StoreAddress,
     /// The id that the forward adds to the cause of its messages.
     pub(super) copy_id: SubscriberId,
-    /// Whether the pattern leaves out the content of bags, and no warning has said so yet.
+    /// Whether the pattern leaves out the content of bags, and no warning about this has been logged yet.
     may_warn_of_bags: bool,
     pub(super) window: Window,
     pub(super) mending: Mending,
@@ -41,21 +41,23 @@ pub(crate) struct Running {
     pub(super) unlogged: u64,
     /// Monotonic time in ms at which the cursor is to be logged. `None`: the log has the newest cursor.
     pub(super) log_at_ms: Option<u64>,
-    /// The newest cursor. `None`: head has it.
+    /// The newest cursor. `None`: head's cursor is the newest.
     pub(super) progress: Option<ForwardCursor>,
     pub(super) opening: bool,
-    /// The ticket that has the session's record. No message is sent in the session before that ticket is synced.
+    /// The commit group that contains the session's record. No message is sent in the session before that commit group
+    /// is synced.
     pub(super) session_from_ticket: u64,
     /// The session in which the messages of the window are numbered. `None`: they have no session yet.
     pub(super) counted_in: Option<SessionId>,
-    /// The last revision that may be sent in the session of an earlier process. If the log was restored from a backup, the
-    /// counters after it have stood for other changes. `None`: the forward has no such session.
+    /// The last revision that may be sent in an earlier process's session. If the log was restored from a backup, later
+    /// counters were already used for other changes. `None`: the forward has no such session.
     pub(super) inherited_upto: Option<u64>,
     pub(super) retry_at_ms: Option<u64>,
     retry_delay: RetryDelay,
-    /// The refusal that caused the last pause. It stays while a retry is in flight. `None`: the target has answered since.
+    /// The refusal that caused the last pause. The refusal is kept while a retry is in flight. `None`: the target has
+    /// answered since.
     pub(super) failure: Option<Refusal>,
-    /// The reason for which the forward sends nothing until it is repaired. `None`: it runs.
+    /// The reason for which the forward sends nothing until it is repaired. `None`: the forward is running.
     pub(super) stopped: Option<String>,
 }
 
@@ -99,7 +101,7 @@ impl Running {
         }
     }
 
-    /// Forgets all but the backlog and the gaps.
+    /// Resets all state except the backlog and the gaps.
     pub(super) fn reset(&mut self) {
         let fresh = Self::new(self.store.clone(), &self.forward, None, 0);
         let former = std::mem::replace(self, fresh);
@@ -107,7 +109,8 @@ impl Running {
         self.copy_id = former.copy_id;
     }
 
-    /// Translates a revision, and adds its messages to the backlog. `is_new`: no process has sent it or warned of it.
+    /// Translates a revision, and adds its messages to the backlog. `is_new` is true if no process has sent the
+    /// revision or warned about it.
     pub(super) fn take(
         &mut self,
         changes: &Changes,
@@ -137,9 +140,10 @@ impl Running {
         self.outlet.backlog.push(meta.revision, entry);
     }
 
-    /// The last revision that makes messages, once the backlog has these changes too.
+    /// Returns the last revision that produces messages, including the `untold` changes that are not in the backlog
+    /// yet.
     pub(super) fn last_revision(&self, untold: &[Batch]) -> u64 {
-        // A revision may touch the pattern and yet make no message. No cursor ever stands at such a revision.
+        // A revision may touch the pattern and yet produce no message. No cursor ever points to such a revision.
         let with_messages = |Batch { changes, trees, .. }: &Batch| {
             let trees = trees.as_ref()?;
             let has_messages = self.outlet.concerns(changes)
@@ -152,7 +156,8 @@ impl Running {
         last.unwrap_or_else(|| self.outlet.backlog.last())
     }
 
-    /// Moves entries up to a revision from the backlog to the window, while that has room. Returns the rest of the backlog.
+    /// Moves entries up to a revision from the backlog to the window, while the window has room. Returns the rest of
+    /// the backlog.
     pub(super) fn fill(&mut self, cursor: &ForwardCursor, upto: u64, is_mirror: bool) -> Next {
         let mut bytes = self.window.flights.iter().map(|flight| flight.bytes).sum();
         loop {
@@ -256,16 +261,16 @@ impl Running {
         if self.counted_in.is_none() {
             self.counted_in = cursor.session;
         } else if self.counted_in != cursor.session {
-            // A failed sync may have removed the change of the session. Nothing was sent since, and in the session
-            // before it the same counters stand for other messages.
+            // A failed sync may have lost the switch to a new session. Nothing has been sent since, and in the previous
+            // session the same counters identify different messages.
             return self.leave_session(state);
         }
         if self
             .progress
             .is_some_and(|own| own.place() != cursor.place())
         {
-            // A failed sync has removed the newest cursor. It is logged again now, because there may be no further answer
-            // that causes it.
+            // A failed sync has lost the newest cursor. Log the cursor again now, because no further answer may arrive
+            // to trigger the logging.
             self.unlogged = self.unlogged.max(1);
             self.log_at_ms = Some(now.monotonic_ms);
         }
@@ -287,7 +292,7 @@ impl Running {
         });
     }
 
-    /// Logs the cursor, and that the next message opens a new session.
+    /// Logs the cursor, and records that the next message opens a new session.
     pub(super) fn leave_session(&mut self, state: &mut State) {
         self.counted_in = Some(NO_SESSION);
         self.inherited_upto = None;
@@ -325,7 +330,7 @@ impl Running {
         self.mending.behind_since_ms = None;
     }
 
-    /// Moves the cursor past the answered messages at the front, and counts refused changes.
+    /// Moves the cursor past the answered messages at the front of the window, and counts refused changes.
     pub(super) fn advance(&mut self, now: Time, cursor: &ForwardCursor, refused: u64) {
         let progress = self.progress.get_or_insert(*cursor);
         progress.refused += refused;

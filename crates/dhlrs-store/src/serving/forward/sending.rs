@@ -19,7 +19,7 @@ use crate::state::State;
 
 /// The time that a request waits for its answer before it is sent again, in ms.
 const TIMEOUT_MS: u64 = 10_000;
-/// Answered messages after which the cursor is logged.
+/// The cursor is logged after this many answered messages.
 const CURSOR_MESSAGES: u64 = 64;
 
 /// One forward, with the parts of its store that it works with.
@@ -27,7 +27,7 @@ pub(super) struct Sending<'a> {
     pub(super) now: Time,
     pub(super) setting: Setting,
     pub(super) state: &'a mut State,
-    /// The place of the forward among those of its store.
+    /// The index of the forward among the store's forwards.
     pub(super) place: usize,
     pub(super) running: &'a mut Running,
     pub(super) errands: &'a mut BTreeMap<ErrandId, (usize, Errand)>,
@@ -35,7 +35,7 @@ pub(super) struct Sending<'a> {
 }
 
 impl Sending<'_> {
-    /// The newest cursor, with the session and the stop that head has. `None`: the forward has not begun.
+    /// Returns the newest cursor, with the session and the `stopped` flag from head. `None`: the forward has not begun.
     pub(super) fn cursor(&self) -> Option<ForwardCursor> {
         let logged = self.state.head.forwards.get(&self.running.outlet.id)?;
         Some(ForwardCursor {
@@ -45,7 +45,7 @@ impl Sending<'_> {
         })
     }
 
-    /// Sends all that can be sent now.
+    /// Sends all messages that can be sent now.
     pub(super) fn pump(&mut self) {
         let Some(next) = self.prepare() else { return };
         // The revision of the first message without an answer.
@@ -67,13 +67,13 @@ impl Sending<'_> {
         if self.continue_comparison(first) {
             return self.pump();
         }
-        // Over the bound, the messages in flight end first. Then the changes that are given up can be counted.
+        // Over the size limit, first wait for the messages in flight, so that the dropped changes can be counted.
         if !self.running.window.flights.is_empty() && self.running.outlet.excess(false).is_none() {
             self.send();
         }
     }
 
-    /// Keeps the backlog within its bound, and fills the window. `None`: the forward does not run.
+    /// Keeps the backlog within its size limit, and fills the window. `None`: the forward does not run.
     fn prepare(&mut self) -> Option<Next> {
         loop {
             self.keep_within_bound()?;
@@ -102,7 +102,8 @@ impl Sending<'_> {
             self.ask(Errand::Open, AnyRequest::OpenSession);
             return;
         };
-        // A crash before this ticket is on disk would make the store forget the session, so nothing is sent in it yet.
+        // A crash before this commit group is on disk would make the store forget the session, so nothing is sent in
+        // the session yet.
         if self.state.tickets.synced() < self.running.session_from_ticket {
             return;
         }
@@ -144,7 +145,7 @@ impl Sending<'_> {
     pub(super) fn answered(&mut self, id: ErrandId, errand: Errand, result: AnyAnswer) {
         match errand {
             Errand::Open => self.session_answered(result),
-            // These counters belong to a session that was given up.
+            // These counters belong to a session that was abandoned.
             Errand::Messages { session, .. } if self.running.counted_in != Some(session) => {}
             Errand::Messages { first, count, .. } => self.messages_answered(first, count, result),
             Errand::Probe { seen } => self.probe_answered(seen, &result),
@@ -160,7 +161,7 @@ impl Sending<'_> {
             Ok(AnyReply::Session { session }) if self.state.is_open() => {
                 self.begin_session(session)
             }
-            // While the log is read again, the session cannot be logged. Another one is opened later.
+            // While the log is read again, the session cannot be logged. Another session is opened later.
             Ok(_) => self.running.pause(self.now, None),
             Err(refusal) => {
                 if self.running.failure.as_ref().map(Refusal::kind) != Some(refusal.kind()) {
@@ -211,7 +212,7 @@ impl Sending<'_> {
             Ok(AnyReply::Written(_) | AnyReply::Done) | Err(_) if count == 1 => {
                 self.message_answered(first, result)
             }
-            // The request has failed as a whole. The target ignores the repetition of those messages that it has applied.
+            // The request has failed as a whole. On a retry, the target ignores the messages that it has already applied.
             _ => {
                 for counter in (first..).take(count) {
                     if let Some(flight) = window.find(counter) {
@@ -263,7 +264,7 @@ impl Sending<'_> {
                     return self.running.pause(self.now, result.err());
                 }
                 // The message is too large to be sent, so the target has not seen its counter. It is sent again without
-                // edits. The target refuses that, and accepts the messages after it.
+                // edits. The target refuses the empty message, and accepts the following messages.
                 RefusalKind::TooLarge if !flight.message.edits.is_empty() => {
                     warn(format!("a change cannot be forwarded to {to}: {refusal}"));
                     return flight.message.edits.clear();
@@ -290,10 +291,10 @@ impl Sending<'_> {
         }
     }
 
-    /// Gives up a session that the target has forgotten. A new one is opened, and counts from 1.
+    /// Abandons a session that the target has forgotten. A new session is opened, with counters starting at 1.
     pub(super) fn forget_session(&mut self) {
         self.running.window.take_back_all();
-        // This is not logged. After a crash, the target refuses the old session once more.
+        // Abandoning the session is not logged. After a crash, the target refuses the old session once more.
         let cursor = self.state.head.forwards.get_mut(&self.running.outlet.id);
         if cursor.and_then(|cursor| cursor.session.take()).is_some() {
             let to = &self.running.forward.to;
@@ -305,7 +306,7 @@ impl Sending<'_> {
     }
 }
 
-/// Whether a message that was refused like this may be accepted later.
+/// Whether a message that was refused with this refusal kind may be accepted later.
 pub(super) const fn is_passing(kind: RefusalKind) -> bool {
     matches!(
         kind,

@@ -7,7 +7,7 @@ use crate::port::Outputs;
 use crate::serving::forward::forwarding::Forwarding;
 
 impl Forwarding<'_> {
-    /// Repairs or dismisses the gaps of some outlets, and reports these.
+    /// Repairs or dismisses the gaps of the selected outlets, and returns the reports of those outlets.
     pub(crate) fn settle_gaps(
         &mut self,
         action: BacklogAction,
@@ -29,7 +29,7 @@ impl Forwarding<'_> {
                     gaps.foreign.keep();
                 }
             } else if let Some(outlet) = self.forwards.outlets_mut().nth(place) {
-                // A topic gets the present values by itself.
+                // A topic receives the current values automatically.
                 outlet.gaps.open = None;
             }
         }
@@ -46,7 +46,8 @@ impl Forwarding<'_> {
     }
 }
 
-/// The places of the outlets with this target. Without a target: of those with a gap, or of the only one.
+/// Returns the indexes of the outlets with this target. Without a target, selects the outlets with a gap, or the only
+/// outlet.
 fn chosen(reports: &[BacklogReport], target: Option<&str>) -> Result<Vec<usize>, Refusal> {
     let is_chosen = |report: &BacklogReport| match target {
         Some(target) => report.target == target,
@@ -79,7 +80,7 @@ fn chosen(reports: &[BacklogReport], target: Option<&str>) -> Result<Vec<usize>,
         _ if reports.is_empty() => "the store has no forward and no publication".to_owned(),
         Some(target) => format!("the store sends nothing to {target}. Its targets: {targets}"),
         None => format!(
-            "no forward or publication has a gap. To choose one, name its target: {targets}"
+            "no forward or publication has a gap. To choose one, specify its target: {targets}"
         ),
     };
     Err(Refusal::new(RefusalKind::Missing, message))

@@ -1,4 +1,5 @@
-//! A forward that cannot send all changes: it skips them and reports a gap, or it stops.
+//! Handles a forward that cannot send all changes. The forward either skips the lost changes and reports a gap, or
+//! stops.
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardCursor;
@@ -10,7 +11,8 @@ use crate::serving::forward::backlog::Next;
 use crate::serving::forward::sending::Sending;
 
 impl Sending<'_> {
-    /// Gives up the oldest changes if the backlog is over its bound. `None`: the forward has not begun, or has stopped.
+    /// Drops the oldest changes if the backlog exceeds its size limit. `None`: the forward has not begun, or has
+    /// stopped.
     pub(super) fn keep_within_bound(&mut self) -> Option<()> {
         let cursor = self.cursor()?;
         let is_exact = self.running.outlet.mode == ForwardMode::Exact;
@@ -34,17 +36,17 @@ impl Sending<'_> {
             return self.stop_for_good(why);
         }
         if let Some(upto) = running.outlet.excess(running.window.is_in_flight()) {
-            // In a new session, a message that has arrived without an answer would be applied twice.
+            // A message that was delivered but not acknowledged would be applied again in a new session.
             let upto = upto.max(running.window.sent_upto());
             self.skip(upto, GapCause::Overflow)?;
         }
         Some(())
     }
 
-    /// Handles lost changes up to a revision, once all earlier ones are answered. `None`: the forward has stopped.
+    /// Handles lost changes up to a revision, once all earlier changes are answered. `None`: the forward has stopped.
     pub(super) fn cross_hole(&mut self, upto: u64) -> Option<()> {
         if self.setting.duty == Duty::Leads && self.running.outlet.mode != ForwardMode::Exact {
-            // This is not logged: another member may have the changes, and continues when it leads.
+            // The stop is not logged: another member may have the changes, and continues when it becomes the leader.
             self.stop(format!(
                 "stopped: the leader lacks unsent changes up to revision {upto}. Drain it if an older member has them"
             ));
@@ -59,7 +61,7 @@ impl Sending<'_> {
         self.skip(upto, GapCause::Missing)
     }
 
-    /// Lets a stopped forward continue behind its lost changes. `None`: it has not begun.
+    /// Resumes a stopped forward after its lost changes. `None`: the forward has not begun.
     pub(super) fn resume(&mut self) -> Option<()> {
         let cursor = self.cursor()?;
         if cursor.stopped {
@@ -87,7 +89,7 @@ impl Sending<'_> {
         Some(())
     }
 
-    /// The skipped messages had counters, so the later ones need a new session.
+    /// Skips the changes up to `revision`. The skipped messages had counters, so the later messages need a new session.
     fn skip(&mut self, revision: u64, cause: GapCause) -> Option<()> {
         let refused = self.cursor()?.refused;
         let running = &mut *self.running;
@@ -99,7 +101,7 @@ impl Sending<'_> {
             ..ForwardCursor::new(revision)
         });
         running.leave_session(self.state);
-        // The files go when this cursor is synced.
+        // The files are deleted when this cursor is synced.
         self.state.tickets.require_sync();
         Some(())
     }

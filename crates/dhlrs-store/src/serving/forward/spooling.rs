@@ -15,27 +15,28 @@ use crate::state::State;
 
 /// The pause after a job has failed, in ms.
 const RETRY_MS: u64 = 2_000;
-/// The most bytes of one backlog that wait in memory while the spool fails.
+/// The maximum size in bytes of one backlog that is kept in memory while the spool cannot be written.
 const UNWRITTEN_BYTES_MAX: u64 = 64 << 20;
 
 #[derive(Debug, Default)]
 pub(super) struct Spooling {
-    /// `None`: the backlogs stay in memory.
+    /// On-disk storage for backlogs. `None`: the backlogs stay in memory.
     pub(super) spool: Option<Arc<dyn Spool>>,
-    /// The chunks of outlets that this process lacks. They go when their cursors have ended.
+    /// The chunks of outlets that are not configured in this process. They are deleted when their cursors are removed.
     orphans: Vec<Span>,
-    /// Whether the log and the orphans together still hold the whole backlogs of those outlets.
+    /// Whether the log and `orphans` together still contain the complete backlogs of the unconfigured outlets.
     pub(super) spares_orphans: bool,
     obsolete: Vec<Span>,
     is_busy: bool,
     /// Whether the last job has failed to write a chunk.
     is_unwritable: bool,
-    /// The error of the last job. `None`: it has succeeded.
+    /// The error of the last job. `None`: the job has succeeded.
     pub(super) failure: Option<String>,
     /// Monotonic time in ms before which no job begins.
     rests_until_ms: u64,
-    /// Images of a strong store. Its group prunes the log behind them, so they wait for the spool. The group stands
-    /// still meanwhile, so a spool that cannot be written is not waited for.
+    /// Snapshots of a strong store that are delayed until the backlogs are spooled, because the Raft group prunes the
+    /// log that a snapshot covers. The group is blocked meanwhile, so snapshots are not delayed if the spool is
+    /// unwritable.
     pub(super) images: Vec<Image>,
 }
 
@@ -64,8 +65,8 @@ impl Forwards {
         self.note_room(room_bytes);
     }
 
-    /// Whether an outlet that is no longer configured keeps its cursor, which stands at this revision. A mistyped option must
-    /// not destroy days of changes.
+    /// Whether a forward or publication that is no longer configured keeps its cursor at `revision`. The cursor is kept
+    /// so that a mistyped option does not destroy days of unsent changes.
     pub(super) fn spares(&self, outlet: &ForwardId, revision: u64) -> bool {
         let is_unsent =
             |span: &Span| span.outlet == *outlet && span.upto > revision && span.amount.changes > 0;
@@ -113,7 +114,7 @@ impl Forwards {
                 .any(|outlet| outlet.backlog.first_unwritten().is_some())
     }
 
-    /// Monotonic time in ms at which the next job can begin. `None`: none is needed, or one is running.
+    /// Returns the monotonic time in ms at which the next job can begin. `None`: no job is needed, or a job is running.
     pub(super) fn next_job_ms(&self) -> Option<u64> {
         if self.spooling.spool.is_none() || self.spooling.is_busy || !self.has_history {
             return None;
@@ -192,5 +193,5 @@ impl Forwards {
 }
 
 pub(super) fn failure_text(error: &str) -> String {
-    format!("the spool does not work, so backlogs wait in memory: {error}")
+    format!("cannot use the spool, so backlogs wait in memory: {error}")
 }

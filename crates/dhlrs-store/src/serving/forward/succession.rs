@@ -1,8 +1,8 @@
 //! Forwards and publications of a strong store: the leader sends, and the next leader continues.
 //!
-//! The cursors are in the replicated log, and each member keeps its own backlogs behind them. A new leader keeps the session of
-//! a forward. It has the same messages with the same counters, so the target ignores those that a former leader has sent, or
-//! still sends.
+//! The cursors are in the replicated log, and each member keeps its own backlogs of the entries that the cursors have
+//! not passed. A new leader keeps the session of a forward. The new leader produces the same messages with the same
+//! counters, so the target ignores the messages that a former leader has sent, or still sends.
 
 use dhlrs_clock::Time;
 
@@ -31,7 +31,8 @@ impl Forwarding<'_> {
         self.pump_forwards(out);
     }
 
-    /// Moves the cursors of idle forwards on. A member that has joined since cannot know that they had nothing to send.
+    /// Advances the cursors of idle forwards. Otherwise, a member that joined later could not know that those forwards
+    /// had nothing to send.
     pub(crate) fn pass_idle(&mut self, now: Time) {
         for running in &mut self.forwards.list {
             if let Some(cursor) = self.state.head.forwards.get(&running.outlet.id) {
@@ -61,7 +62,7 @@ impl Forwards {
         }
     }
 
-    /// Drops the entries of a leader that no later leader sends.
+    /// At the leader, drops the entries that no later leader will send.
     pub(crate) fn note_committed(&mut self, cursors: &Cursors) {
         for outlet in self.outlets_mut() {
             let of_forward = cursors
@@ -73,7 +74,7 @@ impl Forwards {
         }
     }
 
-    /// Drops the entries of a follower that no leader sends.
+    /// At a follower, drops the entries that no leader will send.
     pub(crate) fn note_replayed(&mut self, head: &Head) {
         self.begin_without_image();
         for publishing in &mut self.publishing {
@@ -81,7 +82,7 @@ impl Forwards {
         }
         for outlet in self.outlets_mut() {
             outlet.follow(head);
-            // With equal bounds, the leader gives up changes first, and counts them.
+            // With equal size limits, the leader drops changes before a follower does, and counts the dropped changes.
             let backlog = &mut outlet.backlog;
             if let Some(upto) = backlog.excess_over(
                 backlog
@@ -93,7 +94,7 @@ impl Forwards {
         }
     }
 
-    /// Lets committed cursors tell which revisions up to this one are still to be sent.
+    /// Updates the committed cursors so that they show which revisions, up to `revision`, remain to be sent.
     pub(crate) fn complete_for_image(&self, cursors: &mut Cursors, revision: u64) {
         for (id, cursor) in &mut cursors.forwards {
             let outlet = self.outlets().find(|outlet| outlet.id == *id);
@@ -104,7 +105,7 @@ impl Forwards {
         }
     }
 
-    /// Passes an image on when the spool has the backlogs up to its revision.
+    /// Delays a snapshot until the spool contains the backlogs up to the snapshot's revision.
     pub(crate) fn hold_image(&mut self, image: Image) {
         self.cut_at(image.revision);
         self.spooling.images.push(image);

@@ -1,9 +1,9 @@
 //! The translation of a revision for a forward: edits of the target, in messages of bounded size.
 //!
-//! A node's path at the target is the forward's address, then the steps that follow the pattern's literal leading steps. A
-//! node that leaves the pattern is removed there. A node that enters the pattern is sent with all matching nodes below it.
-//! Only the trees before and after the revision count, so nodes that came and went in between are left out. The target keeps
-//! its own order of children.
+//! A node's path at the target is the forward's address, then the steps that follow the pattern's literal leading
+//! steps. A node that leaves the pattern is removed from the target. A node that enters the pattern is sent with all
+//! matching nodes below it. Only the trees before and after the revision matter, so nodes that were both created and
+//! removed within the revision are left out. The target keeps its own order of children.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +19,8 @@ use dhlrs_wire::{EDITS_MAX, PAGE_BYTES_MAX};
 use crate::config::Forward;
 use crate::planted::MirrorFault;
 
-/// The edits that bring a revision to the target, in as few messages as possible. This is a pure function, so that a restart
-/// gives the same messages again.
+/// Returns the edits that apply a revision to the target, in as few messages as possible. This is a pure function, so
+/// that a restart produces the same messages again.
 pub(crate) fn messages(
     forward: &Forward,
     changes: &Changes,
@@ -37,7 +37,7 @@ pub(crate) fn messages(
     packed(translation.edits)
 }
 
-/// The edit that brings one bag node to the target, without the bag nodes in it. `None`: none is needed.
+/// Returns the edit that copies one bag node to the target, without its descendants. `None`: no edit is needed.
 pub(super) fn node_edit(
     forward: &Forward,
     tree: &Snapshot,
@@ -51,7 +51,8 @@ pub(super) fn node_edit(
     translation.edits.pop()
 }
 
-/// Takes the removals out of a message. A new Null, or an empty list in the place of a bag, would remove content too.
+/// Drops the removals from a message. Writing a new Null, or replacing a bag with an empty list, counts as a removal
+/// too.
 pub(super) fn drop_removals(edits: &mut Vec<GuardedEdit>) {
     let mut removed: Option<Path<'static>> = None;
     edits.retain_mut(|GuardedEdit { edit, .. }| match edit {
@@ -115,13 +116,13 @@ pub(crate) struct Region<'a> {
     pub(crate) whole: bool,
 }
 
-/// The regions that a revision has touched, without overlaps, in the order of the first touch. A node that became a bag thus
-/// comes before the nodes in it.
+/// Returns the regions that a revision has touched, without overlaps, in the order of the first touch. A node that
+/// became a bag thus comes before its descendants.
 pub(crate) fn regions(changes: &[Change]) -> Vec<Region<'_>> {
     if let [change] = changes
         && change.kind == ChangeKind::Value
     {
-        // This is what most revisions are.
+        // This is the common case.
         let (path, whole) = (&change.path, touches_below(change));
         return vec![Region { path, whole }];
     }
@@ -226,7 +227,7 @@ impl Translation<'_> {
         }
     }
 
-    /// Removes the nodes at the target that matched at `path` or below it. It names only the topmost ones.
+    /// Removes the nodes at the target that matched at `path` or below it. Only the topmost matching nodes get an edit.
     fn leave(&mut self, node: &BagNode<'_>, path: &Path<'_>) {
         if self.forward.pattern.matches_path(path) {
             return self.remove(path, node.attributes());
@@ -297,7 +298,7 @@ impl Translation<'_> {
         }
     }
 
-    /// Makes sure that the target is a bag with these attributes, and keeps the nodes in it.
+    /// Makes sure that the target is a bag with these attributes, and keeps the bag's children.
     fn bag(&mut self, target: Path<'static>, attributes: Attributes) {
         let label = target.last().and_then(|step| step.label().map(Label::new));
         let (Some(parent), Some(Ok(label))) = (target.parent(), label) else {
@@ -321,7 +322,7 @@ impl Translation<'_> {
         }
     }
 
-    /// The path of a node at the target. `None`: it would not be a valid path.
+    /// Returns the path of a node at the target. `None`: the result would not be a valid path.
     fn target(&self, path: &Path<'_>) -> Option<Path<'static>> {
         let prefix = self.forward.pattern.literal_prefix();
         let rest = path.strip_prefix(&prefix)?;
@@ -333,7 +334,7 @@ impl Translation<'_> {
     }
 }
 
-/// A node as a row without the nodes in it. The root has no label, and needs none here.
+/// Converts a node to a row, without its descendants. The root has no label, and its row needs none.
 fn row_of(node: &BagNode<'_>) -> Row {
     Row {
         depth: 0,
@@ -346,7 +347,7 @@ fn row_of(node: &BagNode<'_>) -> Row {
 
 /// Computes the paths of rows, one after the other.
 pub(crate) struct Way {
-    /// The path of the node that has the rows, then those of the last row and of the rows above it.
+    /// A stack of paths: the node that contains the rows, then the last row's ancestors, then the last row.
     paths: Vec<Path<'static>>,
 }
 
@@ -357,7 +358,8 @@ impl Way {
         }
     }
 
-    /// The path of the next row. `None`: it would not be a valid path, which the limits of trees rule out.
+    /// Returns the path of the next row. `None`: the result would not be a valid path, which the limits of trees rule
+    /// out.
     pub(crate) fn to(&mut self, row: &Row) -> Option<&Path<'static>> {
         let above = usize::from(row.depth) + 1;
         if self.paths.len() < above {

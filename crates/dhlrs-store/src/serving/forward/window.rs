@@ -1,4 +1,4 @@
-//! The messages of a forward that wait for an answer, and how many there may be.
+//! A forward's send window: the messages that await an answer, and the limit on their number.
 
 use std::collections::VecDeque;
 
@@ -9,29 +9,31 @@ use dhlrs_wire::Intent;
 use crate::durable::cursor::bit;
 use crate::durable::session::SessionId;
 
-/// The messages in flight at first, and after a failure.
+/// The window size in messages at the start, and after a failure.
 const MESSAGES_MIN: usize = 64;
-/// The most messages in flight.
+/// The maximum number of messages in flight.
 const FORWARD_MESSAGES_MAX: usize = 2_048;
-/// The most bytes in flight, unless [`MESSAGES_MIN`] messages take more.
+/// The maximum number of bytes in flight, unless [`MESSAGES_MIN`] messages need more bytes.
 const BYTES_MAX: usize = 1 << 20;
-/// An answer within this time widens the window, and a later one narrows it, in ms. So a narrow line causes no timeouts.
+/// An answer within this many ms widens the window, and a slower answer narrows it. This avoids timeouts on a slow
+/// link.
 const QUICK_MS_MAX: u64 = 2_500;
-/// The messages that are sent alone after a shared request has failed. Each further failure doubles the number.
+/// The number of messages that are sent individually after a batched request has failed. Each further failure doubles
+/// the number.
 const SINGLE_MESSAGES: u64 = 128;
 
 #[derive(Debug, Default)]
 pub(super) struct Window {
     pub(super) flights: VecDeque<Flight>,
-    /// The messages that may be in flight beyond [`MESSAGES_MIN`].
+    /// The number of messages that may be in flight beyond [`MESSAGES_MIN`].
     extra_messages: usize,
-    /// The answers until messages may share a request again.
+    /// The number of answers to wait for before messages are batched again.
     singles_left: u64,
-    /// The last value that `singles_left` began with. 0: a shared request has succeeded since.
+    /// The last value that `singles_left` began with. 0: a batched request has succeeded since.
     singles: u64,
 }
 
-/// A message that has no answer yet, or waits for the answers before its own.
+/// A message that has no answer yet, or waits for the answers to earlier messages.
 #[derive(Debug)]
 pub(super) struct Flight {
     pub(super) counter: u64,
@@ -72,13 +74,13 @@ impl Message {
 }
 
 impl Window {
-    /// Whether another message may follow so many messages and bytes.
+    /// Whether the window has room for another message after this many messages and bytes.
     pub(super) const fn has_room_after(&self, messages: usize, bytes: usize) -> bool {
         messages < MESSAGES_MIN
             || messages < MESSAGES_MIN + self.extra_messages && bytes < BYTES_MAX
     }
 
-    /// Marks the messages up to a revision that may be sent now as in flight, and returns them.
+    /// Returns the messages up to revision `upto` that may be sent now, and marks them as in flight.
     pub(super) fn send(&mut self, now_ms: u64, session: SessionId, upto: u64) -> Vec<Intent> {
         let mut intents = Vec::new();
         let mut place = 0;
@@ -115,7 +117,7 @@ impl Window {
             .any(|flight| flight.under_way && !flight.answered)
     }
 
-    /// The last revision that the target may have. 0: it has none of these messages.
+    /// Returns the last revision that the target may have. 0: the target has none of the window's messages.
     pub(super) fn sent_upto(&self) -> u64 {
         let sent = self
             .flights
@@ -130,7 +132,7 @@ impl Window {
         }
     }
 
-    /// Numbers the messages anew, from 1. Those of the first 64 that were answered get no number, and are returned as bits.
+    /// Renumbers the messages from 1. Answered messages among the first 64 get no number, and are returned as a bitmap.
     pub(super) fn count_anew(&mut self) -> u64 {
         let mut counter = 0;
         let mut answered_ahead = 0;
@@ -150,7 +152,7 @@ impl Window {
         self.singles_left == 0
     }
 
-    /// Adapts the width to the time that a shared request of so many messages has taken.
+    /// Adjusts the window size to the round-trip time of a batch with this many messages.
     pub(super) fn note_shared_answer(&mut self, messages: usize, took_ms: u64) {
         self.singles = 0;
         if took_ms > QUICK_MS_MAX {
@@ -161,7 +163,8 @@ impl Window {
         }
     }
 
-    /// A process of an earlier release cannot decode a shared request, and a slow link may not carry it in time.
+    /// Records the failure of a batched request. A process of an earlier release cannot decode such a request, and a
+    /// slow link may not carry it in time.
     pub(super) fn note_shared_failure(&mut self) {
         if self.shares_requests() {
             self.singles = self.singles.saturating_mul(2).max(SINGLE_MESSAGES);

@@ -7,7 +7,8 @@ use dhlrs_bag::{BRANCH_NODES_MAX, Branch, Content, Row, Value};
 
 /// The keys that mark values for which JSON has no type. Each such value is an object with one of these keys.
 const TYPES: [&str; 4] = ["$dt", "$dec", "$b64", "$f"];
-/// The rows after which the room for all others is taken at once. It is a power of two, as the capacity of a `Vec` is.
+/// The row count at which capacity for all remaining rows is reserved at once. It is a power of two, like the capacity
+/// of a `Vec`.
 const GROWN_ROWS_MAX: usize = 1 << 16;
 
 /// Converts a JSON text to a scalar, a flat list, or a branch.
@@ -16,7 +17,7 @@ const GROWN_ROWS_MAX: usize = 1 << 16;
 ///
 /// # Errors
 ///
-/// The text is not JSON, or a node cannot hold its content.
+/// Fails if the text is not valid JSON, or if a node cannot hold its content.
 pub fn content_from_json(json: &[u8]) -> Result<Content, FormatError> {
     let limits = ReadLimits {
         bytes_max: json.len() as u64,
@@ -26,10 +27,11 @@ pub fn content_from_json(json: &[u8]) -> Result<Content, FormatError> {
     let mut scalar = None;
     for item in PlainJsonReader::with_limits(json, None, limits) {
         match item? {
-            // The text may continue after a scalar, as in `1,5`. Only its end shows that it is valid.
+            // The text may continue after a scalar, as in `1,5`. The text is known to be valid only when its end is
+            // reached.
             Item::RootValue(value) => scalar = Some(value),
             Item::Row(row) => {
-                // Doubling a long list would take as much memory again as its rows.
+                // Doubling the capacity of a long list would waste as much memory as its rows use.
                 if rows.len() == GROWN_ROWS_MAX && rows.capacity() == GROWN_ROWS_MAX {
                     rows.reserve_exact(rows_max(json).saturating_sub(rows.len()));
                 }
@@ -49,12 +51,15 @@ pub fn content_from_json(json: &[u8]) -> Result<Content, FormatError> {
     }
     let branch = Branch::from_rows(rows);
     let branch = branch.map_err(|error| {
-        FormatError::new(FormatErrorKind::BadShape, format!("not a branch: {error}"))
+        FormatError::new(
+            FormatErrorKind::BadShape,
+            format!("invalid branch: {error}"),
+        )
     });
     Ok(Content::Branch(branch?))
 }
 
-/// An upper bound for the rows of a text: each follows a comma or an opening bracket.
+/// Returns an upper bound on the number of rows in a JSON string. Each row follows a comma or an opening bracket.
 fn rows_max(json: &[u8]) -> usize {
     let openings = json
         .iter()
@@ -83,11 +88,11 @@ fn typed(row: &Row) -> Result<Option<Value>, FormatError> {
         .map_or(Ok(None), |value| typed_value(&row.label, value))
 }
 
-/// The value that an object with this one member stands for. `None`: it is an ordinary object.
+/// Returns the typed value that an object with this single member represents. `None`: the object is an ordinary object.
 ///
 /// # Errors
 ///
-/// The key names a type, and the text is no value of it.
+/// Fails if the key specifies a type, but the string is not a valid value of that type.
 #[doc(hidden)]
 pub fn typed_value(label: &str, member: &Value) -> Result<Option<Value>, FormatError> {
     let Some(text) = member.as_text().filter(|_| TYPES.contains(&label)) else {

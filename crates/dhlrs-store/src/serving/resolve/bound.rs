@@ -1,7 +1,7 @@
-//! Nodes to which the configuration binds a resolver. While they are bound, they take no content.
+//! Nodes to which the configuration binds a resolver. While they are bound, no content can be written to them.
 //!
-//! Reading such a node changes only the value that shows there, so it must not change which writes are allowed.
-//! `materialise` ends the binding of a node for good, and the log keeps that.
+//! Reading a bound node changes only its visible value, so a read must not affect which writes are allowed.
+//! `materialise` permanently removes a node's binding, and is recorded in the log.
 
 use std::collections::BTreeSet;
 
@@ -14,11 +14,11 @@ use dhlrs_wire::{Refusal, RefusalKind};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bound<'a> {
     pub(crate) bindings: &'a Bindings,
-    /// Materialised nodes. No binding covers them or the nodes in them.
+    /// Materialised nodes. No binding covers them or their descendants.
     pub(crate) own: &'a BTreeSet<NodeId>,
 }
 
-/// The place that an edit addresses: its path in labels alone, and the last stored node on the way there.
+/// The target of an edit: its path, using only labels, and the last stored node along that path.
 struct Place<'t> {
     path: Path<'static>,
     nearest: BagNode<'t>,
@@ -26,9 +26,9 @@ struct Place<'t> {
 }
 
 impl<'a> Bound<'a> {
-    /// The binding that provides the value of a stored node. `None`: no binding covers it.
+    /// Returns the binding that provides the value of a stored node. `None`: no binding covers the node.
     pub(crate) fn of(self, node: &BagNode<'_>) -> Option<&'a Binding> {
-        // Every read comes through here, and most stores have no bindings.
+        // Every read calls this function, and most stores have no bindings.
         if self.bindings.is_empty() {
             return None;
         }
@@ -37,19 +37,20 @@ impl<'a> Bound<'a> {
         (!is_own).then_some(binding)
     }
 
-    /// The binding that provides the value at a path where no node is stored. `None`: no binding covers it.
+    /// Returns the binding that provides the value at a path where no node is stored. `None`: no binding covers the
+    /// path.
     pub(crate) fn of_missing(self, tree: &Tree, path: &Path<'_>) -> Option<&'a Binding> {
         let binding = self.bindings.of(path, false)?;
         let is_own = place(tree, path).is_some_and(|at| self.own_depth(&at.nearest).is_some());
         (!is_own).then_some(binding)
     }
 
-    /// Whether a binding covers a path where nothing is stored and nothing shows.
+    /// Whether a binding covers a path that has neither a stored node nor an overlay.
     pub(crate) fn of_missing_alone(self, tree: &Tree, path: &Path<'_>) -> bool {
         tree.node(path).is_none() && self.of_missing(tree, path).is_some()
     }
 
-    /// The resolver for a slot. A local binding takes precedence over the node's own resolver.
+    /// Returns the resolver for a cache entry (`Slot`). A local binding takes precedence over the node's own resolver.
     pub(crate) fn source_of(
         self,
         tree: &Tree,
@@ -62,13 +63,13 @@ impl<'a> Bound<'a> {
         };
         let own = || match slot {
             Slot::Node(_) => node.and_then(BagNode::resolver).map(Source::Node),
-            // A resolver that is named inside another resolver's answer runs only when a read asks for it.
+            // A resolver that is referenced inside another resolver's answer runs only when a read asks for it.
             Slot::Missing(_) => None,
         };
         binding.map(Source::Binding).or_else(own)
     }
 
-    /// The depth of the outermost materialised node among this node and those around it. `None`: none of them is
+    /// Returns the depth of the outermost materialised node among this node and its ancestors. `None`: none of them is
     /// materialised.
     fn own_depth(self, node: &BagNode<'_>) -> Option<usize> {
         if self.own.is_empty() {
@@ -79,12 +80,12 @@ impl<'a> Bound<'a> {
         own.map(|node| node.depth()).min()
     }
 
-    /// Refuses an edit that writes to a place whose value a binding provides.
+    /// Refuses an edit that writes to a path whose value a binding provides.
     pub(crate) fn check(self, tree: &Tree, edit: &Edit) -> Result<(), Refusal> {
         if self.bindings.is_empty() {
             return Ok(());
         }
-        // An invalid path is refused later, when the edit is judged.
+        // An invalid path is refused later, when the edit is validated.
         let Some(at) = place(tree, edit.path()) else {
             return Ok(());
         };
@@ -120,7 +121,7 @@ impl<'a> Bound<'a> {
         }
     }
 
-    /// Refuses to add rows to a bag that is bound, or inside a bound node.
+    /// Refuses to add rows to a bag that is bound to a resolver, or inside a bound node.
     pub(crate) fn check_bag(self, tree: &Tree, path: &Path<'_>) -> Result<(), Refusal> {
         match place(tree, path).filter(|_| !self.bindings.is_empty()) {
             Some(at) => self.check_above(&at).and_then(|()| self.check_itself(&at)),
@@ -128,8 +129,8 @@ impl<'a> Bound<'a> {
         }
     }
 
-    /// The bound nodes that ops have created or filled, without the nodes in them. If there are too many for a record, the
-    /// node that holds them all stands for them.
+    /// Returns the bound nodes that ops have created or filled, without their descendants. If there are too many for a
+    /// record, their common ancestor is used instead.
     pub(crate) fn materialised(self, tree: &Tree, ops: &[Op]) -> Vec<NodeId> {
         let ids = ops.iter().filter_map(|op| match op {
             Op::Write { id, .. } | Op::Insert { id, .. } => Some(*id),
@@ -138,7 +139,7 @@ impl<'a> Bound<'a> {
         self.bound_in(ids.filter_map(|id| tree.node_by_id(id)))
     }
 
-    /// The bound nodes at a path and below it, once that was materialised.
+    /// Returns the bound nodes at a path and below it, after that path was materialised.
     pub(crate) fn materialised_at(self, tree: &Tree, path: &Path<'_>) -> Vec<NodeId> {
         self.bound_in(tree.node(path).into_iter())
     }
@@ -211,7 +212,7 @@ impl<'a> Bound<'a> {
         }
     }
 
-    /// The rows with content that a binding covers, with their indices and paths.
+    /// Returns the rows with content that a binding covers, with their indices and paths.
     fn bound_rows<'r>(
         self,
         at: &'r Place<'_>,
@@ -231,7 +232,8 @@ impl<'a> Bound<'a> {
         })
     }
 
-    /// A branch without the rows that a binding covers, and a refusal for each of these. `None`: no row is covered.
+    /// Returns the branch without the rows that a binding covers, and a refusal for each removed row. `None`: no row is
+    /// covered.
     pub(crate) fn free_rows(
         self,
         tree: &Tree,
@@ -262,7 +264,7 @@ impl<'a> Bound<'a> {
         Some((kept.finish(), refusals))
     }
 
-    /// Refuses to move content to a place where a binding would hide it.
+    /// Refuses to move content to a path where a binding would hide it.
     fn check_move(self, tree: &Tree, from: &Place<'_>, to: &Place<'_>) -> Result<(), Refusal> {
         self.check_above(to)?;
         let Some(node) = tree.stored_node(&from.path).filter(|_| from.exists) else {
@@ -290,7 +292,7 @@ impl<'a> Bound<'a> {
         Ok(())
     }
 
-    /// Refuses to materialise a bound node that was not read yet: it shows no value that could be stored.
+    /// Refuses to materialise a bound node that was not read yet: the node has no value that could be stored.
     fn check_materialise(
         self,
         tree: &Tree,

@@ -12,11 +12,11 @@ use crate::serving::resolve::Resolving;
 pub(crate) struct Followed {
     /// The published tree, or the answer of a resolver.
     pub(crate) tree: Snapshot,
-    /// The path in the store of the root of `tree`.
+    /// The store path at which the root of `tree` is located.
     pub(crate) base: Path<'static>,
     /// The remaining steps of the path, from the root of `tree`.
     pub(crate) steps: Vec<String>,
-    /// The row for the root of `tree`. `None`: `tree` is the published one.
+    /// The row for the root of `tree`. `None`: `tree` is the published tree.
     pub(crate) top: Option<ReadRow>,
 }
 
@@ -27,7 +27,8 @@ pub(crate) struct Standing<'t> {
     pub(crate) place: Path<'static>,
     pub(crate) node: Option<BagNode<'t>>,
     pub(crate) slot: Slot,
-    /// The resolver, if the answer of another one names it. `None`: the tree or the configuration names it.
+    /// The resolver, if another resolver's answer specifies it. `None`: the tree or the configuration specifies the
+    /// resolver.
     pub(crate) named: Option<ResolverRef>,
 }
 
@@ -39,7 +40,7 @@ pub(crate) enum Located {
 }
 
 impl Resolving<'_> {
-    /// The node at the end of a path.
+    /// Returns the node at the end of a path.
     pub(crate) fn found(&self, at: Followed, view: View) -> Result<Located, Refusal> {
         let path = join(&at.steps)?;
         let Some(node) = seen(&at.tree, &path, view) else {
@@ -63,7 +64,8 @@ impl Resolving<'_> {
         })))
     }
 
-    /// The first node on the way, or at its end, whose value a resolver provides. `None`: there is none.
+    /// Returns the first node along the path, including its last node, whose value a resolver provides. `None`: there
+    /// is no such node.
     pub(crate) fn next_resolver<'t>(
         &self,
         at: &'t Followed,
@@ -88,8 +90,8 @@ impl Resolving<'_> {
                 if self.derivations.covers(&place) {
                     continue;
                 }
-                // This value only answers the read. It is not shown in the tree, because the answer around it shows as a
-                // whole.
+                // This value is used only to answer the read. It gets no overlay, because the enclosing answer appears
+                // in the tree as a whole.
                 let named = ResolverRef {
                     read_only: true,
                     ..resolver.clone()
@@ -114,7 +116,7 @@ impl Resolving<'_> {
     }
 }
 
-/// Whether the steps lead out of the node at which they begin. If so, the content of the node does not matter.
+/// Whether the path steps leave their starting node. If so, the content of that node does not matter.
 fn comes_back(steps: &[String]) -> bool {
     let mut below = 0_usize;
     steps.iter().any(|step| match (step == "#parent", below) {
@@ -137,13 +139,13 @@ fn join(steps: &[String]) -> Result<Path<'static>, Refusal> {
         .map_err(|error| Refusal::new(RefusalKind::Invalid, error))
 }
 
-/// The path in the store of a node in a resolver's answer, which stands at `base`.
+/// Returns the store path of a node inside a resolver's answer. The answer is located at `base`.
 fn inside(base: &Path<'_>, node: &BagNode<'_>) -> Result<Path<'static>, Refusal> {
     base.join(&node.path())
         .map_err(|error| Refusal::new(RefusalKind::Invalid, error))
 }
 
-/// A resolver's answer as a tree of its own, and the row for its root.
+/// Returns a resolver's answer as a tree of its own, and the row for its root.
 pub(crate) fn opened(
     content: &Content,
     standing: &Standing<'_>,

@@ -1,4 +1,5 @@
-//! Resolved values in the tree. They are shown and never logged, and removed together with the node or resolver behind them.
+//! Resolved values as overlays in the tree. They are visible but never logged, and are removed together with their node
+//! or resolver.
 
 use dhlrs_bag::{Attributes, ChangeKind, Changes, Content};
 use dhlrs_clock::Time;
@@ -36,7 +37,7 @@ impl Resolving<'_> {
         }
     }
 
-    /// Shows or removes a resolved value in the tree. The change joins a ticket without a record.
+    /// Sets or removes a resolved value in the tree. The change joins a commit group without a record.
     fn show(&mut self, slot: &Slot, content: Option<Content>, out: &mut Outputs) {
         if !self.state.is_open() {
             return;
@@ -109,8 +110,8 @@ impl Resolving<'_> {
                     self.resolvers.invalidate_where(is_inside, &mut outputs);
                 }
                 ChangeKind::Resolve => {}
-                // A value may have been cached for this path before the node existed. The node takes it over, unless it was
-                // materialised.
+                // A value may have been cached for this path before the node existed. The node inherits the cached
+                // value, unless the node was materialised.
                 ChangeKind::Insert
                     if self.state.config.bindings.of(&change.path, false).is_some() =>
                 {
@@ -227,7 +228,7 @@ impl Resolving<'_> {
         self.answer_readers(now, out);
     }
 
-    /// Forgets all cached values after a fence, because the new head has no overlays.
+    /// Forgets all cached values after the store was fenced, because the new head has no overlays.
     pub(crate) fn forget_resolved(&mut self, now: Time, out: &mut Outputs) {
         let mut outputs = Vec::new();
         self.resolvers.forget_where(|_| true, &mut outputs);
@@ -236,7 +237,8 @@ impl Resolving<'_> {
     }
 }
 
-/// Corrects the paths at which overlays of missing nodes are to be removed: they have moved along with the bag around them.
+/// Updates the recorded paths of overlays on unstored nodes after their enclosing bag has moved. The paths are needed
+/// to remove the overlays later.
 fn follow_overlays(
     outputs: &mut [ResolverOutput],
     emptied: &[(Path<'static>, Option<Path<'static>>)],

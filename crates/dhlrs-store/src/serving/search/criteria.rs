@@ -1,4 +1,4 @@
-//! The filter and the sort of a search, with the work that they have done.
+//! The filter and the sort of a search, with counters for their evaluation cost.
 
 use dhlrs_bag::{BagNode, Timestamp, Tree, Value};
 use dhlrs_rules::{FieldTest, Formula};
@@ -6,22 +6,24 @@ use dhlrs_wire::{Refusal, RefusalKind, SEARCH_RECORDS_MAX, Search};
 
 use super::order::cut_text;
 
-/// The most work of one formula: the records times its parts, and more for long texts and lists.
+/// The work limit of one formula: the number of records times the number of the formula's parts, plus extra for long
+/// strings and lists.
 const FORMULA_STEPS_MAX: u64 = 1 << 28;
-/// The most bytes of the sort values of one record. With its path, they fit a cursor.
+/// The maximum size in bytes of the sort values of one record. Together with the record's path, the values fit into a
+/// cursor.
 const SORT_BYTES_MAX: usize = 2 << 10;
 
 #[derive(Debug)]
 pub(super) struct Criteria {
     pub(super) filter: Option<Formula>,
     pub(super) sort: Option<Formula>,
-    /// The records that were examined.
+    /// The number of records that were examined.
     pub(super) visits: u64,
-    /// The most steps of each formula, and the most visits.
+    /// The limit on the steps of each formula, and on the number of visited records.
     pub(super) steps_max: u64,
 }
 
-/// At least the number of regular expressions in a search. Each can take milliseconds to compile.
+/// Returns an upper bound on the number of regular expressions in a search. Each can take milliseconds to compile.
 pub(super) fn regexes_in(search: &Search) -> usize {
     let texts = search.filter.iter().chain(&search.sort);
     texts.map(|text| text.matches("matches").count()).sum()
@@ -32,7 +34,7 @@ impl Criteria {
         let invalid = |message: String| Refusal::new(RefusalKind::Invalid, message);
         if search.limit as usize > SEARCH_RECORDS_MAX {
             return Err(invalid(format!(
-                "the limit of a query is at most {SEARCH_RECORDS_MAX}: go on with its cursor"
+                "the limit of a query must be at most {SEARCH_RECORDS_MAX}: continue with its cursor"
             )));
         }
         if let Some(name) = ["label", "value"]
@@ -40,12 +42,13 @@ impl Criteria {
             .find(|name| search.arguments.get(name).is_some())
         {
             return Err(invalid(format!(
-                "`${name}` is the {name} of the record: give the argument another name"
+                "`${name}` is reserved for the {name} of the record: give the argument another name"
             )));
         }
         if search.pattern.query().is_some() {
             return Err(invalid(
-                "a query finds records, not attributes: test one with field(\"?name\")".to_owned(),
+                "a query finds records, not attributes: test an attribute with field(\"?name\")"
+                    .to_owned(),
             ));
         }
         let parse = |name: &str, text: &Option<String>, are_tests| {
@@ -94,7 +97,7 @@ impl Criteria {
 
     pub(super) fn too_long(&self) -> Refusal {
         let message = format!(
-            "the query takes over {} steps: narrow its pattern, or shorten its expressions",
+            "the query needs more than {} steps: narrow its pattern, or shorten its expressions",
             self.steps_max
         );
         Refusal::new(RefusalKind::TooLarge, message)
@@ -112,7 +115,7 @@ impl Criteria {
         values.iter_mut().for_each(cut_text);
         if values.iter().map(Value::encoded_bytes).sum::<usize>() > SORT_BYTES_MAX {
             let message = format!(
-                "the sort values of {} have over {SORT_BYTES_MAX} bytes: sort by a shorter field",
+                "the sort values of {} have more than the limit of {SORT_BYTES_MAX} bytes: sort by a shorter field",
                 record.path()
             );
             return Err(Refusal::new(RefusalKind::TooLarge, message));

@@ -1,4 +1,5 @@
-//! The place at which a search goes on. Its caller holds it, so it works at each copy and after any time.
+//! The position at which a search resumes. The caller holds the cursor, which therefore works on any replica and never
+//! expires.
 
 use std::ops::Range;
 
@@ -10,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use super::order::{label_of, path_order};
 use super::records::Records;
 
-/// The most bytes of an encoded cursor. Its text must fit a URL.
+/// The maximum size in bytes of an encoded cursor. Its text must fit a URL.
 const CURSOR_BYTES_MAX: usize = 3_500;
-/// The records that a cursor names on each side of its place.
+/// The number of records that a cursor remembers on each side of its position.
 const NEIGHBOURS: usize = 3;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -22,7 +23,7 @@ pub(crate) struct Cursor {
     /// The last returned record, and its sort values.
     path: String,
     pub(super) values: Vec<Value>,
-    /// In the order of the tree: the records before the place, and those behind it, each the nearest first.
+    /// For tree order: the records before and after the position, nearest first.
     before: Vec<NodeId>,
     behind: Vec<NodeId>,
 }
@@ -69,7 +70,7 @@ impl Cursor {
             cursor.search == hash(search)
                 && cursor.before.len().max(cursor.behind.len()) <= NEIGHBOURS
         };
-        let message = "`after` is no cursor of a query with this pattern and order";
+        let message = "`after` is not a cursor of a query with this pattern and order";
         cursor
             .filter(fits)
             .ok_or_else(|| Refusal::new(RefusalKind::Invalid, message))
@@ -79,12 +80,12 @@ impl Cursor {
         Path::parse(&self.path).unwrap_or_default()
     }
 
-    /// The label of the last returned record.
+    /// Returns the label of the last returned record.
     pub(super) fn label(&self) -> Option<String> {
         self.path().last().as_ref().map(label_of)
     }
 
-    /// The places that a search in the order of the tree has still to visit.
+    /// Returns the range of record positions that a search in tree order has yet to visit.
     pub(super) fn rest(
         &self,
         tree: &Tree,
@@ -92,7 +93,7 @@ impl Cursor {
         is_descending: bool,
     ) -> Result<Range<usize>, Refusal> {
         let nearest = |ids: &[NodeId]| ids.iter().find_map(|id| records.place_of(tree, *id));
-        // If the two sides disagree, a record was moved. Then some come twice, and none is missed.
+        // If the two sides disagree, a record was moved. Some records are then returned twice, but none is missed.
         let gaps = nearest(&self.before)
             .map(|place| place + 1)
             .into_iter()
@@ -114,7 +115,8 @@ impl Cursor {
         })
     }
 
-    /// A bag that was written anew has other ids. Without the path too, only sorted labels tell the place.
+    /// Locates the cursor by its path, because a rewritten bag has new ids. If the path is gone too, only sorted labels
+    /// can determine the position.
     fn gap_by_path(
         &self,
         tree: &Tree,

@@ -1,4 +1,4 @@
-//! Ordered indexes on one field of the records in a bag. They follow the published tree, and are never logged.
+//! Ordered indexes on one field of the records in a bag. The indexes track the published tree, and are never logged.
 
 pub(super) mod entries;
 pub(super) mod walk;
@@ -20,13 +20,13 @@ use crate::error::{StoreError, StoreErrorKind};
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexedField {
-    // Invariant: it has the form `BAG.*`.
+    // The indexed records. Invariant: the pattern has the form `BAG.*`.
     pub(super) pattern: Pattern,
     /// The name for [`RecordField::new`].
     pub(super) field: String,
 }
 
-/// A copy is `O(1)`, and stays as it is.
+/// An index on one field. Cloning is `O(1)`, and later changes do not affect the clone.
 #[derive(Clone, Debug)]
 pub(super) struct Index {
     pub(super) declared: Arc<IndexedField>,
@@ -44,7 +44,7 @@ impl IndexedField {
             .filter(|pattern| pattern.query().is_none() && bag_of(pattern).is_some())
             .ok_or_else(|| {
                 wrong(format!(
-                    "an index takes the records of one bag, such as `orders.*`, and not `{pattern}`"
+                    "an index must cover the records of one bag, such as `orders.*`, not `{pattern}`"
                 ))
             })?;
         let sort = Formula::parse(field, &Attributes::new(), Timestamp::from_ns(0), false).ok();
@@ -52,7 +52,7 @@ impl IndexedField {
             sort.filter(|sort| sort.order().has_one_key() && !sort.order().begins_downwards());
         let name = sort.as_ref().and_then(Formula::first_field).ok_or_else(|| {
             wrong(format!(
-                "an index takes one field, such as `total`, `customer.city` or `field(\"e-mail\")`, and not `{field}`"
+                "an index must cover one field, such as `total`, `customer.city` or `field(\"e-mail\")`, not `{field}`"
             ))
         })?;
         Ok(Self {
@@ -63,7 +63,7 @@ impl IndexedField {
 }
 
 impl Index {
-    /// `O(n log n)`.
+    /// Builds the index in `O(n log n)`.
     pub(super) fn new(declared: Arc<IndexedField>, tree: &Tree) -> Self {
         let mut field = RecordField::new(&declared.field);
         let bag = tree.node(&declared.pattern.literal_prefix());
@@ -105,12 +105,12 @@ impl Index {
         }
     }
 
-    /// The entries that may pass all tests. `None`: no test narrows them.
+    /// Returns the entries that may pass all tests. `None`: no test narrows the range.
     pub(super) fn span_of(&self, tests: &[FieldTest]) -> Option<Span> {
         let own = tests
             .iter()
             .filter(|test| test.field == self.declared.field);
-        // Cutting keeps equal texts equal, but can swap others.
+        // Truncation keeps equal strings equal, but can change the order of unequal strings.
         let usable = own.filter(|test| test.is_equality() || !is_near_cut(&test.constant[0]));
         usable.cloned().fold(None, |span, mut test| {
             test.constant.iter_mut().for_each(cut_text);

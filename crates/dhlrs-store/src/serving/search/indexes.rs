@@ -1,4 +1,4 @@
-//! The indexes of one store, and the advice on missing ones.
+//! The indexes of one store, and hints about missing indexes.
 
 use std::sync::Arc;
 
@@ -11,13 +11,14 @@ use super::index::{Index, IndexedField};
 use super::touched::TreePair;
 use crate::error::{StoreError, StoreErrorKind};
 
-/// The most indexes of one store, and the most missing ones that the log names.
+/// The maximum number of indexes per store, and of missing indexes that are reported in the log.
 const INDEXES_MAX: usize = 64;
 
 #[derive(Debug, Default)]
 pub(crate) struct Indexes {
     all: Vec<Index>,
-    /// The missing indexes that the log has named. `None`: the driver offers no indexes, as in a browser.
+    /// The missing indexes that were already reported in the log. `None`: the driver offers no indexes, as in a
+    /// browser.
     advised: Option<Vec<IndexedField>>,
 }
 
@@ -25,7 +26,7 @@ impl Indexes {
     pub(crate) fn new(fields: Vec<IndexedField>, tree: &Tree) -> Result<Self, StoreError> {
         if fields.len() > INDEXES_MAX {
             let what = format!(
-                "too many indexes of one store: {}, limit {INDEXES_MAX}",
+                "too many indexes for one store: {}, limit {INDEXES_MAX}",
                 fields.len()
             );
             return Err(StoreError::new(StoreErrorKind::Config, what));
@@ -68,7 +69,7 @@ impl Indexes {
         self.all.iter().map(|index| index.report(store)).collect()
     }
 
-    /// The line of the log after a slow search. `None`: the log has it already.
+    /// Returns the log line that suggests an index after a slow search. `None`: the line was already logged.
     pub(super) fn advise(&mut self, store: &StoreName, missing: IndexedField) -> Option<String> {
         let advised = self.advised.as_mut()?;
         if advised.len() >= INDEXES_MAX || advised.contains(&missing) {

@@ -1,5 +1,5 @@
-//! Live queries. The store sends a follower one notice when its last result may be outdated, and the follower searches again.
-//! So nothing queues up for a slow follower.
+//! Live queries. The store sends a follower one notice when the follower's last result may be outdated, and the
+//! follower searches again. So nothing queues up for a slow follower.
 
 mod group;
 mod query;
@@ -18,17 +18,18 @@ use crate::port::work::Outcome;
 use crate::port::{Output, Outputs};
 use crate::request::RequestId;
 
-/// The most steps of formulas for the changes of one ticket: about 20 ms. The queries that are left then search again.
+/// The maximum number of formula steps for checking one commit group's changes: about 20 ms. Queries that remain
+/// unchecked search again.
 const TICKET_STEPS_MAX: u64 = 1 << 19;
 
 #[derive(Debug, Default)]
 pub(crate) struct LiveQueries {
     by_token: BTreeMap<u64, LiveQuery>,
     tokens: BTreeMap<RequestId, u64>,
-    /// Finds the keys of `groups`.
+    /// The pattern index, which maps a change to keys of `groups`.
     interests: Interests,
     groups: BTreeMap<u64, Group>,
-    /// The key of each pattern's group: the number of the request that began it.
+    /// The key of each pattern's group: the number of the request that created the group.
     group_keys: BTreeMap<String, u64>,
 }
 
@@ -45,7 +46,7 @@ impl LiveQueries {
     ) -> Result<(), Refusal> {
         let LiveSearch { token, search } = live;
         let query = LiveQuery::new(id, search, tree)?;
-        // A stream can resume before the store has learnt of its loss.
+        // A stream can resume before the store has learnt that the previous stream was lost.
         if let Some(lost) = self.by_token.get(&token) {
             self.end(lost.stream);
         }
@@ -79,7 +80,8 @@ impl LiveQueries {
         }
     }
 
-    /// The caller's rights were checked for the search, so a token counts only with its own.
+    /// Whether `token` belongs to a live query for `search`. The caller's rights were checked for a specific search, so
+    /// a token is valid only with that search.
     pub(super) fn has(&self, token: u64, search: &Search) -> bool {
         self.by_token
             .get(&token)

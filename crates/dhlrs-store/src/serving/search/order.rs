@@ -1,4 +1,5 @@
-//! The first records in the order of a sort. Equal values are ordered by path, so that a cursor needs no record.
+//! Selects the first records in sort order. Ties are ordered by path, so that a cursor works even if its record is
+//! gone.
 
 use std::cmp::Ordering;
 
@@ -9,20 +10,20 @@ use dhlrs_rules::SortOrder;
 
 use super::cursor::Cursor;
 
-/// The bytes of a text that a sort compares, so that one long text fails no query.
+/// The number of leading bytes of a string that a sort compares. The limit keeps one long string from failing a query.
 const SORT_TEXT_BYTES_MAX: usize = 500;
 
 /// A record and its sort values.
 pub(super) type Ranked<'a> = (BagNode<'a>, Vec<Value>);
 
-/// Keeps the first `wanted` of the records that it is offered, in `O(wanted)` memory.
+/// Keeps the first `wanted` records in sort order, using `O(wanted)` memory.
 pub(super) struct Leaders<'a> {
     wanted: usize,
     keys: SortOrder,
     is_descending: bool,
     cursor: Option<Cursor>,
     kept: Vec<Ranked<'a>>,
-    /// Whether the first `wanted` of `kept` are sorted.
+    /// Whether the first `wanted` records of `kept` are sorted.
     is_trimmed: bool,
 }
 
@@ -121,7 +122,7 @@ pub(super) fn label_of(step: &Step<'_>) -> String {
     }
 }
 
-/// Shortens a text to the part that a sort compares.
+/// Shortens a string to the part that a sort compares.
 pub(super) fn cut_text(value: &mut Value) {
     if let Some(text) = value
         .as_text()
@@ -131,7 +132,7 @@ pub(super) fn cut_text(value: &mut Value) {
     }
 }
 
-/// Whether the value is a text that is as long as a shortened one can be.
+/// Whether the value is a string that is long enough to be the result of truncation.
 pub(super) fn is_near_cut(value: &Value) -> bool {
     value
         .as_text()

@@ -1,4 +1,5 @@
-//! Chooses the records that a search visits. Each visited record passes the whole filter, so a plan decides only the cost.
+//! Chooses the records that a search visits. Each visited record is tested against the whole filter, so the plan
+//! affects only the cost.
 
 use std::ops::Range;
 
@@ -14,22 +15,23 @@ use super::index::walk::SortedWalk;
 use super::order::{Leaders, Ranked};
 use super::records::Records;
 
-/// So few candidates are cheap in any order. More are worth it only if they are at most half of the records.
+/// Up to this many candidates are cheap in any order. A larger set is worthwhile only if it contains at most half of
+/// the records.
 const FEW_CANDIDATES_MAX: usize = 256;
 
-/// The knowledge about the records at a pattern that spares a scan. It belongs to one tree.
+/// Information that lets a search avoid scanning all records that match a pattern. It is valid for one tree only.
 #[derive(Debug, Default)]
 pub(super) struct Shortcuts {
     pub(super) indexes: Vec<Index>,
-    /// The labels of all matches of a live query, and of some other records. `None`: they are not known.
+    /// The labels of all matches of a live query, and of some other records. `None`: the matches are not known.
     pub(super) matches: Option<Vec<Label>>,
 }
 
 pub(super) struct Plan<'a> {
     records: &'a Records<'a>,
-    /// The fewest records that are known to include all matches, with about their number. `None`: all records.
+    /// The smallest known superset of the matches, and its estimated size. `None`: all records are candidates.
     candidates: Option<(Candidates<'a>, usize)>,
-    /// The index on the first key of the sort, and its part that has all matches.
+    /// The index on the first key of the sort, and the span of that index that contains all matches.
     sorted: Option<(&'a Index, Span)>,
     is_descending: bool,
 }
@@ -77,7 +79,7 @@ impl<'a> Plan<'a> {
         self.candidates.is_none() && self.sorted.is_none()
     }
 
-    /// The first matches among some places, in the order of the tree.
+    /// Returns the first matches among the record positions `places`, in tree order.
     pub(super) fn first(
         &self,
         criteria: &mut Criteria,
@@ -117,7 +119,7 @@ impl<'a> Plan<'a> {
             .collect())
     }
 
-    /// The first matches behind the cursor, in the order of the sort.
+    /// Returns the first matches after the cursor, in sort order.
     pub(super) fn sorted(
         &self,
         criteria: &mut Criteria,
@@ -149,7 +151,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// A record whose indexed field has a value, if any has.
+    /// Returns any record whose indexed field has a value, if such a record exists.
     pub(super) fn sample(&self) -> Option<BagNode<'a>> {
         let Some((Candidates::Indexed(Index { entries, .. }, _), _)) = &self.candidates else {
             return None;
@@ -158,7 +160,8 @@ impl<'a> Plan<'a> {
             .child(&entries.iter(&entries.all()).next_back()?.label)
     }
 
-    /// `None`: the sort has no index, or the candidates cost less.
+    /// Finds the first matches by walking the sort's index. `None`: the sort has no index, or visiting the candidates
+    /// is cheaper.
     fn walk_index(
         &self,
         criteria: &mut Criteria,
@@ -184,7 +187,7 @@ impl<'a> Plan<'a> {
                     criteria.rank(record, &mut values)?;
                     leaders.offer(record, &values);
                 }
-                // A further key can put any record of the run first.
+                // Among records with an equal first sort key, a secondary key can put any record first.
                 if order.has_one_key() && leaders.is_full() {
                     break;
                 }
@@ -193,8 +196,9 @@ impl<'a> Plan<'a> {
         Ok(Some(leaders.finish()))
     }
 
-    /// The visits after which a walk over `records` in the order of the result gives way to the candidates. If the matches
-    /// are spread evenly, it needs `wanted * records / candidates`. If they are not, the search costs twice the candidates.
+    /// Returns the number of visits after which an ordered walk over `records` falls back to the candidates. With
+    /// evenly distributed matches, the walk needs `wanted * records / candidates` visits. Otherwise the search costs
+    /// twice the number of candidates.
     fn ordered_visits_max(&self, records: usize, wanted: usize) -> usize {
         match self
             .candidates

@@ -1,4 +1,4 @@
-//! The bag nodes at a pattern, by their place in the order of the tree, or of their list.
+//! The bag nodes that match a pattern, indexed by their position in tree order or list order.
 
 use std::ops::Range;
 
@@ -11,7 +11,7 @@ pub(super) enum Records<'a> {
     Listed(Vec<BagNode<'a>>),
 }
 
-/// The bag of a pattern `BAG.*`.
+/// Returns the bag of a pattern `BAG.*`.
 pub(super) fn bag_of(pattern: &Pattern) -> Option<Path<'_>> {
     let prefix = pattern.literal_prefix();
     let mut rest = pattern.steps().skip(prefix.depth());
@@ -40,7 +40,7 @@ impl<'a> Records<'a> {
         }
     }
 
-    /// The record with a label. Only those of one bag are found so.
+    /// Returns the record with this label. Works only if the records are the children of one bag.
     pub(super) fn child(&self, label: &str) -> Option<BagNode<'a>> {
         match self {
             Self::Children(bag) => bag.child(label),

@@ -1,4 +1,4 @@
-//! The found records as the rows of pages.
+//! Converts the matching records to pages of rows.
 
 use dhlrs_bag::BagNode;
 use dhlrs_path::Path;
@@ -6,11 +6,11 @@ use dhlrs_wire::{PAGE_BYTES_MAX, ReadRow, Refusal, RefusalKind, Search, View};
 
 use crate::serving::reads::row;
 
-/// The most bytes of rows in one result. It ends early with a cursor.
+/// The maximum number of bytes of rows in one result. A larger result is truncated, and ends with a cursor.
 const RESULT_BYTES_MAX: usize = 16 << 20;
 
 pub(super) struct Rows {
-    /// The chosen fields, each with whether a record had it.
+    /// The selected fields, each with a flag for whether any record had that field.
     fields: Vec<(Path<'static>, bool)>,
     is_shallow: bool,
     pub(super) pages: Vec<Vec<ReadRow>>,
@@ -28,7 +28,7 @@ impl Rows {
             let wrong = || {
                 Refusal::new(
                     RefusalKind::Invalid,
-                    format!("the field `{text}` is no path of labels, such as `customer.city`"),
+                    format!("the field `{text}` must be a path of labels, such as `customer.city`"),
                 )
             };
             path.map(|path| (path, false)).ok_or_else(wrong)
@@ -74,7 +74,7 @@ impl Rows {
             rows.into_iter().for_each(|row| self.add_to_page(row));
         } else if self.pages.is_empty() {
             let message = format!(
-                "the record {path} has over {RESULT_BYTES_MAX} bytes: choose some of its fields"
+                "the record {path} has more than the limit of {RESULT_BYTES_MAX} bytes: choose some of its fields"
             );
             return Err(Refusal::new(RefusalKind::TooLarge, message));
         }

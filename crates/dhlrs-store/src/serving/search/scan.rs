@@ -11,9 +11,9 @@ use super::records::{Records, bag_of};
 use super::rows::Rows;
 use crate::port::work::{Extent, Outcome};
 
-/// The most steps, and the most returned bag nodes, of a search that the store runs between two inputs: about 0.5 ms.
+/// The limit on the steps, and on the returned bag nodes, of a search that the store runs inline: about 0.5 ms.
 const QUICK_STEPS_MAX: u64 = 1_024;
-/// A search that examines so many records more than it returns is slow.
+/// A search is slow if it examines this many more records than it returns.
 const SLOW_VISITS_MIN: u64 = 10_000;
 
 pub(super) fn run(
@@ -25,7 +25,7 @@ pub(super) fn run(
     find(tree, shortcuts, search, Criteria::new(search, now)?)
 }
 
-/// Runs a search that costs less than its way to another thread and back. `None`: it needs [`run`].
+/// Runs a search inline if that is cheaper than handing it to another thread. `None`: the search needs [`run`].
 pub(super) fn run_quickly(
     tree: &Tree,
     shortcuts: &Shortcuts,
@@ -33,7 +33,7 @@ pub(super) fn run_quickly(
     now: Timestamp,
 ) -> Option<Outcome> {
     let has_shortcuts = !shortcuts.indexes.is_empty() || shortcuts.matches.is_some();
-    // A cursor in the order of the tree can take a walk over all records.
+    // Resuming from a cursor in tree order may require a walk over all records.
     if !has_shortcuts || regexes_in(search) > 0 || search.sort.is_none() && search.after.is_some() {
         return None;
     }
@@ -69,7 +69,7 @@ fn find(
     if is_quick && plan.is_scan() {
         return Err(criteria.too_long());
     }
-    // One more than the limit tells whether a cursor is needed.
+    // Fetch one record more than the limit, to find out whether a cursor is needed.
     let mut found = match criteria.sort.as_ref().map(Formula::order) {
         _ if limit == 0 => Vec::new(),
         Some(order) => plan.sorted(&mut criteria, &order, cursor.as_ref(), limit + 1)?,
@@ -84,7 +84,8 @@ fn find(
         .counts
         .then(|| plan.count(&mut criteria))
         .transpose()?;
-    // An index has no entry for a value of the wrong type. Any record gives the note on that.
+    // An index lookup with a value of the wrong type finds no entries. Evaluating any record produces the note about
+    // the mismatch.
     if criteria.visits == 0
         && let Some(record) = plan.sample()
     {
@@ -116,7 +117,7 @@ fn find(
     let after = last
         .map(|(record, values)| Cursor::after(search, tree, &records, record, values))
         .transpose()?;
-    // A field that the visited records lack may be in the others.
+    // A field that the visited records lack may exist in the unvisited records.
     let has_seen_all = plan.is_scan()
         && (search.counts || search.sort.is_some() || search.after.is_none() && after.is_none());
     let notes: Vec<String> = nan_note(search)
@@ -130,7 +131,7 @@ fn find(
         .chain(flat_list_note(tree, search))
         .take(SEARCH_FIELDS_MAX)
         .collect();
-    // After a note, the field may be misspelt.
+    // If the search produced a note, the field may be misspelt.
     let wants_index = criteria.visits >= SLOW_VISITS_MIN + taken as u64
         && notes.is_empty()
         && !always_scans(search)
@@ -147,13 +148,13 @@ fn find(
     })
 }
 
-/// Whether the search prepares a removal, whose notes must cover all records. In each release, only a removal filters
-/// records without reading them.
+/// Whether the search prepares a removal, and so must scan all records to produce complete notes. In every release,
+/// only a removal sends a filter without reading the records' content.
 pub(super) const fn always_scans(search: &Search) -> bool {
     search.is_shallow && search.filter.is_some()
 }
 
-/// The field whose index would probably help most.
+/// Returns the field whose index would probably help most.
 fn unindexed_field(
     criteria: &Criteria,
     tests: &[FieldTest],

@@ -1,4 +1,4 @@
-//! The records at a pattern that changes have touched.
+//! Finds the records that match a pattern and that changes have touched.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +10,13 @@ pub(crate) type TreePair<'a> = [&'a Tree; 2];
 
 #[derive(Debug, Default)]
 pub(super) struct Touched<'a> {
-    /// The places whose record may have come, gone, moved or changed, by their text.
+    /// The paths whose record may have been added, removed, moved or changed, keyed by their string form.
     pub(super) records: BTreeMap<String, Path<'a>>,
-    /// Whether a branch around records has changed as a whole, so that `records` is incomplete.
+    /// Whether a branch that contains records has changed as a whole, so that `records` is incomplete.
     pub(super) is_replaced: bool,
-    /// Whether a bag around records was sorted, or has other attributes, which order lists.
+    /// Whether an ancestor of the records was sorted, or its attributes changed. Attributes affect the order of lists.
     is_reordered: bool,
-    /// The bags around both records and a change.
+    /// The bags that are ancestors of both records and a change.
     parents: Vec<Path<'a>>,
 }
 
@@ -65,7 +65,8 @@ impl<'a> Touched<'a> {
         touched
     }
 
-    /// Whether untouched records may stand in another order. One label that is no item's ends the order of a list.
+    /// Whether the order of untouched records may have changed. A single label that is not an item label removes the list
+    /// ordering.
     pub(super) fn is_reordered(&self, trees: TreePair<'_>) -> bool {
         self.is_reordered
             || self.parents.iter().any(|path| {

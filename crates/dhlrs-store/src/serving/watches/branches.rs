@@ -1,4 +1,5 @@
-//! The trees around the last revisions that changed whole branches, for watches of places in them.
+//! Keeps the trees before and after recent revisions that changed whole branches, for watches of paths inside those
+//! branches.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -18,19 +19,19 @@ pub(crate) struct Branches {
 #[derive(Debug)]
 struct Kept {
     revision: u64,
-    /// The first of the successive revisions that use one tree. The last of them holds that tree.
+    /// The first of the successive revisions that use one tree. The last of those revisions holds that tree.
     shared_since: u64,
     inside: Inside,
     replaced_before: Replaced,
-    /// Estimated bytes of the pages that were copied until the next entry. The last entry has 0.
+    /// Estimated bytes of the pages that were copied between this entry and the next entry. The last entry has 0.
     pages_bytes: u64,
 }
 
 impl Branches {
-    /// Keeps the trees that a later watch needs to be told of a revision. Drops the oldest ones until the memory that they
-    /// pin is within `bytes_max`.
+    /// Keeps the trees that are needed to send a revision to a watch later. Drops the oldest trees until the memory
+    /// that they pin is within `bytes_max`.
     ///
-    /// `replaced` has the state of the counter before the revision, and the present one.
+    /// `replaced` contains the counter's value before the revision, and its current value.
     pub(crate) fn keep(
         &mut self,
         revision: u64,
@@ -60,7 +61,7 @@ impl Branches {
         }
     }
 
-    /// Forgets the revisions before this one, which the window no longer has.
+    /// Drops the revisions before `revision`, which are no longer in the replay window.
     pub(crate) fn forget_before(&mut self, revision: u64) {
         while self
             .kept
@@ -77,7 +78,8 @@ impl Branches {
         }
     }
 
-    /// The changes inside of branches in a revision. `None`: it changed no branch, or its trees were dropped.
+    /// Returns the changes inside of branches in a revision. `None`: the revision changed no branch, or its trees were
+    /// dropped.
     pub(crate) fn of(&self, revision: u64) -> Option<Cow<'_, Inside>> {
         let found = self
             .kept
@@ -93,7 +95,8 @@ impl Branches {
         })
     }
 
-    /// [`Replaced::pinned_bytes`] of all entries, without a look at each: this is called for every revision.
+    /// [`Replaced::pinned_bytes`] of all entries, computed without visiting each entry, because this function runs for
+    /// every revision.
     fn pinned_bytes(&self, replaced: &Replaced) -> u64 {
         let (Some(first), Some(last)) = (self.kept.front(), self.kept.back()) else {
             return 0;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use dhlrs::{Error, Identity, StoreHandle};
+use dhlrs_identity::{Ed25519Signer, SecretKey};
 use dhlrs_wire::access::{AccessEdit, AdminRequest, Holder, KeyRights};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -35,6 +36,7 @@ pub(super) async fn at_bag(
             .expire(at("new"), Duration::from_secs(3_600))
             .await
             .map(drop),
+        "lock" => async { store.lock(at("door")).await?.release().await }.await,
         "transaction" => transaction().await.map(drop),
         "wide transaction" => transaction().add("top", 1).await.map(drop),
         "move out" => store
@@ -74,6 +76,7 @@ pub(super) async fn at_node(store: &StoreHandle, request: &str) -> Option<Result
         "stores" => caller.status_of(Some(node)).await.map(drop),
         "report" => caller.report_of(Some(node), true).await.map(drop),
         "topics" => caller.topics_of(Some(node)).await.map(drop),
+        "roster" => store.roster().await.map(drop),
         "drain" => store.drain(false, TIMEOUT).await,
         "repair" => store.repair_gaps().await.map(drop),
         "whole status" | "metrics" | "why" => return None,
@@ -101,6 +104,12 @@ fn admin_request(name: &str) -> AdminRequest {
             holder,
             places: Vec::new(),
         }),
+        "add replica" => AdminRequest::AddReplica {
+            name: "fourth".parse().unwrap(),
+            root: None,
+            fetches_attachments: true,
+            retains_all: false,
+        },
         "add store" => AdminRequest::AddStore {
             name: "third".parse().unwrap(),
             is_replicated: false,
@@ -112,6 +121,10 @@ fn admin_request(name: &str) -> AdminRequest {
             permits,
             valid_ms: 60_000,
         },
+        "enrol again" => {
+            let signer = |byte| Ed25519Signer::new(SecretKey::from_bytes([byte; 32]));
+            AdminRequest::enrol_again(&signer(4), &signer(1), &super::user().key())
+        }
         "push" => AdminRequest::Push,
         "replace" => {
             // The admin keeps its line, and so its link.

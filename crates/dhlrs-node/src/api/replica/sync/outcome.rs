@@ -1,4 +1,4 @@
-//! The progress, the result and the errors of a wait for equal replicas.
+//! The progress, the result and the errors of waiting for replicas to synchronise.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use dhlrs_path::NodeName;
 
 use crate::error::{Error, ErrorKind};
 
-/// A replica that is equal to its peers.
+/// A replica that has the same state as its peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Synced {
@@ -14,8 +14,8 @@ pub struct Synced {
     pub peers: Vec<NodeName>,
     /// The hash of their common state.
     pub state_hash: [u8; 32],
-    /// The peers that lack attached files, each with their number. Peers may never fetch any, so the call does not wait for
-    /// them. Empty unless the call has waited for attachments.
+    /// The peers that lack attached files, each with the number of files that it lacks. Peers may never fetch the
+    /// files, so the call does not wait for them. Empty unless the call has waited for attachments.
     pub lacking_attachments: Vec<(NodeName, u64)>,
 }
 
@@ -23,9 +23,9 @@ pub struct Synced {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SyncProgress {
-    /// Events to send and to receive; after those, files to fetch.
+    /// The number of events left to send and receive. Once no events are left, the number of files left to fetch.
     pub remaining: u64,
-    /// Bytes on the links to the peers since the wait began, in both directions.
+    /// Bytes transferred on the links to the peers since the wait began, in both directions.
     pub moved_bytes: u64,
     /// The first reason why the wait continues.
     pub obstacle: SyncObstacle,
@@ -37,21 +37,21 @@ pub struct SyncProgress {
 pub enum SyncObstacle {
     /// No peer is connected.
     NoPeer,
-    /// This peer has not said which events it has.
+    /// This peer has not reported which events it has.
     Unreported(NodeName),
     /// The replica and a peer have different events.
     #[non_exhaustive]
     Events {
         /// The peer.
         peer: NodeName,
-        /// Events that only the peer has.
+        /// The number of events that only the peer has.
         to_receive: u64,
-        /// Events that the peer lacks.
+        /// The number of events that the peer lacks.
         to_send: u64,
     },
-    /// The replica lacks so many attached files.
+    /// The replica lacks this many attached files.
     Attachments(u64),
-    /// This peer has another state hash.
+    /// This peer has a different state hash.
     OtherState(NodeName),
     /// This peer does not answer the request for its state hash.
     NoAnswer(NodeName),
@@ -75,7 +75,7 @@ impl fmt::Display for SyncObstacle {
                 counted(*to_receive, "event")
             ),
             Self::Attachments(files) => write!(f, "{} to fetch", counted(*files, "attachment")),
-            Self::OtherState(peer) => write!(f, "{peer} has another state"),
+            Self::OtherState(peer) => write!(f, "{peer} has a different state"),
             Self::NoAnswer(peer) => write!(f, "{peer} does not answer"),
         }
     }
@@ -103,12 +103,15 @@ pub enum SyncErrorKind {
         /// Whether a peer is behind a slow link, such as a radio.
         has_slow_link: bool,
     },
-    /// The store of a peer has another root key. Waiting cannot help.
+    /// The store of a peer has a different root key. Waiting cannot help.
     OtherRoot,
-    /// The replicas are equal, but this one has drafts, which no peer takes.
+    /// The replicas are equal, but this one has drafts, which are not replicated.
     Drafts,
-    /// The replicas are equal, but files were attached to one bag node concurrently, and only the latest is fetched.
+    /// The replicas are equal, but files were attached to one bag node concurrently. The node runs release 47a1107 or
+    /// earlier, and fetches only the latest file.
     ContestedAttachment,
+    /// The control log of a peer has forked from that of this replica. Waiting cannot help.
+    Forked,
 }
 
 impl SyncError {

@@ -1,4 +1,5 @@
-//! Requests to a store with a root: grants and revocations of authors, and where the control log continues.
+//! Requests to a store with a root key: grant or revoke authors, and confirm the record from which the control log
+//! continues.
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{
@@ -36,14 +37,14 @@ impl Replicated {
         let keeper = self.replica.replication.keeper.as_ref();
         let keeper = keeper.ok_or_else(|| {
             let message = format!(
-                "this process does not have the root key: ask the one that was started with --root-key for {root}"
+                "this process does not have the root key: send the request to the node that was started with --root-key for {root}"
             );
             Refusal::new(RefusalKind::NotGranted, message)
         })?;
         if !caller.may_decide(&keeper.admins) {
-            let message = "the control log can be changed only with a key that --admin names, by an admin of --access, or from the same machine \
-                           through a listener on loopback. A listener on all addresses is none: add --listen ws://127.0.0.1:PORT \
-                           with a further port, and connect there";
+            let message = "the control log can be changed only with a key that --admin lists, by an admin of --access, or from \
+                           the same machine through a listener on loopback. A listener on all addresses does not count as \
+                           loopback: add --listen ws://127.0.0.1:PORT with another port, and connect there";
             return Err(Refusal::new(RefusalKind::NotGranted, message));
         }
         let ends = match &request {
@@ -78,7 +79,7 @@ impl Replicated {
         out: &mut Outputs,
     ) -> Result<(), Refusal> {
         if author == *self.replica.asked_log()?.root() {
-            let message = "this is the root key, not a node's: `dhlrs status` at a node prints the node's key";
+            let message = "this is the root key, not a node's key: `dhlrs status` at a node prints the node's key";
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
         let Some((_, grant)) = newest_grant(self.replica.feeds.set(), &author) else {
@@ -90,14 +91,14 @@ impl Replicated {
             return self.record(cx, now, record, out);
         };
         if grant.close.is_some_and(|close| close.why.is_final()) {
-            let message = format!("{author} was revoked for good: give the node a new key");
+            let message = format!("{author} was revoked permanently: give the node a new key");
             return Err(Refusal::new(RefusalKind::NotGranted, message));
         }
         if grant.close.is_none() && grant.capability == capability {
             return Ok(());
         }
-        // The author gets the new grant when it asks for its next feed. It does so as soon as it hears that the present one
-        // has ended.
+        // The author receives the new grant with its next feed, which it requests as soon as it learns that its current
+        // feed is closed.
         self.end_feed_of(cx, now, &author, CloseReason::Capability, out)?;
         self.replica.promised.insert(author, capability.clone());
         self.merge_alone(cx, now, Merged::Promised { author, capability });
@@ -114,8 +115,8 @@ impl Replicated {
         let newest = newest_grant(self.replica.feeds.set(), &author);
         let close = newest.and_then(|(_, grant)| grant.close);
         if close.is_some_and(|close| !close.why.is_final()) {
-            // The author may ask for another feed. Only an open feed can be revoked, so one that allows nothing is opened
-            // first.
+            // The author may ask for another feed. Only an open feed can be revoked, so a feed without any rights is
+            // opened first.
             let capability = Capability {
                 operations: Operations::NONE,
                 ..Capability::default()
@@ -159,9 +160,9 @@ impl Replicated {
         out: &mut Outputs,
     ) -> Result<(), Refusal> {
         let log = self.replica.asked_log()?;
-        if log.fork().is_some() {
-            let message = "the root key was used in two places, so no control record can be written any more: export \
-                           the tree into a store with another root key";
+        if log.is_stopped_by_fork() {
+            let message = "the root key was used in two places: if only this node has it now, run `dhlrs control adopt`, \
+                           and give each replica on the other side of the fork a new invitation";
             return Err(Refusal::new(RefusalKind::NotGranted, message));
         }
         if !log.may_append() {
@@ -207,7 +208,7 @@ impl Replica {
         self.feeds.set().control().ok_or_else(Refusal::no_root)
     }
 
-    /// The status of the control log, with a page of its grants. `O(feeds)`.
+    /// Returns the status of the control log, with a page of its grants. `O(feeds)`.
     fn control_status(
         &self,
         state: &State,
@@ -220,11 +221,17 @@ impl Replica {
             .grants()
             .filter(|(feed, _)| after.is_none_or(|after| **feed > after))
             .peekable();
+        // If an author's next feed will have no rights, show that empty capability, so that the author is not listed as
+        // a writer.
+        let retired = |feed: &FeedId| {
+            let promised = self.promised.get(&feed.author);
+            promised.filter(|next| next.operations == Operations::NONE)
+        };
         let rows = page.by_ref().take(CONTROL_ROWS_MAX);
         let rows: Vec<ControlRow> = rows
             .map(|(feed, grant)| ControlRow {
                 feed: *feed,
-                capability: grant.capability.clone(),
+                capability: retired(feed).unwrap_or(&grant.capability).clone(),
                 bytes_left: set.bytes_left(feed),
                 marked: grant.marked.map_or(0, |marked| marked.seq),
                 is_awaited: awaited.contains(feed),
@@ -247,7 +254,7 @@ impl Replica {
         })
     }
 
-    /// The standing of this replica in the control log. `None`: the store has no root.
+    /// Returns this replica's status in the control log. `None`: the store has no root key.
     pub(crate) fn control_standing(&self) -> Option<ControlStanding> {
         let log = self.feeds.set().control()?;
         Some(ControlStanding {
@@ -266,7 +273,7 @@ impl Replica {
 }
 
 impl Caller {
-    /// Whether the caller may decide which authors write to a store with a root.
+    /// Whether the caller may decide which authors write to a store with a root key.
     fn may_decide(&self, admins: &[PublicKey]) -> bool {
         match &self.neighbour {
             None => true,

@@ -1,4 +1,4 @@
-//! Requests about drafts: to list them, write them again, or drop them.
+//! Requests that list, reapply or drop drafts.
 
 use dhlrs_bag::Meta;
 use dhlrs_clock::Time;
@@ -31,12 +31,13 @@ impl Replicated {
             && self.replica.caller_grant(caller)?.is_some()
         {
             let message = format!(
-                "the grant of {} is restricted, so it cannot apply or drop the drafts of this copy",
+                "the grant of {} is restricted, so it cannot apply or drop the drafts of this replica",
                 caller.source
             );
             return Err(Refusal::new(RefusalKind::NotGranted, message));
         }
         self.drop_overtaken(cx.state);
+        self.drop_arrived(cx, now);
         let drafts = match request {
             DraftsRequest::List { after } => self.list_drafts(cx.state, after),
             DraftsRequest::Apply { newer } => {
@@ -73,9 +74,9 @@ impl Replicated {
         Drafts::List { rows, next }
     }
 
-    /// Writes drafts again, in the order in which they were written. With `newer`, a draft is left out if a later write has
-    /// changed the same thing. Each draft is compared with the state before this call, not with the changes of the drafts
-    /// before it.
+    /// Reapplies drafts, in the order in which they were written. With `newer`, a draft is skipped if a later write has
+    /// changed the same data. Each draft is compared with the state before this call, not with the changes of the
+    /// drafts before it.
     pub(crate) fn apply_drafts(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -125,7 +126,7 @@ impl Replicated {
                 Err(refusal) if refusal.kind() != RefusalKind::NotGranted => return Err(refusal),
                 Err(_) => {}
             }
-            // The drafts that are not granted do not hold back the others.
+            // Drafts that the grant does not allow do not block the other drafts.
             for (id, draft) in part {
                 let count = draft.count();
                 match self.write_drafts(cx, now, caller, vec![(id, draft)]) {
@@ -143,7 +144,7 @@ impl Replicated {
         Ok(Drafts::Applied(applied))
     }
 
-    fn write_drafts(
+    pub(crate) fn write_drafts(
         &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
@@ -151,10 +152,18 @@ impl Replicated {
         drafts: Vec<(DraftId, Draft)>,
     ) -> Result<(), Refusal> {
         let ids: Vec<DraftId> = drafts.iter().map(|(id, _)| *id).collect();
-        let transactions: Vec<Vec<Payload>> = drafts
-            .iter()
-            .map(|(_, draft)| draft.saying().map(|event| event.payload.clone()).collect())
-            .collect();
+        let mut transactions: Vec<Vec<Payload>> = Vec::new();
+        for (_, draft) in &drafts {
+            let closing = draft.closing_shares().filter(|_| cx.state.continues_shares);
+            transactions.push(
+                draft
+                    .saying()
+                    .map(|event| event.payload.clone())
+                    .chain(closing)
+                    .collect(),
+            );
+        }
+        self.replica.spare_shares(&mut transactions);
         let meta = Meta {
             reason: Some(APPLY_REASON.into()),
             origin: Some(caller.source.clone()),
@@ -170,9 +179,9 @@ impl Draft {
         self.saying().count() as u64
     }
 
-    /// The encoded events, for their size and their hash.
+    /// Returns the encoded events, from which their size and hash are computed.
     pub(crate) fn encoded(&self) -> Vec<u8> {
-        // The events fitted a run or a record, so this cannot fail.
+        // The events were already encoded in a signed batch or a log record, so encoding cannot fail.
         dhlrs_codec::encode(&self.events, RECORD_BYTES_MAX).unwrap_or_default()
     }
 }

@@ -1,11 +1,11 @@
-//! Events as rows that people read.
+//! Formats events as human-readable rows.
 
 use dhlrs_bag::{Bytes, Tree, Value};
 use dhlrs_feed::{Cell, Event, HomePath, HomeStep, Payload, TreeOp};
 use dhlrs_path::Path;
 use dhlrs_wire::{EVENT_PATH_BYTES_MAX, EventAction, EventRow, EventVerdict};
 
-/// The row for an event, with the present path of its node.
+/// Returns the row for an event, with the current path of its node.
 pub(crate) fn event_row(bag: &Tree, event: &Event, verdict: EventVerdict) -> EventRow {
     let (action, path, value) = match &event.payload {
         Payload::Tree(op) => {
@@ -57,8 +57,8 @@ fn of_tree(bag: &Tree, op: &TreeOp) -> (EventAction, Option<Value>) {
     }
 }
 
-/// The path of a bag node. If the node does not show, this is the path of the nearest node around it that does, with the
-/// steps below that.
+/// Returns the path of a bag node. If the node is not visible, this is the path of its nearest visible ancestor,
+/// followed by the remaining steps.
 pub(crate) fn path_of(bag: &Tree, node: &HomePath) -> String {
     let mut at = node;
     let mut gone: Vec<String> = Vec::new();

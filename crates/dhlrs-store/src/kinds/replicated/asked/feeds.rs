@@ -15,7 +15,7 @@ use crate::port::long_read::{Computed, LongRead};
 use crate::state::State;
 
 impl Replicated {
-    /// A page of feeds, with the state hash of this moment.
+    /// Returns a page of feeds with the current state hash.
     pub(super) fn hashed_feeds(
         &mut self,
         cx: &ReplicaContext<'_>,
@@ -31,7 +31,8 @@ impl Replicated {
         })
     }
 
-    /// A page of feeds, without the state hash. Costs `O(feeds)`, and a look at each event of the feeds on the page.
+    /// Returns a page of feeds, without the state hash. Costs `O(feeds)`, plus one visit to each event of the feeds on
+    /// the page.
     pub(super) fn feeds_page(
         &mut self,
         cx: &ReplicaContext<'_>,
@@ -51,14 +52,14 @@ impl Replicated {
         status
     }
 
-    /// The status without rows, and with zeros for the state hash. `O(feeds)`.
+    /// Returns the status without rows, and with zeros for the state hash. `O(feeds)`.
     pub(crate) fn totals(&mut self, state: &State, neighbours: &Neighbours) -> FeedsStatus {
         self.drop_overtaken(state);
         let clocks = neighbours.values().filter_map(|met| met.clock_ahead_ms);
         let replica = &self.replica;
         let set = replica.feeds.set();
         let all = replica.shown_feeds();
-        // Before this process has written anything, the feed of the process before it is shown.
+        // Until this process has written anything, report the feed of the previous process.
         let before = || all.iter().rfind(|feed| replica.written.contains_key(feed));
         let own = replica.own.as_ref().map(|own| own.writer.feed());
         FeedsStatus {
@@ -82,7 +83,7 @@ impl Replicated {
 
 impl Replica {
     fn shown_feeds(&self) -> BTreeSet<FeedId> {
-        // An own feed without signed events is not in the set yet.
+        // This replica's feed is not in the feed set until it has signed events.
         let own = self.own.as_ref().map(|own| *own.writer.feed());
         self.feeds
             .set()
@@ -109,7 +110,8 @@ impl Replica {
         peers.take(FEED_PEERS_MAX).collect()
     }
 
-    /// The last event of each own feed that a present or earlier peer of this process has acknowledged. 0: none.
+    /// For each of this replica's feeds, returns the last event that a current or former peer of this process has
+    /// acknowledged. 0: no event is acknowledged.
     pub(crate) fn confirmed_ends(&self) -> impl Iterator<Item = (FeedId, u64)> {
         self.written.keys().map(|feed| {
             let now = match &self.feeds {
@@ -121,14 +123,14 @@ impl Replica {
         })
     }
 
-    /// The number of own events that no peer of this process has acknowledged.
+    /// Returns the number of local events that no peer of this process has acknowledged.
     pub(crate) fn unconfirmed(&self) -> u64 {
         let ends = self.confirmed_ends();
         ends.map(|(feed, end)| self.held(&feed).seq.saturating_sub(end))
             .sum()
     }
 
-    /// The end of a feed. It includes own events that are not signed yet, or that no neighbour has heard of.
+    /// Returns the end of a feed, including local events that are not signed yet or that no neighbour has heard of.
     fn held(&self, feed: &FeedId) -> FeedEnd {
         let own = self.written_to(feed);
         own.map_or_else(|| self.feeds.set().head(feed), |own| own.writer.head())

@@ -10,7 +10,7 @@ use dhlrs_wire::{
 };
 
 use crate::kinds::replicated::Replicated;
-use crate::kinds::replicated::asked::event_row::{event_row, path_of};
+use crate::kinds::replicated::asked::event_row::path_of;
 use crate::kinds::replicated::replica::Replica;
 use crate::port::long_read::{Computed, LongRead};
 use crate::state::State;
@@ -22,19 +22,14 @@ impl Replicated {
             &state.head.bag,
             &request.path.without_query(),
         );
-        let reducer = self.replica.reducer.snapshot_of_history();
+        let periods = self.periods(state);
         let tree = state.head.bag.snapshot();
         LongRead::new(move || {
             let before = request
                 .before
                 .map(|HistoryCursor { stamp, dot }| Logged { stamp, dot });
-            let events = node
-                .iter()
-                .flat_map(|node| reducer.copied_log_of(node, before));
-            let rows = events.map(|event| match reducer.has_effect(&event) {
-                true => event_row(&tree, &event, EventVerdict::Reduced),
-                false => event_row(&tree, &event, EventVerdict::Void),
-            });
+            let rows = node.map(|node| periods.rows(&tree, &node, before, request.limit));
+            let rows = rows.transpose()?.into_iter().flatten();
             Ok(Computed::History(page(rows, request.limit)))
         })
     }
@@ -49,7 +44,7 @@ impl Replicated {
     }
 }
 
-/// The rows that fit a page, at most `limit`.
+/// Returns the rows that fit a page, at most `limit`.
 fn page(all: impl Iterator<Item = EventRow>, limit: u16) -> HistoryPage {
     let limit = usize::from(limit).clamp(1, HISTORY_ROWS_MAX);
     let mut rows: Vec<EventRow> = Vec::new();
@@ -68,7 +63,8 @@ fn page(all: impl Iterator<Item = EventRow>, limit: u16) -> HistoryPage {
     HistoryPage { rows, next: None }
 }
 
-/// The writes of one cell that no later write has seen, and those of its shares. The latest comes first.
+/// Returns the concurrent writes to one cell (a value or attribute) and to its per-writer shares, latest first. A write
+/// is omitted if a later write has seen it.
 fn siblings<'a>(
     replica: &'a Replica,
     bag: &'a Bag,
@@ -108,7 +104,8 @@ fn siblings<'a>(
     })
 }
 
-/// The home of the node at a path. If no node shows there, this is the slot of the labels.
+/// Returns the `HomePath` by which events identify the node at `path`. If no node is visible there, the result is
+/// derived from the path's labels.
 fn home_of(replica: &Replica, bag: &Bag, path: &Path<'_>) -> Option<HomePath> {
     if let Some(node) = bag.node(path) {
         return replica.home(node.id());
@@ -125,7 +122,7 @@ fn home_of(replica: &Replica, bag: &Bag, path: &Path<'_>) -> Option<HomePath> {
 }
 
 impl Replica {
-    /// The home of a bag node. `None`: there is no such node.
+    /// Returns the `HomePath` by which events identify a bag node. `None`: there is no such node.
     pub(crate) fn home(&self, id: dhlrs_bag::NodeId) -> Option<HomePath> {
         match id == dhlrs_bag::NodeId::ROOT {
             true => Some(HomePath::root()),

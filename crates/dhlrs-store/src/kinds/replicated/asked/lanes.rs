@@ -6,10 +6,11 @@ use dhlrs_wire::{Refusal, RefusalKind, Revision};
 
 use crate::request::{Caller, KindRequest, RequestId};
 
-/// The most long reads of one store that wait for their turn.
+/// The maximum number of queued long reads per store.
 const LONG_READS_WAITING_MAX: usize = 4_096;
 
-/// A kind of long read. One read of each kind runs at a time: that bounds the memory, and a past tree delays no status.
+/// A kind of long read. Only one read of each kind runs at a time. This bounds memory use, and reading a past tree does
+/// not delay a status request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Lane {
     Hash,
@@ -24,7 +25,7 @@ pub(super) enum Lane {
 #[derive(Debug, Default)]
 pub(crate) struct Lanes {
     running: BTreeMap<Lane, Running>,
-    /// These reads hold no snapshots yet. The engine cancels each at its timeout.
+    /// The queued reads, which hold no snapshots yet. The engine cancels each read at its timeout.
     waiting: VecDeque<(Lane, Asked)>,
 }
 
@@ -40,7 +41,8 @@ pub(super) struct Running {
     pub(super) id: RequestId,
     pub(super) caller: Caller,
     pub(super) revision: Revision,
-    /// Whether the log was read again since the snapshot, which may have events that never reached the disk.
+    /// Whether the log has been reread since the snapshot was taken. If so, the snapshot may contain events that never
+    /// reached the disk.
     pub(super) is_outdated: bool,
 }
 
@@ -66,7 +68,7 @@ impl Lanes {
         ended.next().map(|(_, running)| running)
     }
 
-    /// Takes the oldest waiting read whose lane is free.
+    /// Removes and returns the oldest waiting read for which no read of the same kind is running.
     pub(super) fn take_ready(&mut self) -> Option<Asked> {
         let at = self
             .waiting
@@ -89,6 +91,6 @@ impl Lanes {
 fn crowded() -> Refusal {
     Refusal::new(
         RefusalKind::Overloaded,
-        "too many long reads wait for this store: try again later",
+        "too many long reads are waiting for this store: try again later",
     )
 }

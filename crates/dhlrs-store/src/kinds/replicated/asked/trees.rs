@@ -1,6 +1,7 @@
-//! Reads of other trees than the present one: past trees, named views, and the trees that reducers make of other events.
+//! Reads of trees other than the current tree: past trees, named views, and trees that reducers build from non-tree
+//! events.
 
-use dhlrs_bag::{Bag, Label, Name, Snapshot, Tree};
+use dhlrs_bag::{Bag, Label, Name, Snapshot, Tree, Value};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_path::Path;
 use dhlrs_reducer::Reducer;
@@ -10,20 +11,22 @@ use dhlrs_wire::{
 };
 
 use crate::kinds::replicated::asked::SHORT_READ_ITEMS_MAX;
+use crate::kinds::replicated::asked::kept_log::KeptLog;
 use crate::kinds::replicated::asked::lanes::Lane;
-use crate::kinds::replicated::asked::views::conflicts_view;
+use crate::kinds::replicated::asked::views::{conflicts_view, cut_view};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::long_read::{Computed, LongRead};
 use crate::request::Caller;
 use crate::serving::reads::{Source, all_pages};
 use crate::state::State;
 
-/// `None`: the read is a short one of a named view.
+/// Returns the read's lane, or `None` for a short read of a named view.
 pub(super) fn lane_of(present: &Tree, read: &Read) -> Option<Lane> {
     let ReadTree::Reduced(name) = &read.tree else {
         return Some(Lane::Past);
     };
     let top = match name.as_str() {
+        views::HISTORY_CUT => return Some(Lane::History),
         views::CONFLICT_COUNT => present.root(),
         views::CONFLICTS => present.stored_node(&path_of(read).without_query())?,
         other => return views::subject(other).is_none().then_some(Lane::View),
@@ -59,6 +62,9 @@ impl Replicated {
         if views::subject(&name).is_none() {
             return self.reduced_by(state, name, read);
         }
+        if name.as_str() == views::HISTORY_CUT {
+            return Ok(self.history_cut(state, read));
+        }
         let reducer = self.replica.reducer.snapshot_of_tree();
         let (present, revision) = (state.head.bag.snapshot(), state.revision());
         Ok(LongRead::new(move || {
@@ -67,14 +73,31 @@ impl Replicated {
         }))
     }
 
-    /// Reads the tree after the events up to this stamp.
+    fn history_cut(&self, state: &State, read: Read) -> LongRead {
+        let (periods, revision) = (self.periods(state), state.revision());
+        LongRead::new(move || {
+            let since = read.arguments.get(views::STAMP).and_then(Value::as_int);
+            let cut = periods.cut(Stamp::from_bits(since.unwrap_or(0).cast_unsigned()))?;
+            Ok(Computed::Pages(whole_pages(read, cut_view(cut)?, revision)))
+        })
+    }
+
+    /// Reads the tree after the events up to this timestamp.
     fn past(&self, state: &State, stamp: Stamp, read: Read) -> LongRead {
         let reducer = self.replica.reducer.snapshot_of_history();
         let (present, revision) = (state.head.bag.snapshot(), state.revision());
+        let kept = KeptLog::of(state).filter(|_| stamp < reducer.compacted_upto());
         LongRead::new(move || {
-            let reducer = reducer.detached();
+            let (replayed, why) = match kept {
+                Some(kept) => (
+                    kept.history_upto(stamp, &reducer)?,
+                    "the kept history begins later, or has a gap there",
+                ),
+                None => (None, "it was compacted, and this replica keeps no history"),
+            };
+            let reducer = replayed.unwrap_or(reducer).detached();
             let Some(past) = reducer.at(end_of_transaction(&reducer, stamp)) else {
-                let message = format!("the tree at {stamp} is no longer kept");
+                let message = format!("the tree at {stamp} is no longer kept: {why}");
                 return Err(Refusal::new(
                     RefusalKind::Compacted { oldest: revision },
                     message,
@@ -91,7 +114,7 @@ impl Replicated {
         })
     }
 
-    /// Reads the tree that a reducer makes of the events of its kinds.
+    /// Reads the tree that a reducer builds from the event kinds that it handles.
     fn reduced_by(&self, state: &State, name: Name, read: Read) -> Result<LongRead, Refusal> {
         let views = &state.config.views;
         let Some(view) = views.iter().find(|view| *view.name() == name) else {
@@ -105,7 +128,7 @@ impl Replicated {
             let path = path_of(&read);
             let Some(tree) = view.tree(&reducer.detached(), first_label(&path).as_ref()) else {
                 let message =
-                    format!("the reducer {name} panicked, and is out of use until a restart");
+                    format!("the reducer {name} panicked, and is disabled until a restart");
                 return Err(Refusal::new(RefusalKind::Unavailable, message));
             };
             Ok(Computed::Pages(pages(read, (tree, path), revision)))
@@ -116,7 +139,10 @@ impl Replicated {
 fn view_name(read: &Read) -> Result<&Name, Refusal> {
     match &read.tree {
         ReadTree::Reduced(name) => Ok(name),
-        _ => Err(Refusal::new(RefusalKind::Invalid, "the read names no view")),
+        _ => Err(Refusal::new(
+            RefusalKind::Invalid,
+            "the read does not specify a view",
+        )),
     }
 }
 
@@ -127,13 +153,13 @@ fn path_of(read: &Read) -> Path<'static> {
     }
 }
 
-/// The pages of a named view, which ignores the path of the read.
+/// Returns the pages of a named view. The read's path is ignored.
 fn whole_pages(read: Read, tree: Snapshot, revision: Revision) -> Vec<Vec<ReadRow>> {
     let selection = Selection::Path(Path::ROOT);
     pages(Read { selection, ..read }, (tree, Path::ROOT), revision)
 }
 
-/// The pages of a path in a tree that was made for this read.
+/// Returns the pages of a path in a tree that was made for this read.
 fn pages(
     read: Read,
     (tree, path): (Snapshot, Path<'static>),
@@ -151,8 +177,8 @@ fn pages(
     all_pages(&Read { view, ..read }, &source)
 }
 
-/// The path in a past tree of the node that is at `path` now. `None`: another node was at `path` then, or the node did not
-/// exist.
+/// Looks up the node that is now at `path` in the historical tree `past`, and returns its path there. `None`: in
+/// `past`, another node was at `path`, or the node did not exist.
 fn path_in(present: &Tree, past: &Snapshot, path: &Path<'static>) -> Option<Path<'static>> {
     let (now, query) = path
         .as_str()
@@ -170,7 +196,8 @@ fn first_label(path: &Path<'_>) -> Option<Label> {
     Label::new(first.label()?).ok()
 }
 
-/// The last stamp of the transaction that this stamp lies in. A past tree has only complete transactions.
+/// Returns the last timestamp of the transaction that contains `stamp`. A historical tree includes only complete
+/// transactions.
 fn end_of_transaction(reducer: &Reducer, stamp: Stamp) -> Stamp {
     let mut end = stamp;
     for feed in reducer.frontier().keys() {

@@ -1,7 +1,7 @@
-//! The trees that each replica offers by name: its token, its policies, its conflicts and its unconfirmed events.
+//! The named views of a replica: its token, its policies, its conflicts and its unconfirmed events.
 
 use dhlrs_bag::{Attributes, Bag, Bytes, Edit, Name, Snapshot, Tree, Value};
-use dhlrs_clock::Dot;
+use dhlrs_clock::{Dot, Stamp};
 use dhlrs_feed::Dep;
 use dhlrs_path::Path;
 use dhlrs_policy::PolicyBindings;
@@ -12,7 +12,7 @@ use crate::kinds::replicated::replica::Replica;
 use crate::write::order::refusal_of;
 
 impl Replica {
-    /// The tree of this name.
+    /// Returns the view called `name` as a tree.
     pub(crate) fn named_view(
         &self,
         bag: &Bag,
@@ -30,6 +30,11 @@ impl Replica {
             views::POLICIES => self.list_policies(bag, &mut rows),
             views::CONFLICTS | views::CONFLICT_COUNT => {
                 return conflicts_view(&self.reducer, bag, name, read);
+            }
+            views::CONFLICTS_CUT => return cut_view(self.reducer.lacks_conflicts_upto()),
+            views::FILE_CONFLICTS_VERSION => {
+                let version = self.reducer.file_conflicts_version();
+                rows.push(version.cast_signed().into(), [])
             }
             views::UNCONFIRMED => {
                 let events = i64::try_from(self.unconfirmed()).unwrap_or(i64::MAX);
@@ -49,7 +54,10 @@ impl Replica {
             true => self.reducer.frontier().into_iter().collect(),
             false => self.reducer.heads().collect(),
         };
-        let message = format!("a token cannot name the {} feeds of this store", ends.len());
+        let message = format!(
+            "a token cannot cover the {} feeds of this store",
+            ends.len()
+        );
         Token::new(self.id, ends).ok_or_else(|| Refusal::new(RefusalKind::TooLarge, message))
     }
 
@@ -80,7 +88,7 @@ impl Replica {
     }
 }
 
-/// The tree [`views::CONFLICTS`] or [`views::CONFLICT_COUNT`].
+/// Returns the tree [`views::CONFLICTS`] or [`views::CONFLICT_COUNT`].
 pub(super) fn conflicts_view(
     reducer: &Reducer,
     bag: &Tree,
@@ -99,6 +107,15 @@ pub(super) fn conflicts_view(
     Ok(rows.bag.snapshot())
 }
 
+/// Returns the tree [`views::CONFLICTS_CUT`] or [`views::HISTORY_CUT`].
+pub(super) fn cut_view(cut: Option<Stamp>) -> Result<Snapshot, Refusal> {
+    let mut rows = Rows::default();
+    if let Some(stamp) = cut {
+        rows.push(stamp.to_bits().cast_signed().into(), [])?;
+    }
+    Ok(rows.bag.snapshot())
+}
+
 /// Costs O(bag nodes at and below the path).
 fn list_conflicts(
     reducer: &Reducer,
@@ -109,7 +126,7 @@ fn list_conflicts(
     let Selection::Path(path) = &read.selection else {
         return Err(Refusal::new(
             RefusalKind::Invalid,
-            "conflicts are listed for a path",
+            "listing conflicts requires a path",
         ));
     };
     let top = bag.stored_node(&path.without_query());
@@ -122,7 +139,7 @@ fn list_conflicts(
                 continue;
             }
             let path = Value::from(node.path().as_str());
-            for sibling in conflict.values {
+            for (at, sibling) in conflict.values.into_iter().enumerate() {
                 let attributes = [
                     (views::PATH, path.clone()),
                     (views::KIND, conflict.kind.name().into()),
@@ -131,7 +148,8 @@ fn list_conflicts(
                 ];
                 let attribute = conflict.attribute.iter();
                 let attribute = attribute.map(|name| (views::ATTRIBUTE, name.as_str().into()));
-                rows.push(sibling.value, attributes.into_iter().chain(attribute))?;
+                let file = conflict.files.get(at).cloned().unwrap_or_default();
+                rows.push_with(file, sibling.value, attributes.into_iter().chain(attribute))?;
             }
         }
     }
@@ -155,8 +173,21 @@ impl Rows {
         value: Value,
         attributes: impl IntoIterator<Item = (&'static str, Value)>,
     ) -> Result<(), Refusal> {
+        self.push_with(Attributes::new(), value, attributes)
+    }
+
+    fn push_with(
+        &mut self,
+        more: Attributes,
+        value: Value,
+        attributes: impl IntoIterator<Item = (&'static str, Value)>,
+    ) -> Result<(), Refusal> {
         let named = |(name, value)| Some((Name::new(name).ok()?, value));
-        let attributes: Attributes = attributes.into_iter().filter_map(named).collect();
+        let attributes: Attributes = attributes
+            .into_iter()
+            .filter_map(named)
+            .chain(more)
+            .collect();
         let edit = Edit::Set {
             path: Path::ROOT
                 .child(&self.count.to_string())

@@ -1,5 +1,5 @@
-//! The rights of neighbours that write through this replica. It signs their writes as its own, so no other replica can
-//! validate them.
+//! The rights of neighbours that write through this replica. This replica signs their writes as its own, so no other
+//! replica can check the neighbours' rights.
 
 use std::collections::BTreeMap;
 
@@ -13,18 +13,19 @@ use crate::kinds::replicated::control::membership::{newest_grant, not_allowed};
 use crate::kinds::replicated::replica::Replica;
 use crate::request::Caller;
 
-/// The grant of a neighbour that makes a write, or passes it on.
+/// The grant of a neighbour that makes or relays a write.
 #[derive(Clone, Debug)]
 pub(crate) struct CallerGrant {
-    /// The neighbour, for messages.
+    /// The neighbour's name, for use in messages.
     name: String,
     feed: FeedId,
     pub(crate) capability: Capability,
-    /// The bytes that the neighbour's own feed has left of the grant. `None`: there is no limit.
+    /// The grant's byte quota minus the bytes used by the neighbour's own feed. `None`: there is no quota.
     bytes_left: Option<u64>,
 }
 
-/// For each neighbour with a limit of bytes, its grant and the bytes that it has written through this process under it.
+/// For each neighbour with a byte quota: its grant, and the bytes that it has written through this process under that
+/// grant.
 #[derive(Debug, Default)]
 pub(crate) struct CallerBytes(BTreeMap<PublicKey, (CallerGrant, u64)>);
 
@@ -43,12 +44,12 @@ impl Replica {
             .is_ok_and(|prefix| paths.iter().any(|path| prefix.starts_with(path)))
     }
 
-    /// The grant that restricts a caller's write, beside that of this process. `None`: there is none.
+    /// Returns the grant that restricts a caller's write in addition to this process's grant, if any.
     ///
     /// # Errors
     ///
-    /// [`NotGranted`](RefusalKind::NotGranted) if the write comes from or through a revoked neighbour, or if the caller's
-    /// present grant is unknown here.
+    /// [`NotGranted`](RefusalKind::NotGranted) if the write comes from or through a revoked neighbour, or if the
+    /// caller's current grant is unknown to this replica.
     pub(crate) fn caller_grant(&self, caller: &Caller) -> Result<Option<CallerGrant>, Refusal> {
         let set = self.feeds.set();
         let key = caller.neighbour.filter(|key| *key != self.key());
@@ -73,7 +74,7 @@ impl Replica {
                 .is_some_and(|close| close.why == CloseReason::Capability) =>
             {
                 return refuse(format!(
-                    "the grant of {} was replaced, and this copy lacks the new one: write at the node with the root key",
+                    "the grant of {} was replaced, and this replica lacks the new grant: write at the node with the root key",
                     name()
                 ));
             }
@@ -89,11 +90,12 @@ impl Replica {
 }
 
 impl CallerGrant {
-    /// Checks that the grant allows these transactions. Returns their bytes, or 0 if it has no limit of bytes.
+    /// Checks that the grant allows these transactions. Returns their size in bytes, or 0 if the grant has no byte
+    /// quota.
     ///
     /// # Errors
     ///
-    /// [`NotGranted`](RefusalKind::NotGranted) if it does not.
+    /// [`NotGranted`](RefusalKind::NotGranted) if the grant does not allow the transactions.
     pub(crate) fn check(
         &self,
         bag: &Bag,
@@ -119,7 +121,7 @@ impl CallerGrant {
         let (name, left) = (&self.name, left.saturating_sub(counts.used(self)));
         if more > left {
             let message = format!(
-                "the write takes {more} bytes, and the grant of {name} has {left} left: ask for a larger grant"
+                "the write needs {more} bytes, but the grant of {name} has {left} left: ask for a larger grant"
             );
             return Err(Refusal::new(RefusalKind::NotGranted, message));
         }

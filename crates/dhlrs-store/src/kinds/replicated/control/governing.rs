@@ -1,4 +1,4 @@
-//! The decisions of the root: which control record it writes next.
+//! Chooses the next control record that the root-key node writes.
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{
@@ -10,20 +10,22 @@ use crate::config::ControlKeeper;
 use crate::kinds::replicated::control::membership::newest_grant;
 use crate::kinds::replicated::replica::{Feeds, Replica};
 
-/// The shortest life of a feed before its author may have another one, in ms. Without it, two processes with one key would
-/// take the feed from each other for ever, at the cost of two records each time.
+/// Minimum lifetime of a feed in ms before its author may get a new one. Otherwise two processes with the same key
+/// would keep taking the feed from each other, at a cost of two records each time.
 const FEED_MS_MIN: u64 = 10_000;
-/// Feeds that an author may have before it has to wait longer. The wait for each further feed grows by [`FEED_MS_MIN`],
-/// because the number of feeds is limited.
+/// The number of feeds that an author may receive before the wait for a new feed starts to grow. The wait for each
+/// further feed grows by [`FEED_MS_MIN`], because the number of feeds is limited.
 const FEEDS_AT_ONCE: u64 = 8;
-/// Bag nodes for each event that a Mark compacts. A Mark looks at every bag node, so a large store waits for more events.
+/// Compaction waits for one new event per this many bag nodes. Compaction visits every bag node, so a large store waits
+/// for more events.
 const NODES_AN_EVENT: u64 = 4;
-/// The most feeds that a Mark lists, so that it fits a record of a topic. The next Mark lists the others.
+/// The maximum number of feeds that a compaction point lists, so that it fits into one topic record. The next
+/// compaction point lists the remaining feeds.
 const LISTED_FEEDS_MAX: usize = 6_000;
 
 impl Replica {
-    /// The feeds, the control log and the root's configuration. `None`: this process may not add to the log, or has not
-    /// reduced all of it.
+    /// Returns the feeds, the control log and the root-key node's configuration. `None`: this process may not append to
+    /// the control log, or has not applied all control records yet.
     pub(crate) fn governed(&self) -> Option<(&FeedSet, &ControlLog, &ControlKeeper)> {
         let keeper = self.replication.keeper.as_ref()?;
         let set = self.feeds.set();
@@ -31,8 +33,8 @@ impl Replica {
         (self.reducer.control_number() == log.number()).then_some((set, log, keeper))
     }
 
-    /// The control record that has to be written before any Mark. It opens the own feed, ends a forked one, or answers a
-    /// request for a feed. `None`: there is none.
+    /// Returns the control record, if any, that must be written before the next compaction point. The record opens our
+    /// feed, closes a forked feed, or answers a feed request.
     pub(crate) fn owed_record(&self, now: Time) -> Option<ControlRecord> {
         let (set, log, _) = self.governed()?;
         // The root key may have moved to a process that has no feed yet.
@@ -53,8 +55,8 @@ impl Replica {
             .find_map(|ask| self.answer(now, &ask.author, ask.nonce))
     }
 
-    /// The answer to a request for a feed: first the end of the author's present feed, then a new one. `None`: the author
-    /// has to wait.
+    /// Returns the next record that answers a feed request: first a record that closes the author's current feed, then
+    /// a record that opens a new feed. `None`: the author has to wait.
     fn answer(&self, now: Time, author: &PublicKey, nonce: u64) -> Option<ControlRecord> {
         let set = self.feeds.set();
         let log = set.control()?;
@@ -84,7 +86,8 @@ impl Replica {
         })
     }
 
-    /// The record that ends a feed. Everything that the root has reduced of the feed stays valid.
+    /// Returns the record that closes a feed. All of the feed's events that the root-key node has applied to the tree
+    /// stay valid.
     pub(crate) fn close(
         &self,
         feed: &FeedId,
@@ -104,14 +107,15 @@ impl Replica {
         self.feeds.set().end_upto(feed, reduced)
     }
 
-    /// Whether the root is the only author with an open feed.
+    /// Whether the root-key node is the only author with an open feed.
     pub(crate) fn is_alone(&self, log: &ControlLog) -> bool {
         log.grants()
             .all(|(feed, grant)| grant.close.is_some() || feed.author == self.key())
     }
 
-    /// The ends that a Mark would list now. Of the own feed, these are only events that another replica has too. If the
-    /// root's disk were lost, no replica could reduce a Mark that lists others.
+    /// Returns the feed ends that a compaction point would list now. For our own feed, only events that another replica
+    /// also has are included. Otherwise, if the root-key node's disk were lost, no replica would have the events needed
+    /// to apply the compaction point.
     pub(crate) fn mark_ends(&self, log: &ControlLog) -> Vec<(FeedId, FeedEnd)> {
         let set = self.feeds.set();
         let own = (!self.is_alone(log)).then(|| self.key());
@@ -129,16 +133,17 @@ impl Replica {
         ends.take(LISTED_FEEDS_MAX).collect()
     }
 
-    /// The feeds that a Mark with these ends has to wait for: those that have not acknowledged the last Mark, and those with
-    /// a partly reduced run on which other events depend.
+    /// Returns the feeds that block a compaction point at `ends`. A feed blocks compaction if its author has not
+    /// acknowledged the last compaction point. A feed also blocks compaction if one of its signed batches is only
+    /// partly applied, and other events depend on that batch.
     pub(crate) fn awaited(&self, ends: &[(FeedId, FeedEnd)]) -> Vec<FeedId> {
         let mut feeds = self.reducer.unacknowledged(ends);
         feeds.extend(self.reducer.leaned_on(ends));
         feeds
     }
 
-    /// Whether a Mark is due, by the number of events since the last one or by its age. The store has `nodes` bag nodes. Unless
-    /// the root is rested, only the age counts.
+    /// Whether a compaction point is due, based on the number of events or the time since the last compaction point.
+    /// The store has `nodes` bag nodes. During the cool-down after a compaction, only the time is considered.
     pub(crate) fn has_much_to_mark(&self, nodes: u64, is_rested: bool, since_ms: u64) -> bool {
         let Some(keeper) = &self.replication.keeper else {
             return false;
@@ -149,12 +154,13 @@ impl Replica {
             && self.reducer.wants_mark()
     }
 
-    /// The end of a feed that has delayed the next Mark for too long. `None`: these feeds may still acknowledge the last Mark.
+    /// Returns the record that closes a feed that has delayed the next compaction point for too long. `None`: the
+    /// awaited feeds still have time to acknowledge the last compaction point.
     pub(crate) fn eviction(&self, now: Time, waits_for: &[FeedId]) -> Option<ControlRecord> {
         let (_, log, keeper) = self.governed()?;
         let most_ms = keeper.evict_after_ms?;
         let mark = self.reducer.awaited_mark().unwrap_or(0);
-        // A feed that was opened after the Mark has had less time to acknowledge it.
+        // A feed that was opened after the compaction point has had less time to acknowledge it.
         let waited_ms = |feed: &FeedId| {
             let since = log.record(mark.max(feed.epoch.number()));
             let since = since.map(SignedRecord::claim);

@@ -1,4 +1,5 @@
-//! Joining at a Mark: if no neighbour keeps the events that a replica lacks, it continues from the checkpoint of a Mark.
+//! Joining at a compaction point: if no neighbour keeps the events that a replica lacks, the replica continues from the
+//! checkpoint of a compaction point.
 
 use dhlrs_blob::{BlobHash, Outline, PIECE_BYTES};
 use dhlrs_clock::Time;
@@ -20,7 +21,7 @@ use crate::state::State;
 use miniz_oxide::deflate::{CompressionLevel, compress_to_vec};
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
 
-/// The time to wait for a piece of a checkpoint, in ms.
+/// The time to wait for one chunk of a checkpoint, in ms.
 const PIECE_TIMEOUT_MS: u64 = 30_000;
 /// The pause before peers are asked again after a checkpoint could not be fetched, in ms.
 const JOIN_AGAIN_MS: u64 = 2_000;
@@ -33,7 +34,7 @@ pub(crate) struct Joining {
     mark: SignedRecord,
     from: StoreAddress,
     outline: Option<Outline>,
-    /// The index of the next piece.
+    /// The index of the next chunk.
     next: u32,
     errand: ErrandId,
 }
@@ -41,13 +42,14 @@ pub(crate) struct Joining {
 /// A checkpoint that could not be fetched.
 #[derive(Debug)]
 pub(crate) struct FailedJoin {
-    /// The store that has failed to send it. Another one is asked next, if there is one. `None`: any may be asked.
+    /// The store that failed to send the checkpoint. The next attempt prefers another store. `None`: any store may be
+    /// asked.
     from: Option<StoreAddress>,
-    /// Monotonic time in ms at which peers are asked again. `None`: they were asked.
+    /// Monotonic time in ms at which peers are asked again. `None`: the retry has already been sent.
     pub(crate) again_ms: Option<u64>,
 }
 
-/// A checkpoint that neighbours fetch piece by piece.
+/// A checkpoint that neighbours fetch in chunks.
 #[derive(Debug)]
 pub(crate) struct Served {
     mark: u64,
@@ -56,7 +58,7 @@ pub(crate) struct Served {
     until_ms: u64,
 }
 
-/// A piece for sending. It is compressed quickly, if that makes it smaller.
+/// Prepares a chunk for sending, using fast compression if that makes the chunk smaller.
 pub(crate) fn deflated(piece: &[u8]) -> BlobReply {
     let bytes = compress_to_vec(piece, CompressionLevel::BestSpeed as u8);
     match bytes.len() < piece.len() {
@@ -65,7 +67,7 @@ pub(crate) fn deflated(piece: &[u8]) -> BlobReply {
     }
 }
 
-/// The piece in a reply. `None`: the reply has no valid piece.
+/// Extracts the chunk from a reply. Returns `None` if the reply contains no valid chunk.
 pub(crate) fn inflated(reply: &BlobReply) -> Option<Vec<u8>> {
     match reply {
         BlobReply::Piece(bytes) => Some(bytes.clone()),
@@ -97,7 +99,8 @@ impl Replica {
         drafts.filter(|draft| draft.is_uncertain()).count()
     }
 
-    /// Whether this replica has reduced a Mark, and its feeds lack no event that the reduced Marks list.
+    /// Whether this replica has applied the compaction point `mark`, and has every event that its applied compaction
+    /// points list.
     fn has_passed(&self, mark: u64) -> bool {
         let set = self.feeds.set();
         let mut grants = set.control().into_iter().flat_map(ControlLog::grants);
@@ -107,7 +110,8 @@ impl Replica {
 }
 
 impl Replicated {
-    /// Fetches the checkpoint of a Mark, because this replica lacks events that the neighbour keeps only in compacted form.
+    /// Fetches the checkpoint of a compaction point, because this replica lacks events that the neighbour keeps only in
+    /// compacted form.
     pub(crate) fn join_at(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -143,7 +147,7 @@ impl Replicated {
         self.failed_join = Some(FailedJoin { from, again_ms });
     }
 
-    /// Asks peers again for a Mark to join at, once the pause is over.
+    /// Once the retry delay has passed, asks peers again for a compaction point from which this replica can continue.
     pub(crate) fn join_again(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
         let due = self
             .failed_join
@@ -175,8 +179,8 @@ impl Replicated {
         }
     }
 
-    /// Takes a piece and requests the next one. After the last piece, the replica continues from the Mark. Returns `false`
-    /// if the attempt has failed.
+    /// Stores a chunk and requests the next one. After the last chunk, the replica continues from the compaction point.
+    /// Returns `false` if the attempt has failed.
     fn join_on(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -218,7 +222,8 @@ impl Replicated {
         true
     }
 
-    /// Continues from the Mark. All pieces are there and were verified. Returns whether this worked.
+    /// Continues from the compaction point, once all chunks have arrived and are verified. Returns whether this
+    /// succeeded.
     fn begin_at_mark(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -227,8 +232,8 @@ impl Replicated {
         out: &mut Outputs,
     ) -> bool {
         let bytes = std::mem::take(&mut self.replica.arriving);
-        // Another neighbour may have sent the events meanwhile. A replica that keeps all history would drop them, and would
-        // have no checkpoint to offer in their place.
+        // Another neighbour may have sent the missing events meanwhile. In that case, skip the checkpoint: a replica
+        // that keeps all history would lose those events, and would have no checkpoint to offer peers instead.
         if self.replica.has_passed(mark.number()) {
             return false;
         }
@@ -241,14 +246,15 @@ impl Replicated {
         let mut outputs = Vec::new();
         if let Err(error) = machine.begin_at(now, mark, feeds, &mut outputs) {
             let message = format!(
-                "the replica cannot go on from control record {}: {error}",
+                "the replica cannot continue from control record {}: {error}",
                 mark.number()
             );
             out.push(Output::Warning(message));
             return false;
         }
-        // The Mark withdraws events of other authors. That belongs to the record of the Mark, as a replay repeats it. If it
-        // withdraws own events, this process leaves the feed, which has a record of its own.
+        // The withdrawal of other authors' events needs no separate record, because replaying the compaction point's
+        // record repeats the withdrawal. If our own events are withdrawn, this process abandons the feed and logs that
+        // separately.
         let is_theirs = |cut: &FeedCut| !self.replica.has_own_above(&cut.feed, cut.at);
         let mut cuts = Vec::new();
         outputs.retain(|output| match output {
@@ -281,7 +287,7 @@ impl Replicated {
         true
     }
 
-    /// Leaves the own feed if the Mark at which the replica has begun lists another branch of it.
+    /// Abandons our feed if the compaction point from which the replica started lists another branch of that feed.
     fn leave_unlisted_branch(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let Some(own) = &self.replica.own else { return };
         let feed = *own.writer.feed();
@@ -291,7 +297,7 @@ impl Replicated {
         }
     }
 
-    /// Answers a neighbour that joins at a Mark.
+    /// Answers a neighbour that joins at a compaction point.
     pub(crate) fn serve_checkpoint(
         &mut self,
         now: Time,
@@ -321,7 +327,7 @@ impl Replicated {
         Some(served)
     }
 
-    /// Whether the checkpoint of this Mark is encoded, as [`serve_checkpoint`](Self::serve_checkpoint) requires.
+    /// Whether the checkpoint of this compaction point is encoded, as [`serve_checkpoint`](Self::serve_checkpoint) requires.
     pub(crate) fn serves(&self, mark: u64) -> bool {
         self.served
             .as_ref()

@@ -1,4 +1,5 @@
-//! The root's steps to a Mark: it waits until one is due, computes its checkpoint beside the store, and writes the record.
+//! Compaction at the root-key node: wait until a compaction point is due, compute its checkpoint in the background, and
+//! write the record.
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{ControlRecord, FeedEnd, FeedId, SignedRecord};
@@ -9,30 +10,33 @@ use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::work::{Task, Work};
 use crate::port::{Output, Outputs};
 
-/// The interval at which the root checks whether a Mark is due, in ms.
+/// The interval at which the root-key node checks whether a compaction point is due, in ms.
 const MARK_LOOK_MS: u64 = 1_000;
-/// Bag nodes for each ms between two Marks. That is some ten times as long as a Mark takes.
+/// Bag nodes per ms of cool-down between compactions. The cool-down is about ten times as long as a compaction.
 const NODES_A_REST_MS: u64 = 20;
-/// New bag nodes between two looks that indicate an import. A Mark waits for its end, because it could drop nothing of it.
+/// Number of new bag nodes between two checks that indicates an import. Compaction waits until the import ends, because
+/// it could drop none of that data.
 const IMPORT_NODES_MIN: u64 = 10_000;
 
-/// The root's progress towards its next Mark. It ends with the process.
+/// The root-key node's progress towards its next compaction point. It is not persisted.
 #[derive(Debug, Default)]
 pub(crate) struct Marking {
-    /// Monotonic time in ms of the next check whether a Mark is due. `None`: no check is planned.
+    /// Monotonic time in ms of the next check whether a compaction point is due. `None`: no check is scheduled.
     pub(crate) next_look_ms: Option<u64>,
-    /// Monotonic time in ms of the last trial's end, or of the first check. `None`: there was no check yet.
+    /// Monotonic time in ms of the end of the last trial compaction, or of the first check. `None`: there was no check
+    /// yet.
     marked_ms: Option<u64>,
-    /// The bag nodes of the store at the last check.
+    /// The number of bag nodes in the store at the last check.
     nodes_at_look: u64,
-    /// Whether a trial is running.
+    /// Whether a trial compaction is running.
     is_trying: bool,
-    /// Whether the root has found field records, and so writes no Mark.
+    /// Whether compaction is disabled because the root-key node has found field records, which must stay in the
+    /// history.
     keeps_history: bool,
 }
 
 impl Replicated {
-    /// Begins to compact history if it is time and this process is the root.
+    /// Starts compaction if it is due and this process holds the root key.
     pub(crate) fn look_for_mark(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -89,12 +93,13 @@ impl Replicated {
         let since_ms = now.monotonic_ms.saturating_sub(marked_ms);
         let nodes = cx.state.head.bag.snapshot().len();
         let grown = nodes.saturating_sub(std::mem::replace(&mut marking.nodes_at_look, nodes));
-        // A process that lives for a moment has only its first check.
+        // A short-lived process exits before its second check, so the first check needs no cool-down.
         let is_rested = is_first || grown < IMPORT_NODES_MIN && since_ms >= nodes / NODES_A_REST_MS;
         !marking.is_trying && self.replica.has_much_to_mark(nodes, is_rested, since_ms)
     }
 
-    /// Writes a Mark whose trial has run. If the trial is outdated, the next one begins after the usual rest.
+    /// Writes a compaction point after its trial compaction has finished. If the trial's result is outdated, a new
+    /// trial begins after the usual cool-down.
     pub(crate) fn write_mark(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -122,7 +127,7 @@ impl Replicated {
             }
             None => {}
         }
-        // The plain port drops this output, and thereby does the work.
+        // With the plain port, this output is dropped instead of executed. Dropping it frees the memory too.
         out.push(Output::Work(Work(Task::Free(mark))));
     }
 
@@ -140,20 +145,20 @@ impl Replicated {
 }
 
 impl Replica {
-    /// The feeds' part of the checkpoint, if the next control record is a Mark with these ends. `None`: this process may not
-    /// write that Mark.
+    /// Returns the feed data for the checkpoint of a compaction point at `ends`, assuming that the point is the next
+    /// control record. `None`: this process may not write that compaction point.
     fn feeds_at_mark(&self, ends: &[(FeedId, FeedEnd)]) -> Option<Vec<u8>> {
         let (set, log, _) = self.governed()?;
         set.mark_base(log.number() + 1, ends).ok()
     }
 
-    /// The checkpoint of a Mark. `None`: this replica does not have it.
+    /// Returns the checkpoint of a compaction point. `None`: this replica does not have it.
     pub(crate) fn checkpoint_of(&self, mark: u64) -> Option<Vec<u8>> {
         let feeds = self.feeds_of_mark(mark)?;
         Some(join(&feeds, &self.reducer.checkpoint_at(mark)?.ok()?))
     }
 
-    /// The feeds' part of the checkpoint of a Mark. `None`: this replica does not have it.
+    /// Returns the feeds' part of the checkpoint of a compaction point. `None`: this replica does not have it.
     pub(crate) fn feeds_of_mark(&self, mark: u64) -> Option<Vec<u8>> {
         let set = self.feeds.set();
         let record = set.control()?.record(mark).map(SignedRecord::record)?;

@@ -1,5 +1,5 @@
-//! Membership in a store with a root: the feed that this process may write, the limits of its grant, and the history that it
-//! drops at Marks.
+//! Membership in a store with a root key: the feed that this process may write, the limits of its grant, and the history that
+//! it drops at compaction points.
 
 use dhlrs_bag::Bag;
 use dhlrs_feed::{
@@ -13,28 +13,28 @@ use dhlrs_wire::{DraftCause, Refusal, RefusalKind};
 use crate::kinds::replicated::asked::event_row::path_of;
 use crate::kinds::replicated::replica::{Feeds, Replica};
 
-/// The most bytes that an event needs to name another feed as a dependency.
+/// The maximum bytes that an event needs to list another feed as a dependency.
 const DEP_BYTES: u64 = 96;
 
-/// Whether a process may write to a store with a root.
+/// Whether a process may write to a store with a root key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
-    /// It may write to this feed, or begin it with its next write.
+    /// The process may write to this feed, or start the feed with its next write.
     Writes(FeedId),
-    /// The root has opened a feed for it, by a control record that is not reduced here yet.
+    /// The root-key node has opened a feed for the process, but this replica has not applied that control record yet.
     Waits,
-    /// Its feed has ended, and it has to ask the root for another one.
+    /// The process's feed is closed, and the process must request a new feed.
     HasToAsk,
-    /// It has asked the root for a feed, and has no answer yet.
+    /// The process has requested a feed, and has no answer yet.
     Asked,
-    /// The root has never opened a feed for it.
+    /// The root-key node has never opened a feed for the process.
     Stranger,
-    /// The root has revoked its grant for good.
+    /// The root-key node has permanently revoked the process's grant.
     Revoked,
 }
 
 impl Replica {
-    /// Whether the root lets this process write. `None`: the store has no root, and every process may write.
+    /// Whether the control log lets this process write. `None`: the store has no root key, and every process may write.
     pub(crate) fn standing(&self) -> Option<Standing> {
         let set = self.feeds.set();
         let log = set.control()?;
@@ -68,7 +68,7 @@ impl Replica {
         })
     }
 
-    /// The epoch of the feed that the root has opened for this process. `None`: there is no such feed.
+    /// Returns the epoch of the feed that the root-key node has opened for this process. `None`: there is no such feed.
     pub(crate) fn granted_epoch(&self) -> Option<Epoch> {
         match self.standing()? {
             Standing::Writes(feed) => Some(feed.epoch),
@@ -76,13 +76,14 @@ impl Replica {
         }
     }
 
-    /// Removes the creation of bags that only lead to the place where the root lets this process write. These bags show by
-    /// themselves as soon as a node in them does.
+    /// Omits the creation of bags that are only ancestors of the granted path. Such a bag becomes visible automatically
+    /// as soon as a node in it is visible.
     pub(crate) fn below_grant(&self, transactions: Vec<Vec<Payload>>) -> Vec<Vec<Payload>> {
         below(self.capability(), transactions)
     }
 
-    /// The capability of the feed that this process writes. `None`: the store has no root, or the process has no feed.
+    /// Returns the capability of the feed that this process writes. `None`: the store has no root key, or the process
+    /// has no feed.
     pub(crate) fn capability(&self) -> Option<&Capability> {
         let Standing::Writes(feed) = self.standing()? else {
             return None;
@@ -90,12 +91,12 @@ impl Replica {
         Some(&self.feeds.set().control()?.grant(&feed)?.capability)
     }
 
-    /// Checks that the root lets this process write these transactions.
+    /// Checks that the control log lets this process write these transactions.
     ///
     /// # Errors
     ///
-    /// [`NotGranted`](RefusalKind::NotGranted) if the root does not allow them, [`Unavailable`](RefusalKind::Unavailable) if
-    /// it may do so soon.
+    /// [`NotGranted`](RefusalKind::NotGranted) if the transactions are not allowed.
+    /// [`Unavailable`](RefusalKind::Unavailable) if they may be allowed soon.
     pub(crate) fn check_granted(
         &self,
         store: &StoreName,
@@ -116,14 +117,14 @@ impl Replica {
                 return Err(Refusal::new(RefusalKind::Unavailable, message));
             }
             Standing::Waits | Standing::HasToAsk | Standing::Asked => {
-                let message = "the feed of this process has ended, and the root key's node was asked for another one: \
-                               try again when it has answered";
+                let message = "the feed of this process has ended, and the root-key node was asked for a new feed: \
+                               try again when that node has answered";
                 return Err(Refusal::new(RefusalKind::Unavailable, message));
             }
             Standing::Stranger => return Err(self.no_grant(store)),
             Standing::Revoked => {
-                let message = "the root key has revoked the grant of this process for good: only a new key can get another \
-                               grant";
+                let message = "the root key has revoked the grant of this process permanently: only a new key can get \
+                               another grant";
                 return Err(Refusal::new(RefusalKind::NotGranted, message));
             }
         };
@@ -139,7 +140,7 @@ impl Replica {
         self.check_bytes(&feed, transactions)
     }
 
-    /// Checks the bytes that the grant allows. Replicas accept no more of a feed than that, so more is never signed.
+    /// Checks the grant's byte quota. Replicas reject events beyond the quota, so such events are never signed.
     fn check_bytes(&self, feed: &FeedId, transactions: &[Vec<Payload>]) -> Result<(), Refusal> {
         let left = match &self.feeds {
             Feeds::Reading(set) => set.bytes_left(feed),
@@ -162,7 +163,7 @@ impl Replica {
         match says_something && unsigned.saturating_add(more) > left {
             true => {
                 let message = format!(
-                    "the write takes {more} bytes, and the grant of this process has {left} left: ask for a larger grant"
+                    "the write needs {more} bytes, but the grant of this process has {left} left: ask for a larger grant"
                 );
                 Err(Refusal::new(RefusalKind::NotGranted, message))
             }
@@ -179,14 +180,14 @@ impl Replica {
     fn no_grant(&self, store: &StoreName) -> Refusal {
         let message = format!(
             "this process may only read: to let it write, run `dhlrs grant '//{store}' {}` at the node with the root \
-             key. A PATH behind the key restricts it to writes below PATH",
+             key. A PATH after the key restricts it to writes below PATH",
             self.key()
         );
         Refusal::new(RefusalKind::NotGranted, message)
     }
 
-    /// The number and id of the newest control record that was reduced. Every event names it, so that replicas know what its
-    /// author knew.
+    /// Returns the sequence number and id of the newest control record that was applied. Every event references this
+    /// record, so that replicas know which control records its author had seen.
     pub(crate) fn control_head(&self) -> (u64, EventId) {
         let number = self.reducer.control_number();
         let log = self.feeds.set().control();
@@ -194,7 +195,8 @@ impl Replica {
         id.map_or((0, EventId::NONE), |id| (number, id))
     }
 
-    /// The reason why an own feed has ended: the one for which this process left it, or the one in the control log.
+    /// Returns why one of our feeds has ended: either this process's reason for abandoning the feed, or the reason in
+    /// the control log.
     pub(crate) fn why_ended(&self, feed: &FeedId) -> DraftCause {
         if let Some((_, why)) = self.left.filter(|(left, _)| left == feed) {
             return why;
@@ -213,14 +215,15 @@ impl Replica {
         }
     }
 
-    /// Drops the history below the last Mark but one. A peer that is only a little behind can still get single events.
+    /// Drops the history before the second-newest compaction point. A peer that is only a little behind can still fetch
+    /// individual events.
     pub(crate) fn drop_settled(&mut self) {
         if let Some(mark) = self.reducer.mark_before() {
             self.drop_below(mark);
         }
     }
 
-    /// Drops the history below a Mark, if the reducer has the checkpoint of the Mark.
+    /// Drops the history before a compaction point, if the reducer has that point's checkpoint.
     pub(crate) fn drop_below(&mut self, mark: u64) {
         let first = self.feeds.set().control().map(|log| log.first());
         if first.is_none_or(|first| first >= mark) {
@@ -230,13 +233,13 @@ impl Replica {
             Feeds::Reading(set) => set.prune(mark),
             Feeds::Gossiping(machine) => machine.prune(mark),
         };
-        // Nothing is dropped while events that the Marks list are missing here.
+        // Nothing is dropped while this replica lacks events that the compaction points list.
         if pruned.is_ok() {
             self.drop_settled_runs();
         }
     }
 
-    /// Drops the runs below the newest pruned Mark.
+    /// Drops the signed batches of events that precede the newest pruned compaction point.
     pub(crate) fn drop_settled_runs(&mut self) {
         let set = self.feeds.set();
         for (feed, runs) in &mut self.runs {
@@ -249,7 +252,7 @@ impl Replica {
     }
 }
 
-/// The newest feed that the root has opened for an author.
+/// Returns the newest feed that the root-key node has opened for an author.
 pub(crate) fn newest_grant<'a>(
     set: &'a FeedSet,
     author: &PublicKey,
@@ -281,7 +284,7 @@ pub(crate) fn below(
     kept.collect()
 }
 
-pub(super) fn not_allowed(
+pub(crate) fn not_allowed(
     writer: &str,
     bag: &Bag,
     capability: &Capability,
@@ -306,11 +309,11 @@ pub(super) fn not_allowed(
         let names: Vec<_> = kind.names().collect();
         format!("it has no right to {}", names.join(" and "))
     } else if op.is_some_and(|node| node.depth() > depth_max) {
-        format!("it covers only nodes that were made at most {depth_max} steps deep")
+        format!("it covers only nodes that were created at most {depth_max} steps deep")
     } else if op.is_some_and(|node| node.begins_with(&capability.prefix)) {
-        format!("nodes that were made below {prefix} have to stay there")
+        format!("nodes that were created below {prefix} have to stay there")
     } else {
-        format!("it covers only nodes that were made below {prefix}")
+        format!("it covers only nodes that were created below {prefix}")
     };
     let message = format!("the grant of {writer} does not cover {place}: {why}");
     Refusal::new(RefusalKind::NotGranted, message)

@@ -1,4 +1,4 @@
-//! The checkpoint of a Mark in a topic: one record that describes it, then one record for each piece.
+//! The checkpoint of a compaction point in a topic: one record that describes it, then one record for each chunk.
 
 use dhlrs_blob::{Outline, PIECE_BYTES};
 use dhlrs_codec::bounded_bytes;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::durable::mark_checkpoint::{outline, part};
 use crate::kinds::replicated::control::joining::{deflated, inflated};
 
-/// The most bytes that a replica writes into one record of a topic.
+/// The maximum number of bytes that a replica writes into one record of a topic.
 pub const TOPIC_RECORD_BYTES_MAX: usize = 600 << 10;
 
 #[derive(Serialize, Deserialize)]
@@ -27,14 +27,15 @@ struct Head {
 pub struct TopicCheckpoint {
     mark: SignedRecord,
     outline: Outline,
-    /// The index of the next piece.
+    /// The index of the next chunk.
     next: u32,
-    /// The first pieces, up to the one in which the part of the feeds ends.
+    /// The leading chunks, up to the chunk in which the feeds' part of the checkpoint ends.
     begin: Vec<u8>,
 }
 
 impl TopicCheckpoint {
-    /// The records of a checkpoint, which are encoded one by one. `None`: the checkpoint is too large to be sent.
+    /// Returns the records of a checkpoint, which are encoded one by one. `None`: the checkpoint is too large to be
+    /// sent.
     pub fn records(
         mark: &SignedRecord,
         bytes: Vec<u8>,
@@ -52,8 +53,8 @@ impl TopicCheckpoint {
         Some(std::iter::once(head).chain((0..count).map(piece)))
     }
 
-    /// Starts with the first record. `None`: the record describes no checkpoint, or another one than its Mark names. The
-    /// signature of the Mark is not checked.
+    /// Starts with the first record. `None`: the record describes no checkpoint, or a checkpoint that does not match
+    /// its compaction point. The signature of the compaction point is not checked.
     #[must_use]
     pub fn begin(record: &[u8]) -> Option<Self> {
         let head: Head = dhlrs_codec::decode(record, TOPIC_RECORD_BYTES_MAX).ok()?;
@@ -69,7 +70,7 @@ impl TopicCheckpoint {
         })
     }
 
-    /// Adds the record of a piece. Returns whether it was the next one.
+    /// Adds a chunk's record. Returns whether it was the expected next chunk.
     pub fn take(&mut self, record: &[u8]) -> bool {
         let piece = Self::piece(record).and_then(|reply| inflated(&reply));
         let Some(piece) = piece.filter(|piece| self.outline.fits(self.next, piece)) else {
@@ -82,13 +83,13 @@ impl TopicCheckpoint {
         true
     }
 
-    /// The piece in a record, as the answer to a neighbour that asks for it. `None`: the record has no piece.
+    /// Converts a record's chunk to a reply for a neighbour. Returns `None` if the record contains no chunk.
     #[must_use]
     pub fn piece(record: &[u8]) -> Option<BlobReply> {
         dhlrs_codec::decode(record, TOPIC_RECORD_BYTES_MAX).ok()
     }
 
-    /// The data with which the feeds continue from the Mark. `None`: pieces are missing.
+    /// Returns the data with which the feeds continue from the compaction point. `None`: chunks are missing.
     #[must_use]
     pub fn base(&self) -> Option<&[u8]> {
         let is_whole = self.next == self.outline.piece_count();
@@ -96,13 +97,13 @@ impl TopicCheckpoint {
         Some(feeds)
     }
 
-    /// The control record of the Mark.
+    /// Returns the control record of the compaction point.
     #[must_use]
     pub const fn mark(&self) -> &SignedRecord {
         &self.mark
     }
 
-    /// The hashes that prove the pieces.
+    /// Returns the hashes that verify the chunks.
     #[must_use]
     pub const fn outline(&self) -> &Outline {
         &self.outline

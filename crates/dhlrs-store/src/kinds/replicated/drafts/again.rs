@@ -1,6 +1,6 @@
-//! An author writes its withdrawn transactions again, except where a later write has changed the same thing.
+//! An author reapplies its withdrawn transactions, except where a later write has changed the same data.
 //!
-//! A draft can be written again if its author had heard of everything that has changed the things it is about.
+//! A draft can be reapplied if its author had seen every event that changed the same data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +13,7 @@ use dhlrs_wire::DraftCause;
 use crate::durable::replica::{Draft, DraftId};
 use crate::kinds::replicated::control::membership::Standing;
 use crate::kinds::replicated::drafts::join_deps;
+use crate::kinds::replicated::drafts::saved::is_saved;
 use crate::kinds::replicated::own::cannot_write;
 use crate::kinds::replicated::replica::{Feeds, Replica};
 use crate::kinds::replicated::writing::SEEN_DEPS_MAX;
@@ -22,12 +23,12 @@ use crate::state::State;
 use crate::write::apply::Wrote;
 
 impl Replicated {
-    /// In a store without a root, writes the drafts of an own feed again, in a new feed and with their old stamps: with new
-    /// stamps they would hide values that others have written on top of the originals.
+    /// In a store without a root key, reapplies the drafts of one of our feeds in a new feed. The copies keep their old
+    /// timestamps, because new timestamps would override values that others wrote on top of the originals.
     ///
-    /// With `compares` unset, no other process has the originals, and all are written again.
+    /// If `compares` is false, no other process has the originals, and all drafts are reapplied.
     ///
-    /// The copies and the end of the feed share a ticket, so that a crash leaves both or neither.
+    /// The copies and the end of the feed share a commit group, so that a crash leaves both or neither.
     pub(crate) fn copy_withdrawn(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -47,7 +48,8 @@ impl Replicated {
             return;
         };
         self.seal(cx, now);
-        // A process that was cloned with its memory draws the same random bits, but it has written other events.
+        // A process that was cloned with its memory draws the same random bits as the original. The clone has written
+        // different events, so mixing in their hash gives it a different feed id.
         let random = cx.state.random() ^ copies.hash;
         let mut begins = Some(Epoch::stamped(copies.stamp, random));
         for (ids, events) in copies.parts {
@@ -68,12 +70,14 @@ impl Replicated {
         }
     }
 
-    /// Repeats own Writes, Removes and Clears that a copy of a withdrawn event hides or undoes, because its author had not
-    /// heard of them; and those that had seen something only through an event that is withdrawn now.
+    /// Reissues our Write, Remove and Clear events in two cases. First, a copy of a withdrawn event hides or undoes our
+    /// event, because the copy's author had not seen our event. Second, our event had seen another event only through
+    /// an event that is now withdrawn.
     fn repeat_undone(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         for op in self.replica.undone() {
-            let again = vec![vec![Payload::Tree(op)]];
-            // If it is refused, a person can do it by hand.
+            let mut again = vec![vec![Payload::Tree(op)]];
+            self.replica.spare_shares(&mut again);
+            // If the write is refused, a user can repeat it manually.
             _ = self.write_own(cx, now, Meta::default(), again, Vec::new());
         }
     }
@@ -84,18 +88,18 @@ impl Replicated {
         self.replica.drop_overtaken(&state.head.bag, keeps_others);
     }
 
-    /// Whether own drafts wait for the next feed, to be written again.
+    /// Whether our drafts are waiting to be reapplied in the next feed.
     pub(crate) fn will_write_again(&self) -> bool {
         self.has_withdrawn
             && self.replica.is_rooted()
             && self.replica.drafts.keys().any(|id| self.replica.wrote(id))
     }
 
-    /// Follows up on withdrawn events once the replica has all events that a neighbour has: copies of other authors may be
-    /// among them, and newer values.
+    /// Processes withdrawn events once the replica has caught up with a neighbour. The neighbour's events may include
+    /// newer values, and copies that other authors have reapplied.
     ///
-    /// In a store with a root, it writes own drafts again as soon as the process has another feed. These copies get new
-    /// stamps, and would hide values that the replica does not know.
+    /// In a store with a root key, reapplies our drafts as soon as the process has a new feed. These copies get new
+    /// timestamps, and would hide values that the replica does not know.
     pub(crate) fn follow_withdrawn(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         if !self.has_withdrawn {
             return;
@@ -117,7 +121,9 @@ impl Replicated {
         }
         let last = replica.left.map(|(feed, _)| feed);
         let is_due = |(id, draft): (&DraftId, &Draft)| {
-            Some(id.0) >= last && draft.why != DraftCause::Revoked && replica.wrote(id)
+            (Some(id.0) >= last || is_saved(id))
+                && draft.why != DraftCause::Revoked
+                && replica.wrote(id)
         };
         let due: BTreeSet<DraftId> = (replica.drafts.iter())
             .filter(|own| is_due(*own))
@@ -133,12 +139,14 @@ impl Replicated {
 }
 
 impl Replica {
-    /// Whether this log has the draft's events as own ones. Another process with the same key may have written them.
+    /// Whether this log recorded the draft's events as written locally. Another process with the same key may have
+    /// written them instead.
     pub(crate) fn wrote(&self, (feed, seq): &DraftId) -> bool {
-        self.written.get(feed).is_some_and(|last| seq <= last)
+        is_saved(&(*feed, *seq)) || self.written.get(feed).is_some_and(|last| seq <= last)
     }
 
-    /// Makes events of another feed from drafts of this one. They name only the events that the originals had seen.
+    /// Converts this feed's drafts to events for another feed. The copies depend only on events that the originals had
+    /// seen.
     ///
     /// `None` if there is nothing to copy, or the copies exceed [`COPIES_BYTES_MAX`], or the store has no room for another
     /// feed.
@@ -187,7 +195,7 @@ impl Replica {
         (may_begin && !copies.parts.is_empty()).then_some(copies)
     }
 
-    /// Operations that repeat own events ([`Replicated::repeat_undone`]).
+    /// Returns the operations that reissue our events ([`Replicated::repeat_undone`]).
     fn undone(&self) -> Vec<TreeOp> {
         let withdrawn = self.withdrawn();
         let mut undone: BTreeMap<(NodeId, Option<Cell>), TreeOp> = BTreeMap::new();
@@ -216,16 +224,16 @@ impl Replica {
 /// Withdrawn transactions as events of another feed.
 #[derive(Default)]
 struct Copies {
-    /// The greatest first stamp of a transaction.
+    /// The latest start timestamp among the transactions.
     stamp: Stamp,
     /// A hash of the originals.
     hash: u64,
-    /// Each part fits a record: the drafts, and the events of each.
+    /// The copies, split into parts that each fit a record. A part lists its drafts and each draft's events.
     parts: Vec<(Vec<DraftId>, Vec<Vec<NewEvent>>)>,
 }
 
-/// Encoded events that are written again by themselves after one end of a feed, in bytes. With their runs they fit one batch
-/// of the log, which has up to 64 MiB. More than that stay drafts.
+/// Maximum size in bytes of the encoded events that are reapplied automatically after a feed ends. Together with their
+/// signed batches, they fit one log batch of up to 64 MiB. Above the limit, the events remain drafts.
 const COPIES_BYTES_MAX: u64 = 24 << 20;
-/// Encoded events of drafts in one record, in bytes. The last transaction may exceed it.
+/// The limit in bytes on the encoded draft events in one record. The last transaction may exceed the limit.
 pub(crate) const PART_BYTES: usize = 1 << 20;

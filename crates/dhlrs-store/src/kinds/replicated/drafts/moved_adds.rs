@@ -1,7 +1,8 @@
-//! Withdrawn adds to a share that several processes continue.
+//! Handles withdrawn counter additions to a share that more than one process has continued to write.
 //!
-//! After a restored backup, two histories have continued one share, and each tally lacks the adds of the other. So the drafts get
-//! a new share, which is summed from the amounts that they have noted.
+//! A *share* is one writer's running total in a counter. After a backup is restored, the original process and the
+//! restored process may both have added to the same share, so each total lacks the other's additions. The amounts in
+//! the drafts are therefore moved to new shares.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +14,12 @@ use dhlrs_reducer::{Attempt, Logged, Reducer};
 use crate::durable::replica::Draft;
 use crate::kinds::replicated::replica::Replica;
 
-/// The moved adds by their feed and their counter, then by their old share.
+/// The moved additions, keyed by feed and counter, then by old share.
 type Moves = BTreeMap<(FeedId, NodeId), BTreeMap<NodeId, MovedAdds>>;
 
 impl Replica {
-    /// Changes own drafts before they are written again. A moved add has no note, so a second call leaves it alone.
+    /// Moves the additions in our drafts to new shares before the drafts are reapplied. A moved addition has no note,
+    /// so a second call skips it.
     pub(crate) fn move_adds(&mut self) {
         let (mut drafts, mut moves) = (std::mem::take(&mut self.drafts), Moves::new());
         for (id @ (feed, _), draft) in &mut drafts {
@@ -28,12 +30,13 @@ impl Replica {
                 draft.follows().unwrap_or(0),
                 draft.events.first().map(|event| event.stamp),
             );
-            // In a later feed, the other history may have written this very draft again, but not before its stamp.
+            // A write in a later feed may just be this draft, reapplied by the other history. Such a copy is never
+            // older than the draft, so only older writes count as competing.
             let is_other = |write: &Logged| match write.dot.feed == *feed {
                 true => write.dot.seq > shared,
                 false => write.dot.feed > *feed && Some(write.stamp) < stamp,
             };
-            // Without a root, the drafts are written again before the other history has arrived.
+            // Without a root key, the drafts are reapplied before the other history has arrived.
             let is_contested = |share| {
                 !self.is_rooted()
                     || self
@@ -78,16 +81,21 @@ fn move_in(draft: &mut Draft, moves: &mut Moves, is_contested: impl Fn(NodeId) -
         {
             let moved = of_counter
                 .entry(share)
-                .or_insert_with(|| MovedAdds::new(&label, random ^ event.dot.seq));
-            if let Some(write) = moved_write(moved, holder, value) {
+                .or_insert_with(|| MovedAdds::new(&label));
+            if let Some(write) = moved_write(moved, holder, value, random ^ event.dot.seq) {
                 (noted, event.payload) = (Some((share, write)), Payload::Seen);
             }
         }
     }
 }
 
-fn moved_write(moved: &mut MovedAdds, counter: &HomePath, amount: &Value) -> Option<TreeOp> {
-    let (share, value) = moved.add(amount)?;
+fn moved_write(
+    moved: &mut MovedAdds,
+    counter: &HomePath,
+    amount: &Value,
+    tag: u64,
+) -> Option<TreeOp> {
+    let (share, value) = moved.add(amount, tag)?;
     let node = counter
         .child(Label::new(&share.to_string()).ok()?, 0)
         .ok()?;

@@ -1,9 +1,10 @@
-//! Own events that no Mark has listed, when the replica continues from the checkpoint of a Mark.
+//! Handles local events that no compaction point has listed, when the replica continues from the checkpoint of a
+//! compaction point.
 //!
-//! After a restored backup, the Mark may have other events with the same numbers. So each own transaction is compared with
-//! the checkpoint:
+//! After a backup is restored, the compaction point may include different events with the same sequence numbers. So
+//! each local transaction is compared with the checkpoint:
 //!
-//! | the Mark | the transaction |
+//! | the compaction point | the transaction |
 //! |---|---|
 //! | has it, or shows the same with and without it | is dropped |
 //! | lacks it, or has it as void | becomes a draft, and is written again like any withdrawn one |
@@ -17,25 +18,27 @@ use dhlrs_feed::{Dep, Event, EventDot, EventId, FeedId, Payload};
 use dhlrs_wire::DraftCause;
 
 use crate::durable::replica::{Draft, DraftId};
+use crate::kinds::replicated::drafts::saved::is_saved;
 use crate::kinds::replicated::drafts::{drafts_of, join_deps};
 use crate::kinds::replicated::replica::Replica;
 use crate::planted::JoinFault;
 
-/// The events of an own feed above the last reduced Mark.
+/// The events of one of our feeds after the last applied compaction point.
 pub(crate) struct Unlisted {
-    /// The last event that the reduced Marks list. Its number is 0 if they list none.
+    /// The last event of this feed that an applied compaction point lists. The sequence number is 0 if no event is
+    /// listed.
     listed: EventDot,
     /// The transactions with content, in order.
     transactions: Vec<(DraftId, Draft)>,
-    /// The known ids of the events, by number.
+    /// The known ids of the events, keyed by event number.
     ids: BTreeMap<u64, EventId>,
-    /// The bag nodes of these events that this replica has seen removed since.
+    /// The bag nodes that these events affect and that have since been removed in this replica.
     removed: BTreeSet<NodeId>,
 }
 
 impl Replica {
-    /// Takes out the own events that a checkpoint is about to replace. The feeds begin at its Mark already; the reducer does
-    /// not.
+    /// Extracts our events that a checkpoint is about to replace. The feeds already start at the checkpoint's
+    /// compaction point, but the reducer does not yet.
     pub(crate) fn take_unlisted(&mut self, now_ms: u64) -> Vec<Unlisted> {
         if JoinFault::HeardIsListed.is_planted() && self.unheard.is_none() {
             return Vec::new();
@@ -65,9 +68,12 @@ impl Replica {
         let mut transactions = drafts_of(&feed, why, None, &events);
         let removed = self.removed_among(events.iter().map(|(event, _)| event));
         if !leads_to_mark {
-            // A control record that came before the checkpoint may have withdrawn the end of this branch.
+            // A control record that arrived before the checkpoint may already have turned the last events of this
+            // branch into drafts. Include those drafts.
             let above = (feed, held + 1)..=(feed, u64::MAX);
-            let continues = |_: &DraftId, draft: &mut Draft| draft.follows().unwrap_or(0) >= held;
+            let continues = |id: &DraftId, draft: &mut Draft| {
+                !is_saved(id) && draft.follows().unwrap_or(0) >= held
+            };
             transactions.extend(self.drafts.extract_if(above, continues));
             ids.extend(
                 transactions
@@ -88,14 +94,15 @@ impl Replica {
         }
     }
 
-    /// The bag nodes that are gone although these events about them count.
+    /// Returns the bag nodes that valid events in `events` refer to, but that no longer exist.
     fn removed_among<'a>(&self, events: impl Iterator<Item = &'a Event>) -> BTreeSet<NodeId> {
         let counting = events.filter(|event| self.reducer.is_void(&event.dot) == Some(false));
         let nodes = counting.filter_map(node_of);
         nodes.filter(|id| self.reducer.is_gone(*id)).collect()
     }
 
-    /// Adds the events that the author had seen through Marks to the dependencies. A checkpoint no longer has older Marks.
+    /// Makes implicit dependencies explicit: adds the events that the author had seen through compaction points. This
+    /// is needed because a checkpoint does not contain older compaction points.
     fn name_marked(&self, transactions: &mut [(DraftId, Draft)]) {
         let mut control = None;
         for (_, draft) in transactions {
@@ -107,7 +114,8 @@ impl Replica {
         }
     }
 
-    /// Keeps the transactions as drafts that the Mark may lack. The reducer has begun at its checkpoint.
+    /// Keeps as drafts the transactions that the compaction point may lack. The reducer must already have started from
+    /// that point's checkpoint.
     pub(crate) fn keep_missing(&mut self, unlisted: Unlisted) {
         let reducer = &self.reducer;
         let drafts = unlisted.transactions.iter().map(|(_, draft)| draft);
@@ -148,7 +156,7 @@ impl Replica {
     }
 }
 
-/// The bag node that an event is about. `None`: the event is of another kind.
+/// Returns the bag node that an event affects. `None`: the event is not a tree event.
 fn node_of(event: &Event) -> Option<NodeId> {
     match &event.payload {
         Payload::Tree(op) => Some(op.node().id()),

@@ -1,11 +1,11 @@
-//! The choice of drafts that can be written again: those whose author had heard of everything that has changed the same
-//! things.
+//! Selects the drafts that can be reapplied: those whose author had seen every event that changed the same data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Bag, NodeId};
 use dhlrs_clock::{Dot, VersionVector};
 use dhlrs_feed::{Event, FeedId, Payload, TreeOp};
+use dhlrs_policy::MovedAdds;
 use dhlrs_reducer::{Logged, Reducer, Stored, Verdict};
 use dhlrs_wire::DraftCause;
 
@@ -14,30 +14,32 @@ use crate::kinds::replicated::asked::event_row::path_of;
 use crate::kinds::replicated::drafts::withdrawn::Withdrawn;
 use crate::kinds::replicated::replica::Replica;
 
-/// Compares drafts with the events that count. The drafts must be sorted by feed and number.
+/// Compares drafts with the valid events. The drafts must be sorted by feed and number.
 struct Scales<'a> {
     replica: &'a Replica,
     bag: &'a Bag,
     withdrawn: Withdrawn<'a>,
-    /// The events of other kinds that count, by kind and content.
+    /// The valid non-tree events, keyed by kind and content.
     emitted: BTreeMap<(&'a str, &'a [u8]), Vec<Logged>>,
     /// Bag nodes that drafts create.
     made: BTreeSet<NodeId>,
-    /// The feed of the last draft. `None`: there was none yet.
+    /// The feed of the last draft examined. `None`: no draft has been examined yet.
     feed: Option<FeedId>,
     /// The events that the author of the feed had heard of.
     known: VersionVector<FeedId>,
-    /// The last result for a bag node and everything below it: an event that has changed them. `None`: there is none.
+    /// A cache that maps a bag node to an event that changed the node or its descendants. `None`: there is no such
+    /// event.
     below: BTreeMap<NodeId, Option<Logged>>,
-    /// The shares of counters that a draft with an obstacle writes. A later write of one contains the adds of that draft.
+    /// The counter shares that a blocked draft writes. Any later write to such a share includes that draft's adds.
     held_back: BTreeSet<NodeId>,
 }
 
 impl Scales<'_> {
-    /// Adds the events that the author of a draft had heard of when it wrote the draft.
+    /// Adds a draft's causal history: the events that its author knew when writing the draft.
     fn learn(&mut self, (feed, seq): DraftId, draft: &Draft) {
         let reducer = &self.replica.reducer;
-        // In a store with a root, another branch may count after a feed was left. The author had not heard of that.
+        // In a store with a root key, another branch may become valid after a feed was abandoned. The author had not
+        // seen that branch.
         let is_left = draft.why != DraftCause::LostBranch && self.replica.wrote(&(feed, seq));
         let left_at = draft.follows().or(is_left.then_some(0));
         let left_at = left_at.filter(|_| self.replica.is_rooted());
@@ -63,7 +65,7 @@ impl Scales<'_> {
         }
     }
 
-    /// The reason why a withdrawn event cannot be written again. `None`: it can.
+    /// Returns why a withdrawn event cannot be reapplied, or `None` if it can be.
     fn obstacle(&mut self, event: &Event) -> Option<String> {
         let is_known = |own: &Logged| self.withdrawn.is_known(own, &self.known, &event.dot);
         match &event.payload {
@@ -71,11 +73,14 @@ impl Scales<'_> {
                 let path = path_of(self.bag, op.node());
                 Some(format!("{path} includes the adds of an earlier draft"))
             }
+            // Another history has already moved this counter addition to a new share. The duplicate write will be
+            // omitted, so it does not block the draft.
+            Payload::Tree(op) if is_moved_add(op) && self.replica.reducer.lowers_share(op) => None,
             Payload::Tree(op) => {
                 let changed = match op {
                     TreeOp::Remove { node, .. } | TreeOp::Clear { node, .. } => {
-                        // The author's knowledge only grows along a feed. So a result holds until the author has heard of
-                        // the event in it.
+                        // An author's knowledge only grows along a feed, so a cached result stays valid until the
+                        // author has seen the cached event.
                         let before = self.below.get(&node.id()).copied();
                         let holds =
                             |changed: &Option<Logged>| changed.is_none_or(|own| !is_known(&own));
@@ -108,10 +113,10 @@ impl Scales<'_> {
         }
     }
 
-    /// The reason why an operation cannot be written again if its place is gone and the history there was compacted. `None`:
-    /// that is not so.
+    /// Returns why an operation cannot be reapplied, if its target is gone and the target's history was compacted.
+    /// Otherwise returns `None`.
     fn compacted(&self, event: &Event, op: &TreeOp) -> Option<String> {
-        // A share has no Create, and stands or falls with its bag node.
+        // A share has no Create event, and exists only as long as its bag node does.
         let mut place = Reducer::as_share(op.node()).map_or(op.node(), |(_, holder)| holder);
         while let (true, Some((around, _))) = (self.made.contains(&place.id()), place.home()) {
             place = around;
@@ -126,7 +131,7 @@ impl Scales<'_> {
 }
 
 impl Replica {
-    /// For each chosen draft, the reason why it cannot be written again; `None` if it can.
+    /// For each chosen draft, returns why it cannot be reapplied, or `None` if it can be.
     pub(crate) fn weigh(
         &self,
         bag: &Bag,
@@ -153,7 +158,9 @@ impl Replica {
         for (id, draft) in &self.drafts {
             scales.learn(*id, draft);
             if chooses(id) {
-                let obstacle = if draft.is_uncertain() {
+                let obstacle = if draft.is_returned() {
+                    Some("this write of the old replica may undo a later one".to_owned())
+                } else if draft.is_uncertain() {
                     Some("the compacted history may have this write already".to_owned())
                 } else {
                     draft.events.iter().find_map(|event| scales.obstacle(event))
@@ -167,14 +174,15 @@ impl Replica {
         weighed
     }
 
-    /// Drops drafts whose events count after all, because other replicas had them. Also drops drafts of other authors that a
-    /// later write has overtaken, usually the author's own copy. `keeps_others` is set while these drafts are needed to
-    /// recognise copies.
+    /// Drops drafts whose events turned out to be valid, because other replicas had them. Also drops other authors'
+    /// drafts that a later write has superseded, usually the author's own copy. `keeps_others` is set while those
+    /// drafts are still needed to recognise copies.
     pub(crate) fn drop_overtaken(&mut self, bag: &Bag, keeps_others: bool) {
         let reducer = &self.reducer;
         self.drafts.retain(|(feed, seq), draft| {
             let mut stored = reducer.events_of(feed, seq - 1);
-            // A draft that was read after a gap in the log may have another event id. So stamps and contents are compared.
+            // A draft that was read after a gap in the log may have another event id. So timestamps and contents are
+            // compared.
             let counts = |own: Stored<'_>| {
                 let mut events = draft.events.iter();
                 let is_same = |event: &Event| {
@@ -185,10 +193,17 @@ impl Replica {
             !stored.next().is_some_and(counts)
         });
         let key = self.key();
-        if keeps_others || self.drafts.keys().all(|(feed, _)| feed.author == key) {
+        let is_of_other = |id: &DraftId| {
+            id.0.author != key
+                && self
+                    .drafts
+                    .get(id)
+                    .is_some_and(|draft| !draft.is_returned())
+        };
+        if keeps_others || !self.drafts.keys().any(is_of_other) {
             return;
         }
-        let weighed = self.weigh(bag, |(feed, _)| feed.author != key);
+        let weighed = self.weigh(bag, is_of_other);
         for (id, changed) in weighed {
             if changed.is_some() {
                 self.drafts.remove(&id);
@@ -196,8 +211,8 @@ impl Replica {
         }
     }
 
-    /// The events of other kinds that count. Empty if no draft has such events.
-    fn emitted(&self) -> BTreeMap<(&str, &[u8]), Vec<Logged>> {
+    /// Returns the valid non-tree events. Empty if no draft has such events.
+    pub(super) fn emitted(&self) -> BTreeMap<(&str, &[u8]), Vec<Logged>> {
         let mut emitted: BTreeMap<_, Vec<Logged>> = BTreeMap::new();
         let mut events = self.drafts.values().flat_map(|draft| &draft.events);
         if events.any(|event| matches!(event.payload, Payload::Other { .. })) {
@@ -220,11 +235,15 @@ impl Replica {
     }
 }
 
-/// The share of a counter that an add writes. `None`: the event is no add.
-fn added_to(event: &Event) -> Option<NodeId> {
+/// Returns the share of a counter that an add writes. `None`: the event is not an add.
+pub(super) fn added_to(event: &Event) -> Option<NodeId> {
     let Payload::Tree(op) = &event.payload else {
         return None;
     };
     let (label, _) = Reducer::as_share(op.node())?;
     (label.policy().is_none() && !label.is_start()).then(|| op.node().id())
+}
+
+fn is_moved_add(op: &TreeOp) -> bool {
+    Reducer::as_share(op.node()).is_some_and(|(label, _)| MovedAdds::has_made(&label))
 }

@@ -1,4 +1,4 @@
-//! Withdrawn events, to recognise their copies and to tell what authors had heard of through them.
+//! An index of withdrawn events, used to recognise their copies and to trace causal dependencies through them.
 
 use std::collections::BTreeMap;
 
@@ -10,30 +10,30 @@ use dhlrs_reducer::{Knowledge, Logged, Reducer};
 
 use crate::kinds::replicated::replica::Replica;
 
-/// Withdrawn events, and the knowledge of authors with them.
+/// Withdrawn events, and the causal history that authors gained through them.
 pub(crate) struct Withdrawn<'a> {
     reducer: &'a Reducer,
     pub(crate) knowledge: Knowledge,
-    /// The withdrawn events by author and bag node.
+    /// The withdrawn events, keyed by author and bag node.
     originals: BTreeMap<(PublicKey, NodeId), Vec<&'a Event>>,
 }
 
 impl Withdrawn<'_> {
-    /// Adds an event to those that are known, and all events that its author had heard of.
+    /// Adds an event to `known`, together with all events that its author had seen.
     pub(crate) fn learn(&self, known: &mut VersionVector<FeedId>, event: &Event) {
         self.learn_deps(known, event);
         known.advance(event.dot);
     }
 
-    /// Adds the events that an event names, and all that their authors had heard of.
+    /// Adds an event's dependencies to `known`, together with all events that their authors had seen.
     pub(crate) fn learn_deps(&self, known: &mut VersionVector<FeedId>, event: &Event) {
         let deps = event.deps.iter();
         let deps = deps.filter(|dep| self.reducer.is_on_chain(dep));
         deps.for_each(|dep| self.knowledge.add(known, dep.dot));
     }
 
-    /// Whether an event is known to the author of the event `to`, or repeats a withdrawn one that is. A later event that
-    /// says the same, by an author that had heard of `to`, is a new one.
+    /// Whether the author of `to` had seen `event`. If `event` is a copy of a withdrawn event, having seen the original
+    /// counts too. An event with equal content is not a copy if its author had already seen `to`.
     pub(crate) fn is_known(
         &self,
         event: &Logged,
@@ -66,8 +66,9 @@ impl Withdrawn<'_> {
 }
 
 impl Replica {
-    /// Whether a run begins a feed with copies of withdrawn events. In a store without a root, copies have the stamps of the
-    /// originals. With a root, any new feed may have copies if an earlier feed of its author has ended.
+    /// Whether a signed batch begins a feed with copies of withdrawn events. In a store without a root key, copies have
+    /// the timestamps of the originals. With a root key, any new feed may have copies if an earlier feed of its author
+    /// has ended.
     pub(crate) fn begins_with_copy(&self, new: &NewRun) -> bool {
         let set = self.feeds.set();
         let (author, first) = (&new.run.feed().author, new.events.first());
@@ -81,7 +82,7 @@ impl Replica {
         })
     }
 
-    /// The events that are withdrawn now, to compare others with.
+    /// Returns an index of the currently withdrawn events.
     pub(crate) fn withdrawn(&self) -> Withdrawn<'_> {
         let ends = self.feeds.set().closed().filter(|_| !self.is_rooted());
         let ended: Vec<(FeedId, u64)> = ends.collect();

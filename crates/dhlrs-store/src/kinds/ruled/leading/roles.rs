@@ -1,4 +1,4 @@
-//! What the rules of a member do as its role changes.
+//! How the rules of a member respond to a change of its role.
 
 use std::collections::BTreeSet;
 
@@ -12,6 +12,7 @@ use super::{Leading, Phase};
 use crate::kinds::Concluded;
 use crate::kinds::difference::TreeDifference;
 use crate::kinds::ruled::nodes::{FIRED, KEPT_BY_LEADER};
+use crate::kinds::ruled::restores::uncommitted_records;
 use crate::kinds::ruled::{RuleContext, Ruled};
 use crate::planted::MirrorFault;
 use crate::port::Outputs;
@@ -19,16 +20,18 @@ use crate::port::strong::Role;
 use crate::serving::questions::RegionRows;
 use crate::state::State;
 
-/// The least time in ms between two looks of a follower at the answers of the leader's calls. New ones start its rules anew.
+/// Minimum interval in ms at which a follower checks the results of the leader's calls. New results restart the
+/// follower's rules.
 const ANSWERS_EVERY_MS: u64 = 2_000;
 
 impl Ruled {
-    /// The condition of a rule's write to the strong store. `None`: there is no such store, or this member does not react.
+    /// Returns the precondition of a rule's write to the strong store. `None`: there is no such store, or this member
+    /// does not react.
     pub(crate) fn fence(&self) -> Option<Extra> {
         self.leading.as_ref()?.fence()
     }
 
-    /// Follows the role of this member. Returns the edits by which the rules begin anew, if they do.
+    /// Responds to this member's current role. If the rules restart, returns the edits for the restart.
     pub(in crate::kinds::ruled) fn follow_lead(
         &mut self,
         cx: &mut RuleContext<'_>,
@@ -44,18 +47,19 @@ impl Ruled {
         if leading.role != *role {
             (leading.role, leading.failure) = (role.clone(), None);
             leading.stop(0);
-            // Readers may not have been given it.
+            // Readers may not have received the last state.
             self.last_state = None;
         }
         let seen = self.sources.get(&leading.store);
-        // A late fence of an earlier leader, or a user, has changed the bag node.
+        // Stop reacting if the `leader` node has changed since our fence write. The cause is a user's write, or a
+        // former leader's delayed fence write.
         if let (Phase::Reacting(fence), Some(seen)) = (leading.phase, seen)
             && seen.revision >= fence
             && (seen.tree.stored_node(&leading.leader_path()))
                 .is_none_or(|node| node.revision() > fence)
         {
             let why = format!(
-                "somebody else has changed {} in {}",
+                "another writer has changed {} in {}",
                 leading.leader_path(),
                 leading.store
             );
@@ -75,8 +79,14 @@ impl Ruled {
                 if seen.revision >= fence || MirrorFault::LeaderDoesNotWait.is_planted() {
                     (leading.phase, leading.has_records, leading.failure) =
                         (Phase::Reacting(fence), true, None);
-                    let records =
+                    let mut records =
                         replaced(cx.state, KEPT_BY_LEADER, Some((&seen.tree, &leading.place)));
+                    let restored = uncommitted_records(
+                        &cx.state.head.bag.snapshot(),
+                        seen.tree.stored_node(&leading.place),
+                    );
+                    leading.keep(&restored);
+                    records.edits.extend(restored);
                     return Some(self.begin_with(records));
                 }
             }
@@ -86,7 +96,8 @@ impl Ruled {
         self.take_answers(cx.state, now)
     }
 
-    /// Drops the last leader's records that have no match, once each mirror has had an answer under this leader.
+    /// Drops the previous leader's reaction records whose matches no longer exist. Waits until every mirror has heard
+    /// from its source during this leader's term.
     pub(in crate::kinds::ruled) fn end_doubt(
         &mut self,
         state: &State,
@@ -102,7 +113,8 @@ impl Ruled {
         Some(self.concluded(state, step))
     }
 
-    /// The bag with the leader's records in the strong store. `None`: this member reacts itself, or no leader does.
+    /// Returns the bag with the leader's records in the strong store. `None`: this member reacts itself, or no leader
+    /// does.
     pub(in crate::kinds::ruled) fn leaders_records(&self) -> Option<BagNode<'_>> {
         let leading = self.leading.as_ref().filter(|leading| !leading.reacts())?;
         self.sources
@@ -111,14 +123,19 @@ impl Ruled {
             .stored_node(&leading.place)
     }
 
-    /// Gives a member that does not react the answers of the leader's calls, if conclusions follow from them.
+    /// On a member that does not execute reactions, loads the results of the leader's calls, if conclusions depend on
+    /// those results.
     fn take_answers(&mut self, state: &State, now: Time) -> Option<Concluded> {
         self.answers_due_ms()
             .filter(|at_ms| *at_ms <= now.monotonic_ms && self.inbox.is_empty())?;
         let leading = self.leading.as_mut()?;
         let seen = self.sources.get(&leading.store)?;
         leading.answers_taken = (seen.revision, now.monotonic_ms + ANSWERS_EVERY_MS);
-        let records = replaced(state, [FIRED], Some((&seen.tree, &leading.place)));
+        let mut records = replaced(state, [FIRED], Some((&seen.tree, &leading.place)));
+        records.edits.extend(uncommitted_records(
+            &state.head.bag.snapshot(),
+            seen.tree.stored_node(&leading.place),
+        ));
         (!records.edits.is_empty()).then(|| self.begin_with(records))
     }
 
@@ -129,7 +146,8 @@ impl Ruled {
         (is_new && self.has_begun() && leading.has_answers).then_some(at_ms)
     }
 
-    /// Monotonic time in ms at which [`follow_lead`](Self::follow_lead) is due. `None`: it waits for an input.
+    /// Returns the monotonic time in ms at which [`follow_lead`](Self::follow_lead) is due. `None`: it waits for an
+    /// input.
     pub(in crate::kinds::ruled) fn lead_wake_ms(&self) -> Option<u64> {
         let fence_ms = match self.leading.as_ref()? {
             Leading {
@@ -142,7 +160,7 @@ impl Ruled {
         fence_ms.into_iter().chain(self.answers_due_ms()).min()
     }
 
-    /// Why no member may react, or why this one would not react like the leader.
+    /// Returns why no member may react, or why this member would not react like the leader.
     pub(in crate::kinds::ruled) fn lead_problem(&self) -> Option<String> {
         let leading = self.leading.as_ref()?;
         let store = &leading.store;
@@ -160,14 +178,14 @@ impl Ruled {
                 let told = tree.stored_node(&leading.text_path())?.stored_value()?;
                 (*told != Value::from(format!("{:016x}", self.text_hash))).then(|| {
                     format!(
-                        "the leader {leader} has other rules: load the same text on each member"
+                        "the leader {leader} has different rules: load the same text on each member"
                     )
                 })
             }
         }
     }
 
-    /// Starts the rules as after a restart, with other records.
+    /// Restarts the rules from the given records.
     fn begin_with(&mut self, records: Concluded) -> Concluded {
         self.begin_anew();
         self.progress = None;
@@ -175,7 +193,8 @@ impl Ruled {
     }
 }
 
-/// The edits that replace these bags of records by those below a path of a tree, or remove them.
+/// Returns the edits that replace these bags of records with the bags below the path in `by`. If `by` is `None`, the
+/// edits remove the bags.
 fn replaced(
     state: &State,
     bags: impl IntoIterator<Item = &'static str>,

@@ -1,4 +1,4 @@
-//! The states of one source: the one that the rules see, and the later ones.
+//! The snapshots of one source: the snapshot that the rules currently see, and the queued later snapshots.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use dhlrs_path::Pattern;
 use dhlrs_trigger::touches;
 
 use crate::durable::standing::UpToDate;
+use crate::kinds::ruled::restores::is_restore;
 use crate::port::provenance::{Basis, Provenance, WholeState};
 use crate::port::{Revised, Source};
 use crate::serving::readers::{BACKLOG_BYTES_MAX, BACKLOG_REVISIONS_MAX, revised_bytes};
@@ -17,23 +18,23 @@ use crate::serving::readers::{BACKLOG_BYTES_MAX, BACKLOG_REVISIONS_MAX, revised_
 pub(crate) struct Seen {
     pub(crate) tree: Snapshot,
     pub(crate) revision: u64,
-    /// `None`: the source has no age.
+    /// When the source was last up to date. `None`: the source has no age.
     pub(crate) up_to_date: Option<UpToDate>,
-    /// `None`: the source has no rules.
+    /// The source's complete rule state. `None`: the source has no rules.
     whole: Option<Arc<WholeState>>,
-    /// The time at which the state counts.
+    /// The time at which the snapshot takes effect.
     pub(super) time: Timestamp,
     pub(super) rank: Rank,
 }
 
-/// The order in which the states of all sources are processed.
+/// The order in which the snapshots of all sources are processed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     /// The first state of a source.
     First,
-    /// A revision of this time that the last process has not processed.
+    /// A revision with this timestamp that the previous process did not process.
     Missed(Timestamp),
-    /// A state of the delivery with this number.
+    /// A snapshot that arrived in the delivery with this sequence number.
     Live(u64),
 }
 
@@ -42,14 +43,14 @@ pub(super) enum Rank {
 pub(super) struct Arrival {
     pub(super) number: u64,
     pub(super) wall_ms: u64,
-    /// The last revision that the last process has processed, and the wall-clock time in ms of its last step. `None`: the
-    /// rules begin with the newest state.
+    /// Where to resume after a restart, as (last processed revision, wall-clock time in ms of the last step). `None`:
+    /// the rules begin with the newest snapshot.
     pub(super) resumes: Option<(u64, u64)>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    /// `None`: the rules have taken no state yet.
+    /// The snapshot that the rules currently see. `None`: they have seen no snapshot yet.
     pub(super) present: Option<Seen>,
     pub(super) later: VecDeque<Seen>,
     /// The revisions after `present`. Some may be missing.
@@ -66,9 +67,10 @@ impl Seen {
 }
 
 impl Queue {
-    /// Adds the states of a delivery that are new.
+    /// Queues the delivered snapshots that are not yet known.
     pub(super) fn push(&mut self, source: Source, provenance: Provenance, mut arrival: Arrival) {
-        // A source with an age does not show each revision, and is too old for calls after a start.
+        // Do not replay a source that is or depends on a mirror. Such a source does not deliver every revision, and
+        // after a start it is too stale to trigger calls.
         arrival
             .resumes
             .take_if(|_| self.newest().is_some() || provenance.up_to_date.is_some());
@@ -123,7 +125,7 @@ impl Queue {
         let seen = |tree: &Snapshot, revision| Seen {
             tree: tree.clone(),
             revision,
-            // A new age counts only with all revisions that came with it.
+            // A source's new age takes effect only after all revisions from the same delivery have been processed.
             up_to_date: known
                 .filter(|_| revision < source.revision)
                 .map_or(up_to_date, |(_, earlier)| earlier),
@@ -145,7 +147,8 @@ impl Queue {
             }
             let mut next = seen(&revised.after, last);
             if let Some((_, step_ms)) = arrival.resumes {
-                // Tests with `now` see the time of each write, so that the downtime itself causes no match among them.
+                // Conditions that use `now` see the time of each write, so that the downtime itself causes no match in
+                // the missed revisions.
                 let written_ms = revised
                     .changes
                     .meta
@@ -170,7 +173,7 @@ impl Queue {
     fn add(&mut self, mut seen: Seen) {
         if self.newest().is_none() {
             seen.rank = Rank::First;
-            // The facts have held before they arrived.
+            // The facts were already true before they arrived.
             if seen.whole.is_none() {
                 seen.time = Timestamp::MIN;
             }
@@ -182,14 +185,15 @@ impl Queue {
         self.later.back().or(self.present.as_ref())
     }
 
-    /// The state after `count` more are taken.
+    /// Returns the snapshot that would be current after advancing by `count` snapshots.
     pub(super) fn after(&self, count: usize) -> Option<&Seen> {
         count
             .checked_sub(1)
             .map_or(self.present.as_ref(), |index| self.later.get(index))
     }
 
-    /// Takes `count` states, at least one. Returns the state before them, and the known revisions between the two.
+    /// Advances by `count` snapshots (at least one). Returns the previous snapshot, and the known revisions between it
+    /// and the new snapshot.
     pub(super) fn take(&mut self, count: usize) -> (Option<Seen>, Vec<Revised>) {
         let next = self.later.drain(..count).next_back();
         let upto = next.as_ref().map_or(0, |seen| seen.revision);
@@ -197,14 +201,14 @@ impl Queue {
         (std::mem::replace(&mut self.present, next), revised)
     }
 
-    /// Whether a rule or a trigger has led to the next revision.
+    /// Whether a rule, a trigger or a restore has led to the next revision.
     pub(super) fn has_cause(&self) -> bool {
         self.revised
             .front()
-            .is_some_and(|next| !next.changes.meta.cause.is_empty())
+            .is_some_and(|next| !next.changes.meta.cause.is_empty() || is_restore(next))
     }
 
-    /// The last revision up to which these places are known to be as in the present state.
+    /// Returns the last revision up to which these paths are known to be unchanged since the current snapshot.
     pub(super) fn unchanged_upto(&self, places: &[Pattern]) -> Option<u64> {
         let mut upto = self.present.as_ref()?.revision;
         for revised in &self.revised {
@@ -219,7 +223,8 @@ impl Queue {
         Some(upto)
     }
 
-    /// Drops the oldest waiting states that exceed the limits. The rules then take their changes in one step.
+    /// Drops the oldest waiting snapshots that exceed the limits. The rules then process the changes of those snapshots
+    /// in one step.
     pub(super) fn trim(&mut self) {
         while (self.revised.len() > BACKLOG_REVISIONS_MAX || self.bytes > BACKLOG_BYTES_MAX)
             && let Some(dropped) = self.pop_revised(u64::MAX)

@@ -1,4 +1,5 @@
-//! The sorted entries of an index. A copy is `O(1)`, and the first change after it copies one chunk and the list of chunks.
+//! The sorted entries of an index. Cloning is `O(1)`, and the first change after a clone copies one chunk and the list
+//! of chunks.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -9,17 +10,17 @@ use dhlrs_bag::{Label, Value};
 use dhlrs_rules::value_order;
 
 const CHUNK_ENTRIES_MAX: usize = 256;
-/// The size of a span with more chunks is estimated.
+/// If a span has more than this many chunks, its size is estimated instead of counted.
 const COUNTED_CHUNKS_MAX: usize = 16;
 
-/// One record. Its label names it, because a bag node can get another id without a change.
+/// One record, identified by its label, because a bag node's id can change without a reported change.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub(crate) value: Value,
     pub(crate) label: Label,
 }
 
-/// A chunk, and an offset that it has. The end is offset 0 behind the last chunk.
+/// A chunk index, and a valid offset in that chunk. The end position is offset 0 after the last chunk.
 pub(crate) type Position = (usize, usize);
 pub(crate) type Span = Range<Position>;
 
@@ -52,7 +53,7 @@ impl Entries {
         self.len
     }
 
-    /// The memory of the entries. Long texts are shared with the tree, and do not count.
+    /// Returns the memory used by the entries. Long strings are shared with the tree, and are not counted.
     pub(super) fn bytes(&self) -> usize {
         self.chunks
             .iter()
@@ -72,7 +73,7 @@ impl Entries {
         self.slices(span).map(<[Entry]>::len).sum()
     }
 
-    /// About the number of entries in a span. `O(1)`.
+    /// Estimates the number of entries in a span. `O(1)`.
     pub(crate) fn estimate(&self, span: &Span) -> usize {
         match span.end.0 - span.start.0 {
             ..=COUNTED_CHUNKS_MAX => self.count(span),
@@ -80,7 +81,8 @@ impl Entries {
         }
     }
 
-    /// The first position of a span whose entry is not before. Within the span, all entries that are before come first.
+    /// Returns the first position in a span for which the predicate is false. Within the span, all entries that satisfy
+    /// the predicate must come first.
     pub(crate) fn partition(&self, span: &Span, is_before: impl Fn(&Entry) -> bool) -> Position {
         let passed = self.chunks[span.start.0..span.end.0]
             .partition_point(|chunk| chunk.last().is_some_and(&is_before));
@@ -89,7 +91,7 @@ impl Entries {
         (chunk, first + entries.partition_point(is_before))
     }
 
-    /// The part of a span whose values `locate` finds `Equal`.
+    /// Returns the part of a span for whose values `locate` returns `Equal`.
     pub(crate) fn narrow(&self, span: &Span, locate: impl Fn(&Value) -> Ordering) -> Span {
         let start = self.partition(span, |entry| locate(&entry.value).is_lt());
         start..self.partition(&(start..span.end), |entry| locate(&entry.value).is_le())
@@ -114,7 +116,7 @@ impl Entries {
         Arc::make_mut(&mut chunks[at]).insert(offset, entry);
     }
 
-    /// Returns whether the entry was there.
+    /// Removes an entry, and returns whether it existed.
     pub(super) fn remove(&mut self, entry: &Entry) -> bool {
         let (at, offset) = self.position_of(entry);
         if self
@@ -145,7 +147,7 @@ impl Entries {
         (span.start.0..=span.end.0).map(move |chunk| self.slice(&span, chunk).1)
     }
 
-    /// The part of a chunk within a span, and its offset.
+    /// Returns the part of a chunk within a span, and its offset.
     fn slice(&self, span: &Span, chunk: usize) -> (usize, &[Entry]) {
         let entries = self.chunks.get(chunk).map_or(&[][..], |entries| entries);
         let start = if chunk == span.start.0 {

@@ -1,4 +1,4 @@
-//! The entries of an index in the order of a sort whose first key is its field.
+//! Walks an index in sort order, for a sort whose first key is the indexed field.
 
 use dhlrs_bag::Value;
 use dhlrs_bag::marks::label_order;
@@ -7,15 +7,16 @@ use dhlrs_rules::{SortOrder, value_order};
 use super::entries::{Entries, Entry, Span};
 use crate::serving::search::cursor::Cursor;
 
-/// Yields runs of entries with equal values, from the cursor on. Within a run, the order is that of the labels.
+/// Yields groups of entries with equal values, from the cursor on. Within a group, entries are ordered by label.
 pub(crate) struct SortedWalk<'a> {
     entries: &'a Entries,
-    /// The spans that are left, the next one last. The sort takes each from one end to the other.
+    /// The remaining spans, as a stack. Each span is traversed from one end to the other.
     spans: Vec<Span>,
-    /// Whether it takes them from the greatest value.
+    /// Whether each span is traversed from its greatest value down.
     is_falling: bool,
     is_descending: bool,
-    /// The label of the cursor, and the run of its value. `None`: no label decides where the walk goes on.
+    /// The label of the cursor, and the range of entries with the cursor's value. `None`: no label decides where the
+    /// walk continues.
     resumed: Option<(String, Span)>,
 }
 
@@ -100,7 +101,8 @@ impl<'a> Iterator for SortedWalk<'a> {
     }
 }
 
-/// A downward key reverses the order of the values, but null stays the first of all, and NaN the first of the numbers.
+/// Returns the spans for a descending walk. A descending key reverses the order of values, except that null still sorts
+/// first overall, and NaN first among numbers.
 fn downward_spans(entries: &Entries, span: &Span) -> Vec<Span> {
     let run_of = |wanted: Value| entries.narrow(span, |value| value_order(value, &wanted));
     let nulls = run_of(Value::Null);

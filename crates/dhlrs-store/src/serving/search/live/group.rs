@@ -1,4 +1,5 @@
-//! The live queries of one pattern. Those with an equality are found by the value of a record, and cost other records nothing.
+//! The live queries of one pattern. Queries with an equality test are indexed by the tested value, so they add no cost
+//! for records with other values.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,13 +11,13 @@ use dhlrs_rules::{RecordField, value_order};
 #[derive(Debug)]
 pub(super) struct Group {
     pub(super) pattern: Pattern,
-    /// For each field, the tokens of the queries by their values.
+    /// For each field, the tokens of the queries ordered by the tested value.
     by_field: BTreeMap<String, (RecordField, BTreeSet<(Key, u64)>)>,
-    /// The tokens of the queries without an equality.
+    /// The tokens of the queries without an equality test.
     others: BTreeSet<u64>,
 }
 
-/// A value for which 1 equals 1.0.
+/// A value that compares numerically, so that 1 equals 1.0.
 #[derive(Debug)]
 struct Key(Value);
 
@@ -57,7 +58,7 @@ impl Group {
         keyed.map(|(_, token)| token).chain(&self.others).copied()
     }
 
-    /// The queries that a record may have matched, or may match now.
+    /// Returns the queries that a record may have matched, or may match now.
     pub(super) fn concerned_by(&mut self, records: [Option<BagNode<'_>>; 2]) -> Vec<u64> {
         let mut concerned = Vec::from_iter(self.others.iter().copied());
         for (field, tokens) in self.by_field.values_mut() {

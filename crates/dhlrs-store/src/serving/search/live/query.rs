@@ -1,4 +1,4 @@
-//! One live query: decides whether a touched record can change its last result.
+//! One live query: decides whether a touched record can change the query's last result.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,9 +15,9 @@ use crate::serving::search::order::path_order;
 use crate::serving::search::records::bag_of;
 use crate::serving::search::touched::TreePair;
 
-/// The most matches that a query remembers, and the most touched ones during one search.
+/// The maximum number of matches that a query remembers, and of touched matches that it tracks during one search.
 const KEPT_RECORDS_MAX: usize = 1_024;
-/// The most regular expressions that the store compiles between two inputs.
+/// The maximum number of regular expressions that the store compiles between two inputs.
 const REGEXES_MAX: usize = 4;
 
 #[derive(Debug)]
@@ -25,26 +25,26 @@ pub(super) struct LiveQuery {
     /// The request whose stream gets the notices.
     pub(super) stream: RequestId,
     pub(super) search: Search,
-    /// `None`: each record can change the result, as with `now`.
+    /// The query's filter and sort. `None`: any record can change the result, for example if the query uses `now`.
     criteria: Option<Criteria>,
-    /// A field, and the value that all matches have in it.
+    /// A field, and the value that all matches have in that field.
     pub(super) equality: Option<(String, Value)>,
     phase: Phase,
-    /// The labels of all present matches, and of some former ones. `None`: they are not known.
+    /// The labels of all current matches, and of some former matches. `None`: the matches are not known.
     matches: Option<BTreeSet<Label>>,
 }
 
 #[derive(Debug)]
 enum Phase {
-    /// The follower knows that it has to search.
+    /// The follower has been notified that it must search again.
     Outdated,
-    /// Its search runs on `tree`. The matches that are touched meanwhile wait for the result.
+    /// The query's search is running on `tree`. Matches that are touched meanwhile are checked when the result arrives.
     Searching {
         id: RequestId,
         tree: Box<Snapshot>,
         touched: BTreeMap<String, Path<'static>>,
     },
-    /// The follower has the present result. `next` is the first match behind it, with its sort values.
+    /// The follower has the current result. `next` is the first match after the result, with its sort values.
     Current {
         next: Option<(Path<'static>, Vec<Value>)>,
     },
@@ -65,7 +65,7 @@ impl LiveQuery {
             .filter(|test| {
                 test.is_equality() && value_order(&test.constant[0], &test.constant[1]).is_eq()
             });
-        // A flag tells few queries apart.
+        // Prefer other tests to a test for a boolean or null, which has low selectivity.
         let equality =
             equality.min_by_key(|test| matches!(test.constant[0], Value::Bool(_) | Value::Null));
         Ok(Self {
@@ -81,7 +81,7 @@ impl LiveQuery {
         })
     }
 
-    /// The work of all its decisions so far.
+    /// Returns the number of formula steps that this query's checks have used so far.
     pub(super) fn steps(&self) -> u64 {
         self.criteria.as_ref().map_or(0, Criteria::steps)
     }
@@ -98,7 +98,7 @@ impl LiveQuery {
         };
     }
 
-    /// Takes the result of a search. Returns whether the follower needs a notice, as do the following functions.
+    /// Handles the result of a search. This function and the following ones return whether the follower needs a notice.
     pub(super) fn end_search(
         &mut self,
         ended: RequestId,
@@ -115,7 +115,7 @@ impl LiveQuery {
         self.matches = None;
         let Some(outcome) = outcome else { return false };
         let search = &self.search;
-        // Only a scan can tell whether a note still holds.
+        // Only a scan can tell whether a diagnostic note still applies.
         let keeps_matches = self.criteria.is_some()
             && search.limit > 0
             && search.after.is_none()
@@ -138,13 +138,13 @@ impl LiveQuery {
         needs_notice
     }
 
-    /// Takes a change of unknown records.
+    /// Handles a change that may have affected any record.
     pub(super) fn touch_all(&mut self) -> bool {
         self.matches = None;
         self.outdate()
     }
 
-    /// Takes the record at a path, as it was and as it is.
+    /// Handles a change to the record at a path, given its old and new state.
     pub(super) fn touch(
         &mut self,
         trees: TreePair<'_>,
@@ -199,7 +199,7 @@ impl LiveQuery {
     }
 }
 
-/// The order of a record and another one, without `is_descending`. `None`: it cannot be told.
+/// Compares two records, ignoring `is_descending`. `None`: their order cannot be determined.
 fn order(
     criteria: &mut Criteria,
     tree: &Tree,
@@ -217,7 +217,7 @@ fn order(
     )
 }
 
-/// The index of each step of a bag node's path.
+/// Returns the index of each step of a bag node's path.
 fn places(node: BagNode<'_>) -> Vec<u64> {
     let way = std::iter::once(node)
         .chain(node.ancestors())

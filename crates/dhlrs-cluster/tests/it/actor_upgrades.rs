@@ -1,0 +1,158 @@
+//! Actors whose stored state comes from another version of the program.
+
+use std::collections::HashSet;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use dhlrs_cluster::{Cluster, ClusterErrorKind, actor};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+
+use crate::lab::Lab;
+
+const STATE: &str = "actors.Shelf.s";
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Shelf {
+    books: Vec<Book>,
+    tags: HashSet<u8>,
+    #[serde(alias = "caption", skip_serializing_if = "Option::is_none")]
+    sign: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Book {
+    title: String,
+}
+
+#[actor(crate = dhlrs_cluster)]
+impl Shelf {
+    fn count(&self) -> usize {
+        self.books.len()
+    }
+
+    fn lend_first(&mut self) {
+        self.books.remove(0);
+    }
+
+    fn put_sign(&mut self, sign: Option<String>) {
+        self.sign = sign;
+    }
+}
+
+async fn stored(cluster: &Cluster) -> Option<Json> {
+    cluster.store().get_into(STATE).await.unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_changes_only_its_fields_and_those_of_a_newer_program_stay() {
+    let cluster = Cluster::for_test().await.unwrap();
+    let store = cluster.store();
+    let books = [
+        json!({ "title": "Emma", "year": 1815 }),
+        json!({ "title": "Kim", "year": 1901 }),
+    ];
+    let mut state = json!({ "room": { "floor": 2 }, "books": books, "tags": [1, 2, 3, 4, 5, 6] });
+    let written = store.set_from(STATE, &state).await.unwrap().revision;
+    let shelf = cluster.spawn_actor::<Shelf>("s").await.unwrap();
+    shelf.lend_first().await.unwrap();
+    shelf.put_sign(Some("novels".into())).await.unwrap();
+    state["books"] = json!([books[1]]);
+    state["sign"] = "novels".into();
+    assert_eq!(stored(&cluster).await, Some(state));
+    let (tree, _) = store.published().unwrap();
+    for field in ["room", "room.floor", "tags"] {
+        let node = tree.node(&format!("{STATE}.{field}").parse().unwrap());
+        assert_eq!(node.unwrap().revision(), written.number, "{field}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_writes_nothing_and_is_never_outdated() {
+    let lab = Lab::of_three().await;
+    let shelf = lab[0].spawn_actor::<Shelf>("s").await.unwrap();
+    assert_eq!(shelf.count().await.unwrap(), 0);
+    shelf.put_sign(None).await.unwrap();
+    assert_eq!(stored(&lab[0]).await, None);
+
+    let store = lab[1].store();
+    for title in ["Ulysses", "Beloved"] {
+        store
+            .set(format!("{STATE}.books.0.title"), title)
+            .await
+            .unwrap();
+        assert_eq!(
+            shelf.count().await.unwrap_err().kind(),
+            ClusterErrorKind::Conflict
+        );
+        assert_eq!(shelf.count().await.unwrap(), 1);
+    }
+    store.remove("locks").await.unwrap();
+    assert_eq!(
+        shelf.count().await.unwrap_err().kind(),
+        ClusterErrorKind::FenceLost
+    );
+    shelf.count().await.unwrap();
+    lab.stall(0);
+    assert_eq!(
+        shelf.count().await.unwrap_err().kind(),
+        ClusterErrorKind::OutcomeUnknown
+    );
+}
+
+/// Beside `caption`, a new `sign` would be a duplicate field, and a removed one would come back.
+#[tokio::test(start_paused = true)]
+async fn a_merged_state_that_does_not_load_as_the_new_one_is_written_whole() {
+    for (sign, whole) in [
+        (
+            Some("maps"),
+            json!({ "books": [], "tags": [], "sign": "maps" }),
+        ),
+        (None, json!({ "books": [], "tags": [] })),
+    ] {
+        let lab = Lab::of_three().await;
+        lab[0]
+            .store()
+            .set(format!("{STATE}.caption"), "atlases")
+            .await
+            .unwrap();
+        let shelf = lab[0].spawn_actor::<Shelf>("s").await.unwrap();
+        shelf.put_sign(sign.map(Into::into)).await.unwrap();
+        assert_eq!(stored(&lab[0]).await, Some(whole));
+        assert_eq!(lab.reports("actors.Shelf.s was overwritten in full"), 1);
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(default)]
+struct Badge {
+    serial: u32,
+}
+
+impl Default for Badge {
+    fn default() -> Self {
+        static DRAWN: AtomicU32 = AtomicU32::new(0);
+        let serial = DRAWN.fetch_add(1, Ordering::Relaxed);
+        Self { serial }
+    }
+}
+
+#[actor(crate = dhlrs_cluster)]
+impl Badge {
+    fn serial(&self) -> u32 {
+        self.serial
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_drawn_default_is_stored_before_a_caller_sees_it() {
+    let cluster = Cluster::for_test().await.unwrap();
+    let store = cluster.store();
+    store.set("actors.Badge.old.floor", 3).await.unwrap();
+    for (name, mut state) in [("new", json!({})), ("old", json!({ "floor": 3 }))] {
+        let badge = cluster.spawn_actor::<Badge>(name).await.unwrap();
+        state["serial"] = badge.serial().await.unwrap().into();
+        let stored = store.get_into(format!("actors.Badge.{name}")).await;
+        assert_eq!(stored.unwrap(), Some(state));
+    }
+}

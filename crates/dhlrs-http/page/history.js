@@ -1,0 +1,109 @@
+// The events of a replicated store, one by one or grouped by their writes.
+
+import { FILE_ATTRIBUTES } from "./attachment.js";
+import { h } from "./dom.js";
+import { labelled, momentOf, numberOf, preview, previewOfFile } from "./format.js";
+import { isAtOrBelow, parentOf } from "./places.js";
+
+/** @import { HistoryRow } from "./client/index.js" */
+/** @import { Child } from "./dom.js" */
+
+/** The events of one read. A record of ten fields has about twenty. */
+export const HISTORY_EVENTS_MAX = 200;
+/** The last step of the hidden bag node in which one replica counts its adds to a counter. */
+export const TALLY = /\.sum\\~[0-9a-f]{32}$/;
+
+const SHOWN_WRITES_MAX = 20;
+const WRITE_LINES_MAX = 8;
+/** The attributes that keep the form of a document. */
+const FORM_ATTRIBUTES = ["_json", "_key", "_numbers", "_pos"];
+
+/** @type {(rows: HistoryRow[], selected: string) => Element} */
+export function events(rows, selected) {
+  const lines = rows.map((row) =>
+    h("li", {}, momentOf(row.time.toDate()), effect(row, selected), reason(row), h("span", { class: "aside", title: originOf(row) }, authorOf(row))));
+  return h("ol", { class: "events" }, lines);
+}
+
+/** @type {(rows: HistoryRow[] & { incompleteUntil?: string }, selected: string) => Child[]} The rows come newest first. */
+export function writes(rows, selected) {
+  /** @type {Map<string, HistoryRow[]>} */
+  const all = new Map();
+  for (const row of rows) {
+    const lastEvent = `${row.author} ${row.epoch} ${row.seq + row.following}`;
+    all.set(lastEvent, [row, ...(all.get(lastEvent) ?? [])]);
+  }
+  const isCut = rows.length >= HISTORY_EVENTS_MAX;
+  // The read may have ended within the oldest write.
+  const count = Math.min(isCut ? Math.max(all.size - 1, 1) : all.size, SHOWN_WRITES_MAX);
+  const note = isCut || count < all.size ? ["dhlrs log lists the earlier events."]
+    : rows.incompleteUntil ? ["The history is incomplete up to ", momentOf(new Date(rows.incompleteUntil)), "."]
+    : rows.length === 0 && ["This replica keeps no events of it."];
+  return [...[...all].slice(0, count).map(([key, own]) => write(key, own, selected)), note && h("p", { class: "dim" }, note)];
+}
+
+/** @type {(key: string, rows: HistoryRow[], selected: string) => Element} */
+function write(key, rows, selected) {
+  const [[first], shown] = [rows, essential(rows)];
+  let top = shown.length > 1 ? shown[0].path.replace(TALLY, "") : selected;
+  while (shown.length > 1 && !shown.every(({ path }) => isAtOrBelow(path, top))) top = parentOf(top);
+  return h(
+    "article",
+    { class: "write", "data-key": key },
+    h("header", {}, momentOf(first.time.toDate()), h("strong", { title: originOf(first) }, authorOf(first)), top !== selected && labelled(below(top, selected)), reason(first)),
+    h(
+      "ol",
+      { class: "events" },
+      shown.slice(0, WRITE_LINES_MAX).map((row) => h("li", {}, effect(row, top, rows))),
+      shown.length > WRITE_LINES_MAX && h("li", { class: "dim" }, `and ${numberOf(shown.length - WRITE_LINES_MAX)} more`),
+    ),
+  );
+}
+
+/** Leaves out the events that the others of their write imply. @param {HistoryRow[]} rows */
+function essential(rows) {
+  const files = new Set(rows.filter(attaches).map(({ path }) => path));
+  const describesFile = (/** @type {HistoryRow} */ { path, kind, attr, value }) =>
+    files.has(path) && (attr ? FILE_ATTRIBUTES.includes(attr) : kind === "set" && value === null);
+  const tallies = new Set(rows.filter(adds).map(({ path }) => path));
+  const data = rows.filter((row) => attaches(row) || adds(row) || !(describesFile(row) || tallies.has(row.path) || FORM_ATTRIBUTES.includes(row.attr ?? "")));
+  const shown = data.filter((row) => row.kind !== "create" || !data.some((other) => other !== row && isAtOrBelow(other.path, row.path)));
+  return shown.length > 0 ? shown : rows;
+}
+
+/** @type {(row: HistoryRow, top: string, rowsOfWrite?: HistoryRow[]) => Child[]} */
+function effect(row, top, rowsOfWrite = []) {
+  const path = row.path.replace(TALLY, "");
+  const verb = (attaches(row) && "attach") || (adds(row) && "add");
+  const subject = `${below(path, top)}${row.attr && !verb ? `?${row.attr}` : ""}`;
+  const target = row.to ?? row.label ?? row.event;
+  const attribute = (/** @type {string} */ name) => rowsOfWrite.find((own) => own.path === path && own.attr === name && own.value !== null)?.value;
+  return [
+    h("span", { class: "dim" }, verb || (path === row.path ? row.kind : "tally")),
+    subject !== "" && labelled(subject),
+    target !== undefined && labelled(`→ ${target}`),
+    attaches(row) ? previewOfFile(attribute("file"), attribute("size")) : (row.value !== null || row.kind === "set") && preview(row.value),
+    row.verdict !== "reduced" && h("span", { class: "chip warn" }, row.verdict),
+  ];
+}
+
+/** @param {HistoryRow} row */
+const attaches = ({ attr, value }) => attr === "blob" && typeof value === "string";
+
+/** @param {HistoryRow} row */
+const adds = ({ path, attr }) => attr === "added" && TALLY.test(path);
+
+/** @type {(path: string, top: string) => string} A bag node that has moved away keeps its whole path. */
+const below = (path, top) => (top !== "" && isAtOrBelow(path, top) ? path.slice(top.length + 1) : path);
+
+/** @param {HistoryRow} row */
+const reason = (row) => row.reason !== undefined && h("span", { class: "reason", title: row.reason }, JSON.stringify(row.reason));
+
+/** @param {HistoryRow} row */
+const signerOf = ({ node, author }) => node ?? author.slice(0, 8);
+
+/** @param {HistoryRow} row */
+const authorOf = (row) => (row.principal ? JSON.stringify(row.principal).slice(1, -1) : signerOf(row));
+
+/** @param {HistoryRow} row */
+const originOf = (row) => (row.principal ? `${row.principal}, at ${signerOf(row)}` : row.author);

@@ -1,0 +1,182 @@
+//! The requests with which one holder acquires, renews and releases a lock.
+
+use std::time::Duration;
+
+use dhlrs_clock::RetryDelay;
+use dhlrs_path::Path;
+use dhlrs_wire::{LockRequest, Refusal, RefusalKind};
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use crate::api::request::RequestOptions;
+use crate::api::write::WriteBuilder;
+use crate::error::Error;
+
+/// The initial pause in ms after a failure. The pause doubles up to [`PAUSE_MS_MAX`].
+const PAUSE_MS_MIN: u64 = 20;
+const PAUSE_MS_MAX: u64 = 500;
+/// The minimum request timeout, even when the wait for the lock is about to expire.
+const LAST_ANSWER_MS: u64 = 2_000;
+
+pub(super) struct Claim {
+    options: RequestOptions,
+    request: LockRequest,
+    pub(super) holder: Path<'static>,
+    /// Whether the store may have granted the lock while no task is renewing it. If so, dropping the claim releases the
+    /// lock.
+    is_in_doubt: bool,
+}
+
+impl Claim {
+    pub(super) fn new(options: RequestOptions, request: LockRequest) -> Result<Self, Error> {
+        Ok(Self {
+            holder: request.holder()?,
+            options,
+            request,
+            is_in_doubt: false,
+        })
+    }
+
+    /// Retries until the lock is granted. Returns the fencing token, and an instant from before the
+    /// store started the TTL.
+    pub(super) async fn take(&mut self, wait: Duration) -> Result<(u64, Instant), Error> {
+        let began = Instant::now();
+        let left = || wait.saturating_sub(began.elapsed());
+        let mut pause = RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX);
+        let mut has_reached_store = false;
+        let is_limited = !wait.is_zero() && wait != Duration::MAX;
+        loop {
+            self.is_in_doubt = true;
+            let mut timeout = self.options.timeout();
+            if is_limited {
+                timeout = timeout.min(left().max(Duration::from_millis(LAST_ANSWER_MS)));
+            }
+            let result = self.attempt(left(), timeout, &mut has_reached_store).await;
+            self.is_in_doubt = result.as_ref().is_err_and(may_pass);
+            let Err(error) = &result else {
+                return result;
+            };
+            has_reached_store |= is_busy(error) || error.refusal() == Some(RefusalKind::Overloaded);
+            // If the store was never reached, the address may be wrong. So even an unlimited wait
+            // then fails after one request timeout.
+            let goes_on = match has_reached_store || is_limited {
+                true => !left().is_zero(),
+                false => began.elapsed() < self.options.timeout(),
+            };
+            if !goes_on || !is_busy(error) && !may_pass(error) {
+                return result;
+            }
+            if !is_busy(error) {
+                sleep(pause.advance()).await;
+            }
+        }
+    }
+
+    async fn attempt(
+        &self,
+        wait: Duration,
+        timeout: Duration,
+        has_reached_store: &mut bool,
+    ) -> Result<(u64, Instant), Error> {
+        let began = Instant::now();
+        let request = LockRequest {
+            wait_ms: u64::try_from(wait.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX),
+            ..self.request.clone()
+        };
+        let store = &self.options.handle;
+        let token = match store.ask_for_lock(request, timeout).await {
+            Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => {
+                self.poll(wait, has_reached_store).await?
+            }
+            granted => granted?.number,
+        };
+        match began.elapsed() < self.ttl() / 3 {
+            true => Ok((token, began)),
+            false => Ok((token, self.renew().await?)),
+        }
+    }
+
+    /// One attempt at a node of release 47a1107, which has no wait queue. If the lock is held, this
+    /// waits until it is free, and then fails.
+    async fn poll(&self, wait: Duration, has_reached_store: &mut bool) -> Result<u64, Error> {
+        let began = Instant::now();
+        let store = &self.options.handle;
+        match self.timed(store.transaction(self.request.edits()?)).await {
+            Err(error) if is_busy(&error) => *has_reached_store = true,
+            taken => return Ok(taken?.revision.number),
+        }
+        // Poll with reads, because each refused write adds a record to the store's log.
+        let mut pause = RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX);
+        loop {
+            let read = store.time_to_live(&self.request.path);
+            match read.timeout(self.options.timeout()).await {
+                Ok(None) => return Err(self.request.occupied().into()),
+                Ok(Some(_)) if began.elapsed() < wait => sleep(pause.advance()).await,
+                Err(error) if error.refusal() != Some(RefusalKind::Missing) => return Err(error),
+                _ => return Err(self.request.busy().into()),
+            }
+        }
+    }
+
+    /// Renews the lock until renewal fails permanently.
+    pub(super) async fn keep(&self, mut renewed: Instant) -> Error {
+        loop {
+            sleep_until(renewed + self.ttl() / 4).await;
+            match timeout_at(renewed + self.ttl() * 4 / 5, self.renew()).await {
+                Ok(Ok(began)) => renewed = began,
+                Ok(Err(error)) if may_pass(&error) => {
+                    sleep(Duration::from_millis(PAUSE_MS_MIN)).await
+                }
+                Ok(Err(error)) => return error,
+                Err(_) => {
+                    let path = &self.request.path;
+                    let message = format!("the lock {path} could not be renewed in time");
+                    return Refusal::new(RefusalKind::Timeout, message).into();
+                }
+            }
+        }
+    }
+
+    async fn renew(&self) -> Result<Instant, Error> {
+        let began = Instant::now();
+        let write = self.timed(self.options.handle.transaction(Vec::new()));
+        write.if_locked(&self.holder).await.map(|_| began)
+    }
+
+    pub(super) fn release(&self) -> WriteBuilder {
+        let write = self.options.handle.remove(&self.request.path);
+        write
+            .if_locked(&self.holder)
+            .timeout(self.options.timeout())
+    }
+
+    /// Sets the lock's TTL and the request timeout on a write.
+    fn timed(&self, write: WriteBuilder) -> WriteBuilder {
+        write
+            .with_ttl(&self.request.path, Some(self.request.ttl()))
+            .timeout(self.options.timeout())
+    }
+
+    const fn ttl(&self) -> Duration {
+        Duration::from_millis(self.request.ttl_ms)
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        if self.is_in_doubt
+            && let Ok(runtime) = Handle::try_current()
+        {
+            // The request timeout limits how long the task runs. If the release fails, the lock expires.
+            runtime.spawn(self.release().into_future());
+        }
+    }
+}
+
+fn is_busy(error: &Error) -> bool {
+    error.refusal() == Some(RefusalKind::PreconditionFailed)
+}
+
+fn may_pass(error: &Error) -> bool {
+    error.is_outage() || error.refusal().is_some() && error.outcome_unknown()
+}

@@ -1,0 +1,47 @@
+//! The other replicas that the node of a store knows.
+
+use dhlrs_wire::{AnyReply, AnyRequest, KnownReplica, RefusalKind};
+
+use crate::api::request::{RequestOptions, request_builder};
+use crate::api::store_handle::StoreHandle;
+use crate::error::Error;
+
+impl StoreHandle {
+    /// Reads the roster. It is empty if the node runs an earlier release.
+    #[doc(hidden)]
+    pub fn roster(&self) -> RosterBuilder {
+        RosterBuilder {
+            options: RequestOptions::of(self),
+        }
+    }
+}
+
+request_builder! {
+    /// A pending read of the roster.
+    #[doc(hidden)]
+    RosterBuilder {} -> Vec<KnownReplica>
+}
+
+impl RosterBuilder {
+    async fn ask(self) -> Result<Vec<KnownReplica>, Error> {
+        let StoreHandle {
+            shared, address, ..
+        } = &self.options.handle;
+        let timeout_ms = self
+            .options
+            .timeout()
+            .as_millis()
+            .try_into()
+            .unwrap_or(u64::MAX);
+        let request = AnyRequest::Roster(address.store().clone());
+        let mut sent = shared
+            .request(address.node().clone(), None, request, timeout_ms)
+            .await?;
+        match sent.answer().await {
+            Ok(AnyReply::Roster(rows)) => Ok(rows),
+            Ok(_) => Err(Error::unexpected()),
+            Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => Ok(Vec::new()),
+            Err(error) => Err(error),
+        }
+    }
+}

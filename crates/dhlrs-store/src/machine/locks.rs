@@ -1,0 +1,161 @@
+//! Grants locks. The grant to a waiter shares the commit group of the write that has freed the lock.
+
+use dhlrs_bag::MsgId;
+use dhlrs_clock::{Stamp, Time};
+use dhlrs_wire::{AnyAnswer, AnyReply, Extra, Intent, LockRequest, Refusal, RefusalKind};
+
+use crate::kinds::Kind;
+use crate::kinds::strong::Strong;
+use crate::machine::Store;
+use crate::port::{Output, Outputs};
+use crate::serving::locks::Ask;
+use crate::write::expiry;
+
+impl Store {
+    /// Returns the number of callers that wait in the queues of locks. `O(waiters)`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lock_waiters(&self) -> u64 {
+        self.serving.locks.waiters() as u64
+    }
+
+    pub(super) fn ask_for_lock(&mut self, now: Time, ask: Ask, out: &mut Outputs) {
+        let Ask { id, request, .. } = &ask;
+        if let Some(refusal) = self.lock_outage() {
+            let result = Err(refusal);
+            return out.push(Output::Answer { id: *id, result });
+        }
+        if !self.state.takes_more(*id, out) {
+            return;
+        }
+        match self.must_wait(&ask) {
+            Ok(true) => self.serving.locks.wait(now.monotonic_ms, ask, out),
+            Ok(false) => {
+                self.serving.locks.leave(&request.path, &request.label, out);
+                self.grant(now, &ask, out);
+            }
+            Err(refusal) => self.state.tickets.answer(*id, Err(refusal)),
+        }
+    }
+
+    /// Gives each free lock to its next waiter, while the open commit group has room.
+    pub(super) fn hand_over_locks(&mut self, now: Time, out: &mut Outputs) {
+        if self.serving.locks.is_empty() {
+            return;
+        }
+        if let Some(refusal) = self.lock_outage() {
+            return self.serving.locks.refuse_all(&refusal, out);
+        }
+        while !self.state.tickets.is_full() {
+            let head = &self.state.head;
+            let locks = &mut self.serving.locks;
+            let Some(ask) = locks.next_turn(now.monotonic_ms, &head.bag, head.revision) else {
+                return;
+            };
+            self.grant(now, &ask, out);
+        }
+    }
+
+    /// Records the writes that concern a queue: the release by a waiter that gives up, and the attempt of a polling
+    /// client.
+    pub(super) fn note_lock_write(
+        &mut self,
+        now: Time,
+        (intent, extras): (&Intent, &[Extra]),
+        result: &AnyAnswer,
+        out: &mut Outputs,
+    ) {
+        let refusal = result.as_ref().err().map(Refusal::kind);
+        if refusal.is_some_and(|kind| kind != RefusalKind::PreconditionFailed) {
+            return;
+        }
+        let locks = &mut self.serving.locks;
+        for extra in extras {
+            match extra {
+                Extra::Locked(holder) if result.is_err() => {
+                    if let (Some(lock), Some(label)) = (holder.parent(), holder.last()) {
+                        locks.leave(&lock.into_owned(), &label.to_string(), out);
+                    }
+                }
+                Extra::Expire {
+                    path,
+                    ttl: Some(ttl),
+                } if ttl.is_held && !intent.edits.is_empty() => {
+                    let lock = self.state.head.bag.stored_node(path);
+                    if let Some(child) = lock.and_then(|lock| lock.child_at(0))
+                        && (child.label().as_str()).starts_with(LockRequest::LABEL_PREFIX)
+                    {
+                        locks.note_poller(now.monotonic_ms, path, result.is_ok());
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns the reason why this member cannot grant locks. `None`: this member is the leader, or the store is not
+    /// strong.
+    fn lock_outage(&self) -> Option<Refusal> {
+        (self.role().is_some() && self.lead().is_none()).then(|| Strong::not_leading(&self.state))
+    }
+
+    fn must_wait(&self, ask: &Ask) -> Result<bool, Refusal> {
+        let request = &ask.request;
+        let head = &self.state.head;
+        let holder = request.holder()?;
+        // The other kinds refuse the write, each with its own reason.
+        if !matches!(self.kind, Kind::Owned | Kind::Strong(_)) {
+            return Ok(false);
+        }
+        match head.bag.stored_node(&request.path) {
+            None => Ok(request.wait_ms > 0 && self.serving.locks.is_reserved(ask)),
+            Some(lock) if head.deadlines.get(lock.id()).is_none() => Err(request.occupied()),
+            Some(_) if head.bag.stored_node(&holder).is_some() => Ok(false),
+            Some(_) if request.wait_ms == 0 => Err(request.busy()),
+            Some(_) => Ok(true),
+        }
+    }
+
+    fn grant(&mut self, now: Time, ask: &Ask, out: &mut Outputs) {
+        let result = self.write_lock(now, ask);
+        self.resolving().reset_missing(out);
+        self.state.tickets.answer(ask.id, result);
+    }
+
+    /// Acquires a lock, or renews the lock if the caller already holds it but missed the answer. Both cases log a
+    /// record, so a deposed leader cannot answer.
+    fn write_lock(&mut self, now: Time, ask: &Ask) -> AnyAnswer {
+        let request = &ask.request;
+        let extras = [Extra::Expire {
+            path: request.path.clone(),
+            ttl: Some(request.ttl()),
+        }];
+        if let Some(refusal) = expiry::obstacle(&self.state.head, self.group(), &extras) {
+            return Err(refusal);
+        }
+        let holder = self.state.head.bag.stored_node(&request.holder()?);
+        let token = holder.map(|holder| holder.revision());
+        let intent = Intent {
+            msg_id: MsgId {
+                session: [0; 16],
+                counter: 0,
+            },
+            edits: match token {
+                Some(_) => Vec::new(),
+                None => request.edits()?,
+            },
+            atomic: true,
+            incarnation: None,
+            reason: None,
+            stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
+            cause: Vec::new(),
+            emitted: Vec::new(),
+        };
+        let mut reply = self.execute(now, &ask.caller, &intent, &extras, None)?;
+        self.state.tickets.require_sync();
+        if let (AnyReply::Written(written), Some(token)) = (&mut reply, token) {
+            written.revision.number = token;
+        }
+        Ok(reply)
+    }
+}

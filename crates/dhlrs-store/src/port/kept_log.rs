@@ -1,0 +1,28 @@
+//! The files of a store's log, including files that the driver retains although a checkpoint covers them.
+
+use std::fmt;
+
+/// Provides access to the log files. The store reads them only inside a [`Work`](crate::Work). An error is a
+/// human-readable string.
+#[doc(hidden)]
+pub trait LogSource: fmt::Debug + Send + Sync {
+    /// Returns the positions at which a replay can begin, ascending.
+    fn beginnings(&self) -> Result<Vec<u64>, String>;
+
+    /// Passes the checkpoint at `from` and the records up to `until` to `take`, as long as `take` returns `true`. Stops
+    /// early at a missing file.
+    fn read(
+        &self,
+        from: u64,
+        until: u64,
+        take: &mut dyn FnMut(LogPiece<'_>) -> bool,
+    ) -> Result<(), String>;
+}
+
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum LogPiece<'a> {
+    /// A chunk of a checkpoint.
+    Chunk(&'a [u8]),
+    Record(&'a [u8]),
+}

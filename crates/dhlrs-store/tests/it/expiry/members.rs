@@ -1,0 +1,253 @@
+//! Expiry at two members of a cluster whose clocks differ.
+
+use dhlrs_bag::{GuardedEdit, Timestamp, Value};
+use dhlrs_store::{ExtendedOutput, Store, StrongInput, StrongOutput};
+use dhlrs_wire::{ClusterReport, Extra, MemberReport, PartPhase, Reply, Request, Ttl};
+
+use super::{tell, ttl};
+use crate::bench::{Bench, config, intent, path, remote, resolvers, set};
+
+const DATE_MS: u64 = 1 << 40;
+const HOUR_MS: u64 = 3_600_000;
+
+struct Pair {
+    leader: Bench,
+    follower: Bench,
+    /// The committed tickets.
+    log: Vec<Vec<u8>>,
+    is_cut: bool,
+    session: [u8; 16],
+    counter: u64,
+}
+
+fn member(wall_ms: u64) -> Bench {
+    let mut bench = Bench::in_memory();
+    bench.store = Store::strong(config(true), resolvers()).unwrap();
+    bench.extended = Some(Vec::new());
+    bench.now.wall_ms = wall_ms;
+    bench
+}
+
+fn apply(member: &mut Bench, records: &[u8]) {
+    let records = records.to_vec().into();
+    tell(member, StrongInput::Committed { lead: 1, records });
+}
+
+impl Pair {
+    /// The follower has the right clock.
+    fn new(leader_wall_ms: u64) -> Self {
+        let mut pair = Self {
+            leader: member(leader_wall_ms),
+            follower: member(DATE_MS),
+            log: Vec::new(),
+            is_cut: false,
+            session: [0; 16],
+            counter: 0,
+        };
+        pair.restart_follower(DATE_MS);
+        tell(&mut pair.leader, StrongInput::Leads { lead: 1 });
+        let id = pair.leader.request_of(remote(), Request::OpenSession);
+        pair.commit();
+        let Some(Ok(Reply::Session { session })) = pair.leader.answer(id) else {
+            panic!("no session")
+        };
+        Self { session, ..pair }
+    }
+
+    fn restart_follower(&mut self, wall_ms: u64) {
+        self.follower = member(wall_ms);
+        for records in &self.log {
+            apply(&mut self.follower, records);
+        }
+        let report = MemberReport {
+            phase: PartPhase::Running,
+            cluster: ClusterReport::default(),
+            problems: Vec::new(),
+        };
+        tell(&mut self.follower, StrongInput::Report(Box::new(report)));
+    }
+
+    fn commit(&mut self) {
+        for output in self.leader.take_extended() {
+            match output {
+                ExtendedOutput::Strong(StrongOutput::Propose { records, .. }) => {
+                    apply(&mut self.leader, &records);
+                    if !self.is_cut {
+                        apply(&mut self.follower, &records);
+                    }
+                    self.log.push(records.to_vec());
+                    self.commit();
+                }
+                ExtendedOutput::Strong(StrongOutput::Image(image)) => {
+                    let chunks = image.chunks().map(Result::unwrap).collect();
+                    tell(&mut self.follower, StrongInput::Install { chunks });
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn propose(&mut self, edits: Vec<GuardedEdit>, extras: Vec<Extra>) {
+        self.counter += 1;
+        let intent = intent(self.session, self.counter, edits);
+        self.leader.write_with(remote(), intent, extras);
+    }
+
+    fn set(&mut self, at: &str, ttl_ms: u64) {
+        self.propose(vec![set(at, 1)], vec![ttl(at, ttl_ms)]);
+        self.commit();
+    }
+
+    fn pass_ms(&mut self, ms: u64) {
+        self.follower.pass_ms(ms);
+        self.leader.pass_ms(ms);
+        self.commit();
+    }
+
+    /// The tickets that are not committed are lost.
+    fn swap(&mut self) {
+        tell(&mut self.leader, StrongInput::Follows { leader: None });
+        self.leader.take_extended();
+        std::mem::swap(&mut self.leader, &mut self.follower);
+        tell(&mut self.leader, StrongInput::Leads { lead: 1 });
+    }
+
+    #[track_caller]
+    fn expires_in(&mut self, at: &str, ms: u64) {
+        let is_there = [ms - 1, 1].map(|ms| {
+            self.pass_ms(ms);
+            self.leader.store.published().node(&path(at)).is_some()
+        });
+        assert_eq!(is_there, [true, false]);
+    }
+}
+
+#[test]
+fn a_running_member_counts_from_the_time_to_live() {
+    for wall_ms in [DATE_MS - 3 * HOUR_MS, DATE_MS + 3 * HOUR_MS] {
+        let mut pair = Pair::new(wall_ms);
+        pair.set("ticket", 90_000);
+        pair.pass_ms(20_000);
+        pair.swap();
+        pair.expires_in("ticket", 70_000);
+    }
+}
+
+#[test]
+fn an_image_renews_no_known_deadline_and_shortens_no_new_one() {
+    let mut pair = Pair::new(DATE_MS - HOUR_MS);
+    pair.set("known", 90_000);
+    pair.pass_ms(20_000);
+    pair.is_cut = true;
+    pair.set("new", 90_000);
+    tell(&mut pair.leader, StrongInput::TakeImage);
+    pair.commit();
+    pair.swap();
+    pair.expires_in("known", 70_000);
+    pair.expires_in("new", 20_000);
+}
+
+#[test]
+fn a_start_counts_by_the_date_except_for_a_lock() {
+    let mut pair = Pair::new(DATE_MS);
+    pair.set("ticket", 90_000);
+    let held = Extra::Expire {
+        path: path("lock"),
+        ttl: Some(Ttl {
+            ms: 90_000,
+            is_held: true,
+        }),
+    };
+    pair.propose(vec![set("lock", 1)], vec![held]);
+    pair.commit();
+    pair.restart_follower(DATE_MS + 50_000);
+    pair.swap();
+    pair.expires_in("ticket", 40_000);
+    pair.expires_in("lock", 50_000);
+}
+
+#[test]
+fn a_jump_at_the_leader_neither_renews_nor_shortens_at_another_member() {
+    // The clock is set right, or goes wrong.
+    for (before_ms, after_ms) in [(DATE_MS - HOUR_MS, DATE_MS), (DATE_MS, DATE_MS - HOUR_MS)] {
+        for restart in ["never", "before", "after"] {
+            let mut pair = Pair::new(before_ms);
+            pair.set("ticket", 90_000);
+            if restart == "before" {
+                pair.restart_follower(DATE_MS);
+            }
+            pair.leader.now.wall_ms = after_ms;
+            pair.pass_ms(20_000);
+            if restart == "after" {
+                pair.restart_follower(DATE_MS + 20_000);
+            }
+            pair.swap();
+            pair.expires_in("ticket", 70_000);
+        }
+    }
+}
+
+#[test]
+fn a_new_leader_corrects_the_dates_of_a_clock_that_was_behind() {
+    let mut pair = Pair::new(DATE_MS - HOUR_MS);
+    pair.set("ticket", 90_000);
+    pair.swap();
+    pair.pass_ms(20_000);
+    pair.restart_follower(DATE_MS + 20_000);
+    pair.swap();
+    pair.expires_in("ticket", 70_000);
+}
+
+fn key_until(wall_ms: u64) -> Vec<GuardedEdit> {
+    let date = Timestamp::from_ns(wall_ms.cast_signed() * 1_000_000);
+    vec![set("maps.m.k?expires", Value::Timestamp(date))]
+}
+
+#[test]
+fn a_key_of_a_map_outlives_its_date_by_a_write_in_flight() {
+    let mut pair = Pair::new(DATE_MS);
+    pair.propose(key_until(DATE_MS + 5_000), Vec::new());
+    pair.commit();
+    pair.propose(key_until(DATE_MS + 8_000), Vec::new());
+    pair.pass_ms(5_000);
+    pair.expires_in("maps.m.k", 3_000);
+}
+
+#[test]
+fn a_removal_of_a_key_that_was_taken_back_is_made_again() {
+    let mut pair = Pair::new(DATE_MS);
+    pair.propose(key_until(DATE_MS + 5_000), Vec::new());
+    pair.commit();
+    pair.leader.pass_ms(5_000);
+    pair.swap();
+    pair.swap();
+    pair.expires_in("maps.m.k", 1_000);
+}
+
+#[test]
+fn a_session_gets_its_timeout_from_each_renewal_and_each_new_leader() {
+    let session = "sessions.00000000000000a7";
+    let renewal = |at: &str, count: i64| {
+        vec![
+            set(&format!("{at}?member"), "1f"),
+            set(&format!("{at}?timeout_ms"), 4_000),
+            set(&format!("{at}?renewed"), count),
+        ]
+    };
+    let mut pair = Pair::new(DATE_MS - HOUR_MS);
+    pair.propose(renewal("sessions.of-a-user", 0), Vec::new());
+    pair.propose(renewal(session, 0), Vec::new());
+    pair.commit();
+    pair.propose(renewal(session, 1), Vec::new());
+    pair.pass_ms(4_000);
+    pair.pass_ms(3_999);
+    pair.swap();
+    pair.expires_in(session, 4_000);
+    assert!(
+        pair.leader
+            .store
+            .published()
+            .node(&path("sessions.of-a-user"))
+            .is_some()
+    );
+}
