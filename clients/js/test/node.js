@@ -9,6 +9,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 
+import { freePort } from "./ports.js";
+
 const START_MS_MAX = 60_000;
 const OUTPUT_BYTES_MAX = 64 << 20;
 
@@ -18,7 +20,7 @@ if (!program) throw new Error("set DHLRS to the path of the program dhlrs");
 export class TestNode {
   /** The working directory of the node, which ends with it. */
   folder = mkdtempSync(join(tmpdir(), "dhlrs-js-"));
-  url = "http://127.0.0.1:0";
+  url = "";
   wsUrl = "ws://127.0.0.1:0";
   listenUrl = "ws://127.0.0.1:0";
   #arguments;
@@ -36,6 +38,7 @@ export class TestNode {
 
   /** A second start takes the HTTP port of the first one. */
   async start(...more) {
+    this.url ||= `http://127.0.0.1:${await freePort()}`;
     const listeners = ["--listen", this.listenUrl, "--http", new URL(this.url).host];
     const all = ["serve", ...listeners, ...this.#arguments, ...more];
     this.#process = spawn(program, all, { cwd: this.folder, stdio: ["ignore", "pipe", "pipe"] });

@@ -1,12 +1,13 @@
 """A node for tests: the program in `$DHLRS`, on free ports of loopback."""
 
 import os
-import socket
 import subprocess
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+from ports import free_port
 
 WAIT_S_MAX = 60
 _POLL_S = 0.02
@@ -24,7 +25,7 @@ class Node:
         for name, text in (files or {}).items():
             (self.folder / name).write_text(text)
             (self.folder / name).chmod(0o600)
-        self.url = "http://127.0.0.1:0"
+        self.url = f"http://127.0.0.1:{free_port()}"
         self.start()
 
     def start(self, *more):
@@ -89,10 +90,7 @@ def wait_until(is_true, what):
 
 def cluster(stack, *more):
     """Three members that `stack` closes. They hold the store `main`."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
-    urls = [f"ws://127.0.0.1:{one.getsockname()[1]}" for one in sockets]
-    for one in sockets:
-        one.close()
+    urls = [f"ws://127.0.0.1:{free_port()}" for _ in range(3)]
     arguments = ["--cluster", "main", "--data", "data", *more, *(f"--peer={url}" for url in urls)]
     with ThreadPoolExecutor(len(urls)) as pool:
         return list(pool.map(lambda url: stack.enter_context(Node(*arguments, listen=url)), urls))

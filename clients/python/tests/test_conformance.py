@@ -2,11 +2,11 @@
 
 import json
 import math
-import socket
 import time
 import unittest
 from pathlib import Path
 
+from ports import free_port
 from serving import Node
 
 import dhlrs
@@ -63,8 +63,7 @@ def is_same(first, second):
 
 class Conformance(unittest.TestCase):
     def test_each_kind_of_store_passes_all_cases(self):
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            url = f"ws://127.0.0.1:{free.getsockname()[1]}"
+        url = f"ws://127.0.0.1:{free_port()}"
         node = Node(*SETUP["serve"], "--peer", url, listen=url)
         self.addCleanup(node.close)
         self.connection = dhlrs.connect(node.url)

@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { eventually, launch, shows } from "../../../crates/dhlrs-http/tests/page/browser.js";
+import { freePort } from "../../js/test/ports.js";
 
 const START = fileURLToPath(new URL("../../../examples/board/start.js", import.meta.url));
 const DESKTOP = { viewport: { width: 1200, height: 600 } };
@@ -21,10 +21,7 @@ const exceptions = [];
 let browser, ports, kill;
 before(async () => {
   browser = await launch();
-  const servers = [createServer(), createServer()];
-  await Promise.all(servers.map((server) => once(server.listen(0, "127.0.0.1"), "listening")));
-  ports = servers.map((server) => server.address().port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  ports = [await freePort(), await freePort()];
   await start();
 });
 after(async () => {

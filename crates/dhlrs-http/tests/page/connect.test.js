@@ -1,26 +1,18 @@
 // The client in a page: many watches, lost answers, and a cluster that loses its leader.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer, request } from "node:http";
+import { request } from "node:http";
 import { test } from "node:test";
 
 import { connect } from "../../../../clients/js/src/index.js";
 import { TestNode, mockServer } from "../../../../clients/js/test/node.js";
+import { freePort } from "../../../../clients/js/test/ports.js";
 import { eventually, launch } from "./browser.js";
 
 const [ADDS, PATHS, DROP_EVERY] = [1_000, 200, 7];
 
-async function freeUrls(count) {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const urls = servers.map((server) => `ws://127.0.0.1:${server.address().port}`);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return urls;
-}
-
 test("a page follows 200 paths, and its 1,000 adds give 1,000", { timeout: 600_000 }, async (t) => {
-  const peers = await freeUrls(3);
+  const peers = await Promise.all([1, 2, 3].map(async () => `ws://127.0.0.1:${await freePort()}`));
   const members = peers.map((listenUrl) =>
     Object.assign(new TestNode("--cluster=main", "--data=data", ...peers.map((url) => `--peer=${url}`)), { listenUrl }));
   const browser = await launch();
