@@ -36,6 +36,15 @@ impl Pair {
         }
     }
 
+    /// Replaces port 0 with a port that no other test takes after the listener has closed.
+    pub(crate) fn with_reserved_port(mut self) -> Self {
+        if self.url.port() == Some(0) {
+            let [port] = dhlrs_broker_testkit::free_ports().expect("a free port");
+            self.url = self.url.with_port(port);
+        }
+        self
+    }
+
     pub(crate) async fn listen(self) -> Site {
         let listener = self
             .far

@@ -16,7 +16,6 @@ use crate::XtaskError;
 
 /// The store of every node.
 pub(crate) const STORE: &str = "main";
-const FREE_PORT: &str = "ws://127.0.0.1:0";
 const IDENTITY: &str = "client.key";
 const UNTIL_STDIN_ENDS: &str = "--until-stdin-ends";
 
@@ -35,7 +34,6 @@ pub(crate) struct Node {
     program: Program,
     name: &'static str,
     arguments: Vec<String>,
-    /// Port 0 before the first start.
     url: String,
     key: String,
     /// Number of starts. Each one has its own output files.
@@ -130,11 +128,13 @@ impl Node {
         name: &'static str,
         arguments: &[&str],
     ) -> Result<Self, XtaskError> {
+        let [port] = dhlrs_broker_testkit::free_ports()
+            .map_err(|error| XtaskError::new(error.to_string()))?;
         let mut node = Self {
             program: program.clone(),
             name,
             arguments: arguments.iter().copied().map(str::to_owned).collect(),
-            url: FREE_PORT.to_owned(),
+            url: format!("ws://127.0.0.1:{port}"),
             key: String::new(),
             starts: 0,
             process: None,
@@ -150,8 +150,7 @@ impl Node {
         let mut arguments = vec!["--name", &name, "--data", self.name, "--listen", &self.url];
         arguments.extend(self.arguments.iter().map(String::as_str));
         let process = self.program.serve(&self.process_name(), &arguments)?;
-        let ready = process.ready().map_err(of_node(self.name))?;
-        (self.key, self.url) = (ready.key, ready.url);
+        self.key = process.ready().map_err(of_node(self.name))?.key;
         self.process = Some(process);
         Ok(())
     }

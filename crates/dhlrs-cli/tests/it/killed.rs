@@ -12,7 +12,7 @@ use std::{
 use dhlrs::{ErrorKind, Node, RefusalKind, Revision, StoreHandle, WatchEvent};
 use tokio::{task::JoinSet, time::sleep};
 
-use crate::world::{World, text};
+use crate::world::{World, free_url, text};
 
 const WRITERS: u64 = 16;
 /// Longer than a restart takes on a busy machine.
@@ -127,8 +127,8 @@ async fn what_was_acknowledged_is_there_once_when_it_is_back() {
         let words = ["--name", "m/a", "--data", text(&data), "--connect", &b.url];
         world.serve(&[&words[..], &["--listen", listen]].concat())
     };
-    let a = start("ws://127.0.0.1:0");
-    let url = a.url.clone();
+    let url = free_url();
+    let a = start(&url);
     let (near, at_a) = client("near", &url).await;
     let (_far, through_c) = client("far", &c.url).await;
     let (_looking, through_b) = client("looking", &b.url).await;

@@ -9,13 +9,8 @@ use std::{
 
 use crate::{
     mistakes::{alone, asked},
-    world::{Running, World},
+    world::{Running, World, free_url},
 };
-
-fn free_url() -> String {
-    let [port] = dhlrs_broker_testkit::free_ports().unwrap();
-    format!("ws://127.0.0.1:{port}")
-}
 
 #[test]
 fn a_refused_connection_is_told_at_once() {

@@ -4,17 +4,12 @@ use serde_json::Value as Json;
 
 use crate::hook::{Hook, response};
 use crate::replicas::until;
-use crate::world::{Done, Server, World};
+use crate::world::{Done, Server, World, free_url};
 
 /// Starts `NAME/p`. `words` are separated by spaces.
 pub(crate) fn serve(world: &World, name: &str, words: &str) -> Server {
     let line = format!("--name {name}/p --data {name} {words}");
     world.serve(&line.split(' ').collect::<Vec<_>>())
-}
-
-fn free_url() -> String {
-    let [port] = dhlrs_broker_testkit::free_ports().unwrap();
-    format!("ws://127.0.0.1:{port}")
 }
 
 #[track_caller]

@@ -175,12 +175,7 @@ fn two_that_wrote_offline_end_equal_and_tell_what_happened() {
 fn what_is_written_at_the_ends_of_a_line_passes_through_the_middle() {
     let world = World::new();
     let middle_dir = world.path("b");
-    let b = field(
-        &world,
-        "b/main",
-        &middle_dir,
-        &["--listen", "ws://127.0.0.1:0"],
-    );
+    let b = field(&world, "b/main", &middle_dir, &[]);
     let url = b.url.clone();
     let a = field(&world, "a/main", &world.path("a"), &["--connect", &url]);
     let c = field(&world, "c/main", &world.path("c"), &["--connect", &url]);

@@ -5,7 +5,7 @@ use crate::world::{World, text};
 #[test]
 fn it_says_when_it_is_ready_and_stops_when_it_is_asked() {
     let world = World::new();
-    let server = world.serve(&["--name", "m/p"]);
+    let server = world.serve(&["--name", "m/p", "--listen", "ws://127.0.0.1:0"]);
     assert_eq!(server.name, "m/p");
     assert_eq!(server.key.len(), 64);
     assert!(

@@ -2,9 +2,7 @@
 
 use std::{thread::sleep, time::Duration};
 
-use dhlrs_broker_testkit::free_ports;
-
-use crate::world::{Running, World};
+use crate::world::{Running, World, free_url};
 
 /// Starts `wait`, and checks that it outlasts the 500 ms for which other commands try to connect.
 #[track_caller]
@@ -14,11 +12,6 @@ fn waiting(world: &World, url: &str, words: &[&str]) -> Running {
     sleep(Duration::from_millis(800));
     assert!(!running.has_ended(), "{:?}", running.end());
     running
-}
-
-fn free_url() -> String {
-    let [port] = free_ports().unwrap();
-    format!("ws://127.0.0.1:{port}")
 }
 
 #[test]

@@ -13,6 +13,12 @@ use dhlrs_process_testkit::{ChildProcess, ReadyLine, TestNode, output_with_input
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use tempfile::TempDir;
 
+/// Returns a URL whose port no other test takes, even while nothing listens there.
+pub(crate) fn free_url() -> String {
+    let [port] = dhlrs_broker_testkit::free_ports().unwrap();
+    format!("ws://127.0.0.1:{port}")
+}
+
 /// A directory and a user's key.
 pub(crate) struct World {
     dir: TempDir,
@@ -138,8 +144,9 @@ impl World {
     pub(crate) fn serve<S: AsRef<OsStr>>(&self, words: &[S]) -> Server {
         let mut all: Vec<&OsStr> = vec!["serve".as_ref()];
         let listens = words.iter().any(|word| word.as_ref() == "--listen");
-        if !listens {
-            all.extend(["--listen", "ws://127.0.0.1:0"].map(OsStr::new));
+        let url = (!listens).then(free_url);
+        if let Some(url) = &url {
+            all.extend(["--listen", url].map(OsStr::new));
         }
         all.extend(words.iter().map(AsRef::as_ref));
         Server::start(&mut self.command(&all))

@@ -156,7 +156,11 @@ async fn a_neighbour_that_refuses_is_reported_at_once_and_one_that_is_away_in_th
 
     reserved.shutdown().await;
     far.shutdown().await;
-    let near = start(node("near/main").connect(url)).await;
+    // A socket that does not listen refuses connections, and keeps other tests off its port.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let port = socket.local_addr().unwrap().port();
+    let near = start(node("near/main").connect(format!("ws://127.0.0.1:{port}"))).await;
     let error = near
         .connected(Duration::from_millis(500))
         .await

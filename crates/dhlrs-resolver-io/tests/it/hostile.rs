@@ -210,9 +210,10 @@ async fn what_breaks_off_or_makes_no_sense_is_an_error() {
         IoErrorKind::BadContent,
         "without a `Location` header",
     );
-    let port = server.port;
-    drop(server);
-    tokio::time::sleep(Duration::from_millis(50)).await;
+    // A socket that does not listen refuses connections, and keeps other tests off its port.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let port = socket.local_addr().unwrap().port();
     let closed = local(format!("http://127.0.0.1:{port}/"));
     refused(get(closed, &[]).await, IoErrorKind::Unavailable, "");
 }

@@ -93,7 +93,7 @@ pub async fn a_lost_peer_can_be_reached_again(pair: Pair) {
 }
 
 pub async fn an_address_is_taken_once_and_then_free_again(pair: Pair) {
-    let (site, (near, far)) = pair.connected().await;
+    let (site, (near, far)) = pair.with_reserved_port().connected().await;
     let url = site.listener.url().clone();
     // At a broker, the first listener has one second to answer, which a busy machine can miss.
     let mut refusal = None;
@@ -120,7 +120,7 @@ pub async fn an_address_is_taken_once_and_then_free_again(pair: Pair) {
 }
 
 pub async fn nobody_there_is_unavailable(pair: Pair) {
-    let site = pair.listen().await;
+    let site = pair.with_reserved_port().listen().await;
     let url = site.listener.url().clone();
     let near = site.pair.near;
     drop(site.listener);

@@ -54,9 +54,10 @@ async fn tls_listener() -> Box<dyn Listener> {
 
 #[tokio::test]
 async fn nobody_there() {
-    let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = tcp.local_addr().unwrap().port();
-    drop(tcp);
+    // A socket that does not listen refuses connections, and keeps other tests off its port.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let port = socket.local_addr().unwrap().port();
     tells(
         &connect(&format!("ws://127.0.0.1:{port}")).await,
         Unavailable,
