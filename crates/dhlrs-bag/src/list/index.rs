@@ -94,10 +94,6 @@ impl ItemIndex {
     }
 }
 
-fn has_index(children: &Children) -> bool {
-    children.items.get().is_some()
-}
-
 impl Tree {
     /// Returns whether the bag is marked as a list and all its children have valid item labels.
     pub(crate) fn is_marked_list(&self, bag: u32, view: View) -> bool {
@@ -157,10 +153,6 @@ impl Tree {
     /// snapshot.
     #[inline]
     pub(crate) fn index_item(&mut self, bag: u32, view: View, at: u32) {
-        let slot = self.slot(bag);
-        if slot.extra.is_none() && !slot.held(view).children().is_some_and(has_index) {
-            return;
-        }
         // Build the index in the writer. An index built by a reader belongs only to that reader's snapshot, so every
         // reader of a busy list would have to sort again.
         if !self.change_index(bag, view, at, ItemIndex::insert) {
@@ -172,9 +164,8 @@ impl Tree {
     pub(crate) fn unindex_item(&mut self, bag: u32, view: View, at: u32) {
         self.is_marked_list(bag, view);
         // Unshare the children. Otherwise a snapshot could later build the shared index from the old rank.
-        if Self::children_mut(&mut self.slots, bag, view).is_some_and(|own| has_index(own)) {
-            self.change_index(bag, view, at, ItemIndex::remove);
-        }
+        Self::children_mut(&mut self.slots, bag, view);
+        self.change_index(bag, view, at, ItemIndex::remove);
     }
 
     /// Returns whether the bag has an index.
