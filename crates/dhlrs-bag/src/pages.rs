@@ -3,9 +3,9 @@
 
 use triomphe::Arc;
 
-/// The number of slots in a page. With its reference count, a page of nodes fills 2,560 bytes, which is a size class of
-/// allocators. A page of 32 would be rounded up by a tenth.
-pub(crate) const PAGE: usize = 29;
+/// With its reference count, a page of nodes fills 2,560 bytes, which is a size class of allocators. A page of 32
+/// would be rounded up by a tenth.
+pub(crate) const NODES_PER_PAGE: usize = 29;
 // Copying a node of the page tree increments the reference counts of all its children, which lie far apart in memory. A
 // smaller fan-out would make the first write after a snapshot a quarter cheaper, but every read correspondingly more
 // expensive.
@@ -15,16 +15,16 @@ const FAN: usize = 1 << FAN_BITS;
 /// The sentinel slot number that means "no slot".
 pub(crate) const NONE: u32 = u32::MAX;
 
-type Page<T> = Arc<[T; PAGE]>;
-type Low<T> = Arc<[Option<Page<T>>; FAN]>;
-type High<T> = Arc<[Option<Low<T>>; FAN]>;
+type Low<T, const PAGE: usize> = Arc<[Option<Arc<[T; PAGE]>>; FAN]>;
+type High<T, const PAGE: usize> = Arc<[Option<Low<T, PAGE>>; FAN]>;
 
-pub(crate) struct Pages<T> {
-    top: Arc<Vec<High<T>>>,
+/// `PAGE` is the number of slots in a page. A power of two saves a division in each access.
+pub(crate) struct Pages<T, const PAGE: usize = NODES_PER_PAGE> {
+    top: Arc<Vec<High<T, PAGE>>>,
     len: u32,
 }
 
-impl<T> Clone for Pages<T> {
+impl<T, const PAGE: usize> Clone for Pages<T, PAGE> {
     fn clone(&self) -> Self {
         Self {
             top: self.top.clone(),
@@ -41,7 +41,7 @@ pub(crate) trait Item: Clone + Default {
     }
 }
 
-impl<T: Item> Pages<T> {
+impl<T: Item, const PAGE: usize> Pages<T, PAGE> {
     pub(crate) fn new() -> Self {
         Self {
             top: Arc::new(Vec::new()),
@@ -51,21 +51,21 @@ impl<T: Item> Pages<T> {
 
     #[inline]
     pub(crate) fn get(&self, at: u32) -> Option<&T> {
-        let high = self.top.get(page_number(at) >> (2 * FAN_BITS))?;
-        let low = high[(page_number(at) >> FAN_BITS) % FAN].as_ref()?;
-        let page = low[page_number(at) % FAN].as_ref()?;
+        let high = self.top.get(Self::page_number(at) >> (2 * FAN_BITS))?;
+        let low = high[(Self::page_number(at) >> FAN_BITS) % FAN].as_ref()?;
+        let page = low[Self::page_number(at) % FAN].as_ref()?;
         Some(&page[(at % PAGE as u32) as usize])
     }
 
     #[inline]
     pub(crate) fn get_mut(&mut self, at: u32) -> Option<&mut T> {
         let top = Arc::make_mut(&mut self.top);
-        let high = top.get_mut(page_number(at) >> (2 * FAN_BITS))?;
+        let high = top.get_mut(Self::page_number(at) >> (2 * FAN_BITS))?;
         warm(high, &**high);
-        let low = &mut Arc::make_mut(high)[(page_number(at) >> FAN_BITS) % FAN];
+        let low = &mut Arc::make_mut(high)[(Self::page_number(at) >> FAN_BITS) % FAN];
         let low = low.as_mut()?;
         warm(low, &**low);
-        let page = &mut Arc::make_mut(low)[page_number(at) % FAN];
+        let page = &mut Arc::make_mut(low)[Self::page_number(at) % FAN];
         let page = page.as_mut()?;
         if !page.is_unique() {
             let counts = page.iter().map(T::shared);
@@ -77,9 +77,9 @@ impl<T: Item> Pages<T> {
     /// Returns the index of the first slot in the page that contains `at`, and the page itself.
     #[inline]
     pub(crate) fn page(&self, at: u32) -> Option<(u32, &[T])> {
-        let high = self.top.get(page_number(at) >> (2 * FAN_BITS))?;
-        let low = high[(page_number(at) >> FAN_BITS) % FAN].as_ref()?;
-        let page = low[page_number(at) % FAN].as_ref()?;
+        let high = self.top.get(Self::page_number(at) >> (2 * FAN_BITS))?;
+        let low = high[(Self::page_number(at) >> FAN_BITS) % FAN].as_ref()?;
+        let page = low[Self::page_number(at) % FAN].as_ref()?;
         Some((at - at % PAGE as u32, page.as_slice()))
     }
 
@@ -112,21 +112,21 @@ impl<T: Item> Pages<T> {
             return None;
         }
         let top = Arc::make_mut(&mut self.top);
-        let high = page_number(at) >> (2 * FAN_BITS);
+        let high = Self::page_number(at) >> (2 * FAN_BITS);
         if high == top.len() {
             top.push(Arc::new([const { None }; FAN]));
         }
-        let low = &mut Arc::make_mut(top.get_mut(high)?)[(page_number(at) >> FAN_BITS) % FAN];
+        let low = &mut Arc::make_mut(top.get_mut(high)?)[(Self::page_number(at) >> FAN_BITS) % FAN];
         let low = low.get_or_insert_with(|| Arc::new([const { None }; FAN]));
-        let page = &mut Arc::make_mut(low)[page_number(at) % FAN];
+        let page = &mut Arc::make_mut(low)[Self::page_number(at) % FAN];
         let page = page.get_or_insert_with(|| Arc::new(std::array::from_fn(|_| T::default())));
         Some(&mut Arc::make_mut(page)[(at % PAGE as u32) as usize])
     }
-}
 
-#[inline]
-const fn page_number(at: u32) -> usize {
-    (at / PAGE as u32) as usize
+    #[inline]
+    const fn page_number(at: u32) -> usize {
+        (at / PAGE as u32) as usize
+    }
 }
 
 /// Prefetches the reference counts that copying `node` will increment. The CPU overlaps cache misses for reads, but not

@@ -9,6 +9,7 @@ use crate::pages::{Item, NONE, Pages};
 /// The maximum number of children of one leaf.
 pub(crate) const LEAF_CHILDREN_MAX: usize = 64;
 const INNER_NODES_MAX: usize = 32;
+const BUNCHES_PER_PAGE: usize = 32;
 
 /// A callback that records which B+tree leaf now contains a child: `placed(child, leaf)`.
 pub(crate) trait Placed: FnMut(u32, u32) {}
@@ -17,7 +18,7 @@ impl<F: FnMut(u32, u32)> Placed for F {}
 
 #[derive(Clone)]
 pub(crate) struct Sequences {
-    nodes: Pages<Option<Arc<Bunch>>>,
+    nodes: Pages<Option<Arc<Bunch>>, BUNCHES_PER_PAGE>,
     free: u32,
 }
 

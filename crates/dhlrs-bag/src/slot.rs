@@ -6,7 +6,7 @@ use triomphe::Arc;
 use crate::{
     Attributes, Label, NodeId, ResolverRef, Value,
     children::Children,
-    pages::{Item, NONE, PAGE},
+    pages::{Item, NODES_PER_PAGE, NONE},
 };
 
 /// One node in the arena. Slots refer to each other by index, so that snapshots can share them.
@@ -49,7 +49,7 @@ pub(crate) enum View {
     Shown,
 }
 
-const _: () = assert!(size_of::<[Slot; PAGE]>() + size_of::<usize>() <= 2560);
+const _: () = assert!(size_of::<[Slot; NODES_PER_PAGE]>() + size_of::<usize>() <= 2560);
 
 pub(crate) static VACANT: Slot = Slot {
     id: NodeId::ROOT,
