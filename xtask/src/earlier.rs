@@ -10,7 +10,9 @@ use std::{
 use crate::{Workspace, XtaskError, smoke::PROGRAM, workspace::succeed};
 
 /// The released commits, oldest first. Their nodes and their data have to keep working.
-pub(crate) const RELEASES: [&str; 4] = ["24864c5", "0707850", "a7a8b6a", "47a1107"];
+pub(crate) const RELEASES: [&str; 5] = ["24864c5", "0707850", "a7a8b6a", "47a1107", "9e6b590"];
+/// The releases that have a package for browsers.
+pub(crate) const BROWSER_RELEASES: &[&str] = RELEASES.split_at(3).1;
 
 /// The variable that names a directory with ready programs and browser packages: `dhlrs-COMMIT`, `dhlrs-replica-COMMIT.tgz`.
 const RELEASES_FOLDER: &str = "DHLRS_RELEASES";

@@ -1,4 +1,5 @@
-// The browser package of a release, beside the present one and a present base. `DHLRS_RELEASED_PACKAGE` names its folder.
+// The browser package of a release, beside the present one and a present base. `DHLRS_RELEASED_PACKAGE` names its folder,
+// and `DHLRS_RELEASE` its commit.
 
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
@@ -42,7 +43,9 @@ test("a released browser stays in sync across Marks, while the present copies ke
     await nextMark(base);
     await base.meets(...pages);
   }
-  assert.deepEqual(await call(released, "conflicts"), [], "the released browser has compacted");
+  // Compaction drops the conflicts of 0.1.1.
+  const kept = process.env.DHLRS_RELEASE === "47a1107" ? 0 : conflicts.length;
+  assert.equal((await call(released, "conflicts")).length, kept);
   assert.deepEqual(await base.field.conflicts(), conflicts);
   assert.equal((await call(present, "conflicts")).length, conflicts.length);
 

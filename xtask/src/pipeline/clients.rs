@@ -91,17 +91,18 @@ pub(super) fn firefox(run: &Run<'_>) -> Result<Tally, XtaskError> {
     run.command("firefox", &mut isolated)
 }
 
-/// Drives the browser package of the newest release beside the present one, at a present base.
+/// Drives the browser package of each release beside the present one, at a present base.
 pub(super) fn released_browser(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let [.., commit] = earlier::RELEASES;
-    let scratch = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
-    let package = earlier::browser_package(run.workspace, commit, scratch.path())?;
-    let mut tests = node_tests(run, "clients/tests/released-browser")?;
-    tests.env("DHLRS_RELEASED_PACKAGE", package);
-    run.command(
-        "released browser",
-        web::with_chromium(run.workspace, &mut tests)?,
-    )
+    let with = |commit: &&str| {
+        let scratch = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
+        let package = earlier::browser_package(run.workspace, commit, scratch.path())?;
+        let mut tests = node_tests(run, "clients/tests/released-browser")?;
+        tests
+            .env("DHLRS_RELEASE", commit)
+            .env("DHLRS_RELEASED_PACKAGE", package);
+        run.command(commit, web::with_chromium(run.workspace, &mut tests)?)
+    };
+    earlier::BROWSER_RELEASES.iter().map(with).sum()
 }
 
 fn browser_tests(run: &Run<'_>) -> Result<Command, XtaskError> {

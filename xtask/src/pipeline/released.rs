@@ -21,7 +21,7 @@ async-trait = "0.1"
 axum = { version = "0.8", default-features = false, features = ["http1", "tokio"] }
 blake3 = "1"
 bytes = "1"
-dhlrs = { path = 'CRATES/dhlrs', features = ["cluster", "resolver-io", "reticulum"] }
+dhlrs = { path = 'CRATES/dhlrs', features = ["cluster", "files", "resolver-io", "reticulum"] }
 serde = { version = "1", features = ["derive"] }
 tempfile = "3"
 tokio = { version = "1", features = ["io-util", "macros", "net", "rt-multi-thread", "test-util", "time"] }
@@ -85,14 +85,6 @@ pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
         Ok(earlier) => earlier,
         Err(error) => return Ok(Tally::skip("released clients", &error.to_string())),
     };
-    // One test relies on a corrected result: this move succeeded, and left its list as it was.
-    let corrected = r#"node.run("mv", first, first, "--position=last")"#;
-    let tests = earlier
-        .source
-        .join("clients/python/tests/test_documents.py");
-    let text = run.workspace.read(&tests)?;
-    run.workspace.write(&tests, &text.replace(corrected, ""))?;
-
     let mut tally = client_tests(run, &earlier, &format!("clients of {commit}"))?;
     for part in CLIENT_PARTS {
         let old = earlier.source.join(part);

@@ -116,7 +116,7 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
     Step::new("upgraded", Lane::Processes, "the client tests of the newest release pass with its clients and with the present ones", released::clients)
         .after(&[BUILD]).needs(&[PYTHON, NODE]).long(),
-    Step::new("mixed-browsers", Lane::Cargo, "the browser package of the newest release stays in sync with a present base across Marks", clients::released_browser)
+    Step::new("mixed-browsers", Lane::Cargo, "the browser package of each release stays in sync with a present base across Marks", clients::released_browser)
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
     Step::new("project", Lane::Cargo, "a new project without a lock file compiles with all features", projects::all_features)
         .installs(&[SASL]).needs(&[KAFKA_TOOLS, SASL]).long(),

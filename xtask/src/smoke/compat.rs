@@ -43,7 +43,7 @@ const NAMES: [&str; 3] = ["first", "middle", "last"];
 const OWNED: &str = "own";
 /// The releases, each with its tests in `dhlrs-cli`. Those of guards need the library: a
 /// command line sends no plain write behind a guarded one.
-const CLI_TESTS: [(&str, &str); 25] = [
+const CLI_TESTS: [(&str, &str); 32] = [
     ("47a1107", "is_followed_by_a_mirror"),
     ("47a1107", "shares_rights_as_a_member"),
     ("47a1107", "passes_live_queries_on"),
@@ -69,6 +69,13 @@ const CLI_TESTS: [(&str, &str); 25] = [
     ("47a1107", "exchanges_forwards"),
     ("47a1107", "forwards_the_write_of_a_rule"),
     ("47a1107", "leads_workers_whose_jobs_are_delayed"),
+    ("9e6b590", "is_followed_by_a_mirror"),
+    ("9e6b590", "passes_live_queries_on"),
+    ("9e6b590", "passes_guarded_writes_on"),
+    ("9e6b590", "works_as_a_limited_neighbour"),
+    ("9e6b590", "exchanges_forwards"),
+    ("9e6b590", "forwards_the_write_of_a_rule"),
+    ("9e6b590", "leads_workers_whose_jobs_are_delayed"),
 ];
 
 /// Options of `cargo xtask compat`.

@@ -14,15 +14,19 @@ use crate::replicas::{copy, until, until_equal};
 use crate::world::{Server, World, text};
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
-const COMMITS: [&str; 4] = ["24864c5", "0707850", "a7a8b6a", "47a1107"];
+const COMMITS: [&str; 5] = ["24864c5", "0707850", "a7a8b6a", "47a1107", "9e6b590"];
 /// The releases whose data has a rule store and a state hash.
 const LATER_COMMITS: &[&str] = COMMITS.split_at(1).1;
 /// The releases whose data has a counter, a mirror and a cluster.
 const CLUSTER_COMMITS: &[&str] = COMMITS.split_at(2).1;
+/// The releases whose data has a hub and its backup. Each has the deadline of `lease` in the hub's store `main`, since the
+/// Unix epoch.
+const HUB_COMMITS: [(&str, Duration); 2] = [
+    ("47a1107", Duration::from_secs(1_830_219_027)),
+    ("9e6b590", Duration::from_secs(1_830_352_019)),
+];
 const FIELD: &str = "field=replicated";
 const NOTES: &str = "notes=replicated";
-/// The deadline of `lease` in the hub's store `main`, since the Unix epoch.
-const LEASE_END: Duration = Duration::from_secs(1_830_219_027);
 /// Covers the time between a look at the clock and a node's answer.
 const LEASE_MARGIN: Duration = Duration::from_secs(120);
 
@@ -83,8 +87,8 @@ impl Release {
 
     /// Compares the hub's store `main`. Its `lease` is compared only before the deadline.
     #[track_caller]
-    fn has_main_of_the_hub(&self, server: &Server, node: &str) {
-        match (UNIX_EPOCH + LEASE_END).duration_since(SystemTime::now()) {
+    fn has_main_of_the_hub(&self, server: &Server, node: &str, lease_end: Duration) {
+        match (UNIX_EPOCH + lease_end).duration_since(SystemTime::now()) {
             Ok(left) if left > LEASE_MARGIN => {
                 self.exports_the_same(server, node, "main");
                 let lease = json(&self.ask(server, &["expire", "//main/lease", "--json"]));
@@ -213,53 +217,94 @@ fn the_members_of_a_release_export_the_same_and_write_on() {
 
 #[test]
 fn a_hub_and_its_guest_export_the_same_and_keep_their_rights() {
-    let release = Release::new("47a1107");
-    release.file("hub.access");
-    let hub = release.open("hub", "main", &["--store", NOTES, "--access", "hub.access"]);
-    release.has_main_of_the_hub(&hub, "hub");
-    release.exports_the_same(&hub, "hub", "notes");
+    for (commit, lease_end) in HUB_COMMITS {
+        let release = Release::new(commit);
+        release.file("hub.access");
+        let hub = release.open("hub", "main", &["--store", NOTES, "--access", "hub.access"]);
+        release.has_main_of_the_hub(&hub, "hub", lease_end);
+        release.exports_the_same(&hub, "hub", "notes");
 
-    // The guest remembers the hub's URL, and the hub has another port now.
-    release.directory("guest");
-    for file in ["guest/joined", "guest/known-keys"] {
-        let moved = release.read(file).replace("ws://127.0.0.1:27045", &hub.url);
-        release.world.file(file, moved);
+        // The guest remembers the hub's URL, and the hub has another port now.
+        release.directory("guest");
+        let known = release.read("guest/known-keys");
+        let old_url = known.split_whitespace().last().unwrap();
+        for file in ["guest/joined", "guest/known-keys"] {
+            let moved = release.read(file).replace(old_url, &hub.url);
+            release.world.file(file, moved);
+        }
+        // A paused hub cannot make up for data that the guest fails to read.
+        hub.pause();
+        let guest = release.world.serve(&["--data", "guest"]);
+        assert_eq!(guest.name, "guest/main");
+        release.exports_the_same(&guest, "guest", "notes");
+        hub.resume();
+
+        release.ask(&guest, &["set", "//notes/later", "1"]);
+        release.ask(&hub, &["wait", "//notes/later", "1"]);
+        let refused = guest.dhlrs(&release.world, &["get", "hub/main/main/n"]);
+        assert!(refused.fails(3).contains("may not"), "{refused:?}");
     }
-    // A paused hub cannot make up for data that the guest fails to read.
-    hub.pause();
-    let guest = release.world.serve(&["--data", "guest"]);
-    assert_eq!(guest.name, "guest/main");
-    release.exports_the_same(&guest, "guest", "notes");
-    hub.resume();
-
-    release.ask(&guest, &["set", "//notes/later", "1"]);
-    release.ask(&hub, &["wait", "//notes/later", "1"]);
-    let refused = guest.dhlrs(&release.world, &["get", "hub/main/main/n"]);
-    assert!(refused.fails(3).contains("may not"), "{refused:?}");
 }
 
 #[test]
 fn a_backup_is_in_order_and_exports_the_same() {
-    let release = Release::new("47a1107");
-    release.directory("saved");
-    release.world.dhlrs(&["verify", "saved"]).ok();
-    let restored = release.open("saved", "main", &["--store", NOTES]);
-    release.has_main_of_the_hub(&restored, "saved");
-    release.exports_the_same(&restored, "hub", "notes");
+    for (commit, lease_end) in HUB_COMMITS {
+        let release = Release::new(commit);
+        release.directory("saved");
+        release.world.dhlrs(&["verify", "saved"]).ok();
+        let restored = release.open("saved", "main", &["--store", NOTES]);
+        release.has_main_of_the_hub(&restored, "saved", lease_end);
+        release.exports_the_same(&restored, "hub", "notes");
+    }
 }
 
 #[test]
 fn kept_history_and_a_backup_restore_past_states() {
-    let release = Release::new("47a1107");
-    let server = release.world.serve(&["--store", "main"]);
-    for source in ["hub", "saved"] {
-        release.directory(source);
-        for (revision, cards) in [("1", 2), ("4", 3)] {
-            let restore = ["restore", "//main/doc", "--from", source, "--at", revision];
-            release.ask(&server, &restore);
-            let listed = release.ask(&server, &["ls", "//main/doc.cards"]);
-            assert_eq!(listed.lines().count(), cards, "{source} at {revision}");
+    for (commit, _) in HUB_COMMITS {
+        let release = Release::new(commit);
+        let server = release.world.serve(&["--store", "main"]);
+        for source in ["hub", "saved"] {
+            release.directory(source);
+            for (revision, cards) in [("1", 2), ("4", 3)] {
+                let restore = ["restore", "//main/doc", "--from", source, "--at", revision];
+                release.ask(&server, &restore);
+                let listed = release.ask(&server, &["ls", "//main/doc.cards"]);
+                assert_eq!(listed.lines().count(), cards, "{source} at {revision}");
+            }
         }
+    }
+}
+
+#[test]
+fn a_gateway_exports_the_same_and_delivers_its_backlog_once() {
+    let release = Release::new("9e6b590");
+    let centre = ["--name", "centre/main", "--store", "archive"];
+    let centre = release.world.serve(&centre);
+    let links = [
+        "--forward",
+        "keep,readings/log.**=centre/main/archive",
+        "--connect",
+        &centre.url,
+    ];
+    let gateway = release.open("gateway", "readings=owned,sync=5s", &links);
+    release.exports_the_same(&gateway, "gateway", "readings");
+
+    // A duplicate of the backlog would arrive before this write.
+    release.ask(&gateway, &["set", "//readings/log.later", "1"]);
+    let watch = ["watch", "//archive/**", "--from", "1", "--count", "20002"];
+    let arrived = release.ask(&centre, &watch);
+    let readings = (1..=20_000).map(|number| match number {
+        ..=20 => format!("{number} insert k{} - -> {number}", number % 20),
+        _ => format!(
+            "{number} value k{} {} -> {number}",
+            number % 20,
+            number - 20
+        ),
+    });
+    let last = ["20001 insert last - -> 1", "20002 insert later - -> 1"];
+    let mut lines = arrived.lines();
+    for expected in readings.chain(last.map(str::to_owned)) {
+        assert_eq!(lines.next(), Some(expected.as_str()));
     }
 }
 
