@@ -1,4 +1,4 @@
-//! Fixtures for tests and benchmarks: nodes and other child processes, a TCP relay, and a seeded random generator.
+//! Fixtures for tests and benchmarks: nodes and other child processes, a TCP relay, waits, and a seeded random generator.
 //!
 //! ```no_run
 //! use std::process::Command;
@@ -30,7 +30,7 @@ mod transcript;
 pub use self::{
     child::{ChildProcess, output_with_input},
     node::TestNode,
-    poll::poll,
+    poll::{PATIENCE, eventually, poll, poll_async, until, until_async},
     random::Random,
     ready::ReadyLine,
     relay::Relay,

@@ -7,17 +7,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use crate::{ChildProcess, ReadyLine, Transcript, poll};
+use crate::{ChildProcess, PATIENCE, ReadyLine, Transcript, poll};
 
-/// The limit of each wait for a node.
-const WAIT_MAX: Duration = Duration::from_secs(90);
 /// Lines of the log that an error quotes.
 const QUOTED_LINES_MAX: usize = 20;
 
 /// A running node whose output is recorded. Dropping it sends SIGKILL, and waits for the exit.
 ///
-/// The caller's command sets the program, its arguments and its standard input. Each wait fails after 90 s, and its error
-/// quotes the end of the log.
+/// The caller's command sets the program, its arguments and its standard input. Each wait fails after [`PATIENCE`], and its
+/// error quotes the end of the log.
 #[derive(Debug)]
 pub struct TestNode {
     process: ChildProcess,
@@ -52,7 +50,7 @@ impl TestNode {
 
     /// Waits for the line of standard output with this index, which must announce a listener.
     pub fn listener(&self, index: usize) -> io::Result<ReadyLine> {
-        let line = self.output.line(index, WAIT_MAX);
+        let line = self.output.line(index, PATIENCE);
         line.and_then(|line| line.parse()).map_err(|error| {
             // A node that is exiting has its reason still in the pipe.
             self.errors.await_end(Duration::from_secs(1));
@@ -79,9 +77,9 @@ impl TestNode {
     /// Sends a signal such as `-INT`, and waits for the exit.
     pub fn stop(&mut self, signal: &str) -> io::Result<ExitStatus> {
         self.process.signal(signal)?;
-        let status = poll(WAIT_MAX, || self.process.try_wait().transpose());
+        let status = poll(PATIENCE, || self.process.try_wait().transpose());
         let status = status.ok_or_else(|| self.error(&format!("still runs after {signal}")))?;
-        self.errors.await_end(WAIT_MAX);
+        self.errors.await_end(PATIENCE);
         status
     }
 

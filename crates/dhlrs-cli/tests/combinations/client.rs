@@ -7,6 +7,7 @@ use std::process::Stdio;
 
 use dhlrs::transport::{Keeps, ReadFrom, Reading, Record, Topic, Transport};
 use dhlrs::{ErrorKind, Node, NodeBuilder, RefusalKind, StoreHandle, StoreOptions, Value};
+use dhlrs_process_testkit::PATIENCE;
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -17,7 +18,7 @@ use crate::Result;
 use crate::lists::document;
 use crate::model::Tree;
 use crate::store::Store;
-use crate::waiting::{PATIENCE, ensure, until};
+use crate::waiting::{ensure, until};
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_dhlrs");
 

@@ -1,12 +1,11 @@
 //! The row of contents: the writes of a case.
 
 use dhlrs::StoreHandle;
-use dhlrs_process_testkit::Random;
+use dhlrs_process_testkit::{PATIENCE, Random};
 use serde_json::{Value as Json, json};
 
 use crate::Result;
 use crate::model::{Tree, Write, in_store};
-use crate::waiting::PATIENCE;
 
 /// The limits of `docs/reference/limits.md`.
 pub(crate) const VALUE_BYTES_MAX: usize = 256 << 10;

@@ -3,13 +3,15 @@
 use std::fs;
 use std::time::Duration;
 
+use dhlrs_process_testkit::PATIENCE;
+
 use crate::Result;
 use crate::client::{Outcome, read};
 use crate::content::bag;
 use crate::model::{RECORD, Write};
 use crate::run::Run;
 use crate::store::{HOME, Store, VISITOR, files, keep_key};
-use crate::waiting::{PATIENCE, ensure, until};
+use crate::waiting::{ensure, until};
 use crate::way_in::call;
 use crate::way_out::WayOut;
 

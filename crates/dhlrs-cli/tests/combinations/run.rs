@@ -1,7 +1,7 @@
 //! One case: three rounds of writes, before, during and after its event.
 
 use dhlrs::StoreHandle;
-use dhlrs_process_testkit::Random;
+use dhlrs_process_testkit::{PATIENCE, Random};
 
 use crate::Result;
 use crate::case::Case;
@@ -9,7 +9,7 @@ use crate::client::{Client, Outcome, read};
 use crate::content::{Step, first_record};
 use crate::model::{RECORD, Tree, Write, file, in_store, is_file};
 use crate::store::Site;
-use crate::waiting::{PATIENCE, ensure, until};
+use crate::waiting::{ensure, until};
 use crate::way_in::{WayIn, call};
 use crate::way_out::Observer;
 

@@ -11,13 +11,14 @@ use dhlrs::feed::Capability;
 use dhlrs::http::{Listener, Options, router};
 use dhlrs::transport::{MemoryBus, MemoryLink};
 use dhlrs::{Identity, Node, NodeBuilder, NodeHandle, StoreAddress, StoreHandle, StoreOptions};
+use dhlrs_process_testkit::PATIENCE;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
 use crate::Result;
 use crate::case::Case;
 use crate::client::{Client, Doors};
-use crate::waiting::{PATIENCE, until};
+use crate::waiting::until;
 use crate::way_in::WRITING_RULES;
 
 pub(crate) const BROKER: &str = "memory://broker";

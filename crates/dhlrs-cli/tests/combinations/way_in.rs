@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use dhlrs::transport::{Keeps, Record, TransportErrorKind};
 use dhlrs::{Content, Edit, NodeBuilder, Position, StoreHandle, StoreOptions};
+use dhlrs_process_testkit::PATIENCE;
 use serde_json::{Value as Json, json};
 
 use crate::Result;
@@ -13,7 +14,7 @@ use crate::content::VALUE_BYTES_MAX;
 use crate::lists::is_bag;
 use crate::model::{RECORD, Tree, Write, in_store, is_attribute, steps};
 use crate::store::{BROKER, Store};
-use crate::waiting::{PATIENCE, ensure, until};
+use crate::waiting::{ensure, until};
 
 /// The name of the consumed topic.
 pub(crate) const COMMANDS: &str = "commands";

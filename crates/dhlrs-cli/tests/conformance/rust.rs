@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use dhlrs::{Content, Edit, Error, Node, Position, StoreHandle};
 use dhlrs_bag::{GuardedEdit, Label, Precondition};
+use dhlrs_process_testkit::PATIENCE;
 use serde_json::{Value as Json, json};
 use tokio::runtime::Runtime;
 
@@ -18,7 +19,7 @@ fn all_cases_pass() {
     let runtime = Runtime::new().unwrap();
     let node = Node::builder("client/main".parse().unwrap()).connect(&server.url);
     let node = runtime.block_on(Box::pin(node.start())).unwrap();
-    runtime.block_on(node.connected(suite::PATIENCE)).unwrap();
+    runtime.block_on(node.connected(PATIENCE)).unwrap();
     suite::passes(&|store, step| {
         let store = node.handle(&format!("{}/{store}", server.name).parse().unwrap());
         runtime

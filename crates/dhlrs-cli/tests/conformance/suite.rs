@@ -1,16 +1,15 @@
 //! Reads the cases, and compares the outcomes of their steps with the expected ones.
 
-use std::time::{Duration, Instant};
-use std::{fs, slice, thread};
+use std::time::Duration;
+use std::{fs, slice};
 
+use dhlrs_process_testkit::{PATIENCE, poll};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use crate::step::{Failure, Op, Outcome, Step, text};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../conformance");
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(20);
 
 /// Executes a step at the store with this name.
 type Way<'a> = &'a dyn Fn(&str, &Step) -> Outcome;
@@ -107,27 +106,21 @@ fn run(
 
 /// Returns the result of the step, or the text of an outcome that is not expected.
 fn check(way: Way<'_>, store: &str, step: &Step, waits: bool) -> Result<Json, String> {
-    let began = Instant::now();
-    loop {
-        let found = match (way(store, step), step.options.get("error")) {
-            (Ok(result), None)
-                if step
-                    .options
-                    .get("expect")
-                    .is_none_or(|wanted| *wanted == result) =>
-            {
-                return Ok(result);
-            }
-            (Err(failure), Some(kinds)) if each(kinds).iter().any(|kind| *kind == failure.kind) => {
-                return Ok(Json::Null);
-            }
-            (Ok(result), _) => result.to_string(),
-            (Err(Failure { kind, message }), _) => format!("{kind}: {message}"),
-        };
-        if !waits || began.elapsed() > PATIENCE {
-            return Err(found);
+    let timeout = if waits { PATIENCE } else { Duration::ZERO };
+    let mut found = String::new();
+    let probe = || attempt(way, store, step).map_err(|text| found = text).ok();
+    poll(timeout, probe).ok_or(found)
+}
+
+fn attempt(way: Way<'_>, store: &str, step: &Step) -> Result<Json, String> {
+    let wanted = step.options.get("expect");
+    match (way(store, step), step.options.get("error")) {
+        (Ok(result), None) if wanted.is_none_or(|wanted| *wanted == result) => Ok(result),
+        (Err(failure), Some(kinds)) if each(kinds).iter().any(|kind| *kind == failure.kind) => {
+            Ok(Json::Null)
         }
-        thread::sleep(POLL);
+        (Ok(result), _) => Err(result.to_string()),
+        (Err(Failure { kind, message }), _) => Err(format!("{kind}: {message}")),
     }
 }
 

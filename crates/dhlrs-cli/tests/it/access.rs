@@ -14,10 +14,10 @@ mod table;
 use std::fs;
 
 use dhlrs::{Identity, Node, RefusalKind};
+use dhlrs_process_testkit::until;
 
 use crate::cluster::member::Site;
 use crate::desk::says;
-use crate::replicas::until;
 use crate::status::problems;
 use crate::world::{Done, Running, Server, World};
 

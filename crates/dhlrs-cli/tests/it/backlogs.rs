@@ -3,10 +3,10 @@
 use std::fs;
 use std::ops::RangeInclusive;
 
+use dhlrs_process_testkit::until;
 use serde_json::{Value as Json, json};
 
 use crate::http::curl;
-use crate::replicas::until;
 use crate::world::{Server, World};
 
 const PLAIN: &str = "main/r.**=centre/p/main/r";

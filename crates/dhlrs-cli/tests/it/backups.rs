@@ -10,9 +10,9 @@ use std::{
 };
 
 use dhlrs_bag::Timestamp;
+use dhlrs_process_testkit::until;
 
 use crate::desk::says;
-use crate::replicas::until;
 use crate::world::{Done, Running, Server, World};
 
 /// A node with the data directory `data`, and a shell beside it.

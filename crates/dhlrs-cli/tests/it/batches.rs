@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write;
 use std::process::Stdio;
-use std::time::Duration;
 
-use dhlrs_process_testkit::{Random, poll};
+use dhlrs_process_testkit::{PATIENCE, Random, poll};
 
 use crate::world::{Done, Running, Server, World};
 
@@ -111,7 +110,7 @@ fn each_line_of_a_batch_gets_the_time_to_live() {
             .ok()
             .is_empty()
     };
-    poll(Duration::from_secs(60), || is_empty().then_some(())).unwrap();
+    poll(PATIENCE, || is_empty().then_some(())).unwrap();
 }
 
 #[test]

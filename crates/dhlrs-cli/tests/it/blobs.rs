@@ -2,9 +2,10 @@
 
 use std::{fs, path::Path};
 
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
-use crate::replicas::{field, until, until_equal};
+use crate::replicas::{field, until_equal};
 use crate::world::{Running, World, text};
 
 const PIECE: usize = 256 << 10;

@@ -1,9 +1,8 @@
 //! A node that no longer answers.
 
-use crate::{
-    replicas::until,
-    world::{Running, World},
-};
+use dhlrs_process_testkit::until;
+
+use crate::world::{Running, World};
 
 #[test]
 fn a_second_sigterm_ends_a_node_that_is_blocked() {

@@ -11,11 +11,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use dhlrs_process_testkit::{PATIENCE, poll, until};
 use dhlrs_transport_testkit::TlsMaterial;
 
 use crate::{
     hook::{Hook, Post, response},
-    replicas::until,
     world::{Done, Running, Server, World},
 };
 
@@ -274,12 +274,9 @@ fn no_opening_is_lost(doors: usize, down: Duration) {
     }
     thread::sleep(down.saturating_sub(begun.elapsed()));
     is_up.store(true, SeqCst);
-    // The function rests for up to a minute.
-    let patience = Instant::now() + Duration::from_secs(200);
     let lacking = || acknowledged.difference(&delivered.lock().unwrap()).count();
-    while lacking() > 0 && Instant::now() < patience {
-        thread::sleep(Duration::from_millis(100));
-    }
+    // The function rests for up to a minute.
+    poll(PATIENCE, || (lacking() == 0).then_some(()));
     assert_eq!((acknowledged.len(), lacking()), (2 * doors, 0));
     until("all is well", || status(&world, &node).code == 0);
 

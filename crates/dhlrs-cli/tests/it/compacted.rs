@@ -1,9 +1,9 @@
 //! The conflicts and the history of a store after its compaction.
 
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
 use crate::http::curl;
-use crate::replicas::until;
 use crate::world::{Done, Server, World};
 
 fn run(world: &World, node: &Server, script: &str) -> Done {

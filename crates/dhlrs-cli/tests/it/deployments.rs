@@ -4,10 +4,10 @@ mod alerts;
 mod container;
 pub(crate) mod files;
 
-use dhlrs_process_testkit::poll;
+use dhlrs_process_testkit::until;
 
 use crate::cluster::hosts::{HUB, Network};
-use crate::cluster::member::{Member, PATIENCE};
+use crate::cluster::member::Member;
 use container::{Container, Probe, Spec, address, curl};
 use files::Project;
 
@@ -144,13 +144,6 @@ fn check_cluster(network: &Network, project: &Project, specs: &[Spec]) {
     first.signal("-TERM");
     assert_eq!(first.exit_code(), Some(0));
     until("the restarted members return the value", || has_value(&c));
-}
-
-/// Waits as long as the other cluster tests do, because discovery and elections are slow on a busy machine.
-#[track_caller]
-fn until(what: &str, holds: impl Fn() -> bool) {
-    let outcome = poll(PATIENCE, || holds().then_some(()));
-    assert!(outcome.is_some(), "not within {PATIENCE:?}: {what}");
 }
 
 /// Resolves the names of the containers, and asks no other server.

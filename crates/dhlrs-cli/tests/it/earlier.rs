@@ -4,14 +4,14 @@ use std::{env, process::Command, time::Duration};
 
 use dhlrs::cluster::{Cluster, ClusterConfig, DQueue, QueueOptions};
 use dhlrs::{Node, RefusalKind, StoreHandle};
+use dhlrs_process_testkit::{PATIENCE, until, until_async};
 
 use crate::cluster::member::{Member, Site};
-use crate::replicas::{field, until, until_equal};
+use crate::replicas::{field, until_equal};
 use crate::world::{Server, World};
 
 /// The path of the release's program.
 const PROGRAM: &str = "DHLRS_EARLIER_PROGRAM";
-const PATIENCE: Duration = Duration::from_secs(60);
 
 fn serve_earlier(world: &World, words: &[&str]) -> Server {
     let mut command = Command::new(env::var_os(PROGRAM).unwrap());
@@ -24,12 +24,7 @@ async fn store(via: &Server, address: &str) -> (Node, StoreHandle) {
     let node = Node::client(&via.url).unwrap().start().await.unwrap();
     node.connected(PATIENCE).await.unwrap();
     let store = node.remote(&address.parse().unwrap());
-    let reached = async {
-        while store.get("").await.is_err() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, reached).await.unwrap();
+    until_async("the store is reached", async || store.get("").await.is_ok()).await;
     (node, store)
 }
 
@@ -389,7 +384,7 @@ async fn leads_workers_whose_jobs_are_delayed() {
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
     };
-    tokio::time::timeout(PATIENCE * 3, emptied).await.unwrap();
+    tokio::time::timeout(PATIENCE, emptied).await.unwrap();
     futures_util::future::join_all(members.iter().map(Cluster::close)).await;
     let mut acknowledged = workers.join_all().await.concat();
     acknowledged.sort_unstable();

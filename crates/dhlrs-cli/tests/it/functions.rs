@@ -4,10 +4,10 @@ use std::fs::read_to_string;
 use std::time::Duration;
 
 use dhlrs_broker_testkit::skip_without;
+use dhlrs_process_testkit::until;
 
 use crate::hook::{Hook, response};
 use crate::mirrors::{serve, until_shown};
-use crate::replicas::until;
 use crate::world::{Server, World};
 
 const RULES: &str = r#"fact Job(n) at "main/jobs.{id}" fact Done(id, value) key id

@@ -2,9 +2,10 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dhlrs_broker_testkit::skip_without;
+use dhlrs_process_testkit::until;
 
 use crate::world::{Done, Running, World};
 
@@ -145,11 +146,11 @@ fn a_cluster_without_a_majority_is_not_ready_whatever_its_name() {
     let mut server = world.serve_by(&mut member("b"));
     let address = server.http_address();
     let metrics = || curl(&world, &format!("{address}/metrics")).ok();
-    crate::replicas::until("the member is ready", || {
+    until("the member is ready", || {
         metrics().contains(r#"dhlrs_store_ready{store="openshop"} 1"#)
     });
     other.signal("-KILL");
-    crate::replicas::until("the leader is lost", || {
+    until("the leader is lost", || {
         let metrics = metrics();
         metrics.contains(r#"dhlrs_problems{kind="no_leader"} 1"#)
             && metrics.contains(r#"dhlrs_problems{kind="member_missing"} 1"#)
@@ -187,11 +188,9 @@ fn the_demo_stays_and_its_teams_keep_writing() {
         "{}/stores/field/live/readings",
         line["http"].as_str().unwrap()
     );
-    let began = Instant::now();
-    while curl(&world, &readings).out.trim().parse().unwrap_or(0) < 3 {
-        assert!(began.elapsed() < Duration::from_secs(60));
-        std::thread::sleep(Duration::from_millis(200));
-    }
+    until("three readings arrive", || {
+        curl(&world, &readings).out.trim().parse().unwrap_or(0) >= 3
+    });
     assert_eq!(demo.stop().code, 0);
 }
 

@@ -6,17 +6,15 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
-    time::Duration,
 };
 
 use dhlrs::{ErrorKind, Node, RefusalKind, Revision, StoreHandle, WatchEvent};
-use tokio::{task::JoinSet, time::sleep};
+use dhlrs_process_testkit::{PATIENCE, poll_async, until_async};
+use tokio::task::JoinSet;
 
 use crate::world::{World, free_url, text};
 
 const WRITERS: u64 = 16;
-/// Longer than a restart takes on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(120);
 
 #[derive(Default)]
 struct Progress {
@@ -41,9 +39,7 @@ async fn client(name: &str, url: &str) -> (Node, StoreHandle) {
         .unwrap();
     node.connected(PATIENCE).await.unwrap();
     let store = node.remote(&"m/a/main".parse().unwrap());
-    while store.get("").await.is_err() {
-        sleep(Duration::from_millis(10)).await;
-    }
+    until_async("the store is reached", async || store.get("").await.is_ok()).await;
     (node, store)
 }
 
@@ -99,22 +95,13 @@ async fn until(progress: &[&Progress], acknowledged: u64) {
             .map(|one| one.acknowledged.load(Ordering::Relaxed))
             .sum()
     };
-    let all = async {
-        while sum() < acknowledged {
-            sleep(Duration::from_millis(1)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, all).await.unwrap();
+    until_async("writes are acknowledged", async || sum() >= acknowledged).await;
 }
 
 // Waits until there is a route again, and returns the store's revision.
 async fn revision(store: &StoreHandle) -> Revision {
-    loop {
-        if let Ok(Some(reading)) = store.get("").await {
-            return reading.revision;
-        }
-        sleep(Duration::from_millis(10)).await;
-    }
+    let reading = poll_async(PATIENCE, async || store.get("").await.ok()?).await;
+    reading.unwrap().revision
 }
 
 #[tokio::test(flavor = "multi_thread")]

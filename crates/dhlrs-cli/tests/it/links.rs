@@ -4,16 +4,10 @@
 mod outages;
 mod secrecy;
 
-use std::{
-    thread::sleep,
-    time::{Duration, Instant},
-};
-
+use dhlrs_process_testkit::eventually;
 use dhlrs_transport_testkit::{brokers::Broker, realm};
 
 use crate::world::{Running, Server, World};
-
-const PATIENCE: Duration = Duration::from_secs(180);
 
 /// The URL at which a peer connects to this node, and accepts no other key.
 fn pinned(server: &Server, url: &str) -> String {
@@ -23,15 +17,13 @@ fn pinned(server: &Server, url: &str) -> String {
 /// Repeats a command until it prints `text`.
 #[track_caller]
 fn until(world: &World, server: &Server, words: &[&str], text: &str) {
-    let begun = Instant::now();
-    loop {
+    eventually(|| {
         let done = server.dhlrs(world, words);
-        if done.out.contains(text) {
-            return;
-        }
-        assert!(begun.elapsed() < PATIENCE, "{text:?} in {done:?}");
-        sleep(Duration::from_millis(100));
-    }
+        let is_shown = done.out.contains(text);
+        is_shown
+            .then_some(())
+            .ok_or(format!("{text:?} in {done:?}"))
+    });
 }
 
 #[test]

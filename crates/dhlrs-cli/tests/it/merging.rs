@@ -1,8 +1,9 @@
 //! Counters, policies, conflicts, appends and tokens, with real processes.
 
-use std::{process::Command, time::Duration};
+use std::process::Command;
 
 use dhlrs::Node;
+use dhlrs_process_testkit::PATIENCE;
 use futures_util::future::try_join_all;
 use serde_json::Value as Json;
 
@@ -10,8 +11,6 @@ use crate::{
     replicas::{field, until_equal},
     world::{Running, Server, World},
 };
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 fn start(world: &World, name: &str, more: &[&str]) -> Server {
     field(world, &format!("{name}/main"), &world.path(name), more)

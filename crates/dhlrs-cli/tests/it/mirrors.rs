@@ -1,9 +1,9 @@
 //! Mirrors, and rules over them, with real processes.
 
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
 use crate::hook::{Hook, response};
-use crate::replicas::until;
 use crate::world::{Done, Server, World, free_url};
 
 /// Starts `NAME/p`. `words` are separated by spaces.

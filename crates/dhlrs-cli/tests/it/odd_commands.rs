@@ -4,10 +4,9 @@
 use std::{
     io::{BufRead, BufReader, Write},
     net::TcpStream,
-    thread::sleep,
-    time::{Duration, Instant},
 };
 
+use dhlrs_process_testkit::eventually;
 use dhlrs_transport_testkit::brokers::Broker;
 use serde_json::Value as Json;
 
@@ -61,19 +60,14 @@ fn consume(world: &World, url: &str) -> Server {
 
 /// Waits for a state of the node's one topic.
 fn until(world: &World, server: &Server, is_so: impl Fn(&Json) -> bool) {
-    let begun = Instant::now();
-    loop {
+    eventually(|| {
         let status: Json = server
             .dhlrs(world, &["status", "--json"])
             .ok()
             .parse()
             .unwrap();
-        if is_so(&status["topics"][0]) {
-            return;
-        }
-        assert!(begun.elapsed() < Duration::from_secs(90), "{status}");
-        sleep(Duration::from_millis(50));
-    }
+        is_so(&status["topics"][0]).then_some(()).ok_or(status)
+    });
 }
 
 fn pumps(world: &World, server: &Server) -> String {

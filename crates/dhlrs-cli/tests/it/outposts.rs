@@ -1,8 +1,9 @@
 //! A replica that is offline for a while: `sync`, unconfirmed changes, and the transfer of attachments.
 
+use dhlrs_process_testkit::until;
+
 use crate::{
     desk::{Desk, is_quiet, says},
-    replicas::until,
     world::{Server, World},
 };
 

@@ -7,10 +7,11 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
 use crate::cluster::member::Site;
-use crate::replicas::{copy, until, until_equal};
+use crate::replicas::{copy, until_equal};
 use crate::world::{Server, World, text};
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");

@@ -1,13 +1,11 @@
 //! Replicated stores on the command line: offline writes, convergence, and the commands that inspect them.
 
-use std::{fs, path::Path, thread::sleep, time::Duration, time::Instant};
+use std::{fs, path::Path};
 
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
 use crate::world::{Running, Server, World, text};
-
-/// How long processes may take to hear of each other.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(crate) fn field(world: &World, name: &str, dir: &Path, more: &[&str]) -> Server {
     let words = [
@@ -25,18 +23,6 @@ pub(crate) fn field(world: &World, name: &str, dir: &Path, more: &[&str]) -> Ser
 fn feeds(world: &World, node: &Server) -> Json {
     let out = node.dhlrs(world, &["feeds", "//field", "--json"]).ok();
     serde_json::from_str(&out).unwrap()
-}
-
-#[track_caller]
-pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let begin = Instant::now();
-    while !holds() {
-        assert!(
-            begin.elapsed() < PATIENCE,
-            "not within {PATIENCE:?}: {what}"
-        );
-        sleep(Duration::from_millis(50));
-    }
 }
 
 #[track_caller]

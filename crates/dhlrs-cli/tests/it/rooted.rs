@@ -1,8 +1,8 @@
 //! Stores with a root key: write access, and the behaviour while the root-key node is offline or being moved.
 
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
-use crate::replicas::until;
 use crate::world::{Server, World, text};
 
 /// Makes the root key, and says it.

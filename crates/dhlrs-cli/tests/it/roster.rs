@@ -1,9 +1,9 @@
 //! The roster, `control adopt`, and the problems of replicas that cannot sync.
 
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
 use crate::desk::says;
-use crate::replicas::until;
 use crate::rooted::{base_and_team, json, keeper, serve};
 use crate::status::problems;
 use crate::world::{Server, World};

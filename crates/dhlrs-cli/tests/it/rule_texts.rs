@@ -1,9 +1,8 @@
 //! Loading a rule file reports its effects, and any data that the rules cannot use.
 
-use crate::{
-    replicas::until,
-    world::{Done, Server, World},
-};
+use dhlrs_process_testkit::until;
+
+use crate::world::{Done, Server, World};
 
 const COLD: &str = r#"# fridges
 fact Fridge(celsius: number, stock, seen: timestamp) at "lab/fridges.{id}"

@@ -5,13 +5,14 @@ use std::{
     fs,
     os::unix::fs::PermissionsExt,
     thread::sleep,
-    time::{Duration, Instant},
+    time::Duration,
 };
+
+use dhlrs_process_testkit::until;
 
 use crate::world::World;
 
 const PAGE: &str = include_str!("../../../../docs/guides/rules.md");
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The text that the page's example writes to `wells.rules`.
 fn wells_rules() -> &'static str {
@@ -24,15 +25,6 @@ fn wells(world: &World) {
     world.file("wells.rules", wells_rules());
     let script = world.file("sms.sh", "#!/bin/sh\ncat >> sent\necho >> sent\n");
     fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
-}
-
-#[track_caller]
-fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < PATIENCE, "not in time: {what}");
-        sleep(Duration::from_millis(50));
-    }
 }
 
 #[test]

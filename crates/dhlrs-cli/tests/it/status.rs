@@ -1,12 +1,12 @@
 //! The output of `status`.
 
 use dhlrs_cli::render::{status_json, status_text};
+use dhlrs_process_testkit::until;
 use dhlrs_wire::{
     ForwardStatus, Incarnation, PeerStatus, Problem, ProblemKind, Revision, RouteStatus, Status,
     StoreStatus, TopicStatus, released_words,
 };
 
-use crate::replicas::until;
 use crate::world::{Server, World};
 
 /// The kinds of a node's problems, sorted.

@@ -1,8 +1,9 @@
 //! Changes reach a watch in another process.
 
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
-use crate::replicas::{copy, until};
+use crate::replicas::copy;
 use crate::world::{Running, Server, World};
 
 fn with_server() -> (World, Server) {

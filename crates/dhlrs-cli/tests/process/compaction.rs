@@ -6,10 +6,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
-use dhlrs_process_testkit::Relay;
+use dhlrs_process_testkit::{Relay, until};
 use serde_json::Value as Json;
 
 use crate::asked;
@@ -26,8 +24,6 @@ const PATHS: usize = 500;
 const GROWTH_KIB_MAX: u64 = 32 * 1024;
 /// The allowed transfer to a new replica: the remaining paths, the latest events and the handshake.
 const NEWCOMER_BYTES_MAX: u64 = 1024 * 1024;
-/// How long compaction may take to catch up.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 struct Root {
     home: tempfile::TempDir,
@@ -80,15 +76,6 @@ fn grant(root: &Served, node: &Served) -> String {
         json(node, &["control", "show", "//field"])["standing"] == "granted"
     });
     key
-}
-
-#[track_caller]
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let begin = Instant::now();
-    while !holds() {
-        assert!(begin.elapsed() < PATIENCE, "not in time: {what}");
-        sleep(Duration::from_millis(50));
-    }
 }
 
 /// Writes one round of values, and removes the values of the previous round.

@@ -8,17 +8,11 @@ mod line;
 mod two_writers;
 
 use std::sync::Arc;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
+use dhlrs_process_testkit::eventually;
 use serde_json::Value as Json;
 
 use crate::served::{Home, Served};
-
-/// How long processes may take to hear of each other.
-const PATIENCE: Duration = Duration::from_secs(120);
-/// One look after the other.
-const GLANCE: Duration = Duration::from_millis(50);
 
 /// A process with a replica of the store `field`, optionally connected to another process.
 pub(crate) fn replica(name: &str, calls: Option<&str>) -> Arc<Home> {
@@ -37,16 +31,14 @@ pub(crate) fn feeds(node: &Served) -> Json {
 /// Waits until all replicas are equal, and their peers report nothing in flight.
 #[track_caller]
 pub(crate) fn until_equal(nodes: &[&Served]) {
-    let begin = Instant::now();
-    loop {
+    eventually(|| {
         let told: Vec<Json> = nodes.iter().map(|node| feeds(node)).collect();
         let is_equal = |state: &Json| state["state_hash"] == told[0]["state_hash"];
         if told.iter().all(is_equal) && told.iter().all(is_in_step) {
-            return;
+            return Ok(());
         }
-        assert!(begin.elapsed() < PATIENCE, "not equal in time: {told:#?}");
-        sleep(GLANCE);
-    }
+        Err(format!("not equal: {told:#?}"))
+    });
 }
 
 fn is_in_step(state: &Json) -> bool {

@@ -7,14 +7,12 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use dhlrs_process_testkit::{TestNode, output_with_input, poll, resident_bytes};
+use dhlrs_process_testkit::{PATIENCE, TestNode, output_with_input, poll, resident_bytes};
 use tempfile::TempDir;
 
 pub(crate) const NAME: &str = "served/main";
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_dhlrs");
-
-const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The directory, name and arguments of a node, which outlive its processes.
 pub(crate) struct Home {

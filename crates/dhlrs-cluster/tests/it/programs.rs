@@ -1,9 +1,7 @@
 //! Members as programs and their unit tests start them, with threads of their own.
 
-use std::time::Duration;
-
 use dhlrs_cluster::{Cluster, ClusterConfig, ClusterErrorKind};
-use dhlrs_process_testkit::poll;
+use dhlrs_process_testkit::{PATIENCE, poll};
 use tokio::runtime::Runtime;
 
 use crate::actors::Counter;
@@ -23,11 +21,7 @@ async fn the_session_is_renewed_while_the_program_blocks() {
     let cluster = Cluster::for_test().await.unwrap();
     let revision = || cluster.store().published().unwrap().1.number;
     let before = revision();
-    assert!(
-        poll(Duration::from_secs(60), || (revision() > before)
-            .then_some(()))
-        .is_some()
-    );
+    assert!(poll(PATIENCE, || (revision() > before).then_some(())).is_some());
 }
 
 #[tokio::test]

@@ -3,16 +3,15 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "helpers of tests")]
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use dhlrs_http::{Listener, Options};
 use dhlrs_node::{Node, StoreHandle, StoreOptions};
+use dhlrs_process_testkit::PATIENCE;
 use serde_json::Value as Json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 const RULES: &str = "fact Well(level: number) at \"main/wells.{well}\"\nfact Dry(well) key well\n\
     rule \"dry\" when w: Well(level < 2) then emit Dry(well: w.well)\n";
 

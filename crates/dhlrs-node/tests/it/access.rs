@@ -3,9 +3,10 @@
 use dhlrs_bag::Label;
 use dhlrs_feed::{Capability, Operations};
 use dhlrs_node::{Error, Identity, Node, StoreOptions};
+use dhlrs_process_testkit::until_async;
 use dhlrs_wire::RefusalKind::{self, Denied, NoRoute, NotGranted};
 
-use crate::mesh::{Mesh, join, reached, start, store, until, value};
+use crate::mesh::{Mesh, join, reached, start, store, value};
 
 /// The line `guest`, `van`, `base`, `depot`. The root is at `base`, and `depot` has a replica with a full grant.
 struct Line {
@@ -32,7 +33,7 @@ impl Line {
             .grant(depot.key(), Capability::default())
             .await
             .unwrap();
-        until("the grant", || async {
+        until_async("the grant", || async {
             store(&base, "depot").set("stock", 1).await.is_ok()
         })
         .await;

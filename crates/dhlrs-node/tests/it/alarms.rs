@@ -4,9 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use dhlrs_bag::{Branch, Edit, Row, Shown};
 use dhlrs_node::{StoreHandle, StoreOptions, WatchEvent};
+use dhlrs_process_testkit::until_async;
 use dhlrs_trigger::Flow;
 
-use crate::mesh::{Mesh, join, start, store, until};
+use crate::mesh::{Mesh, join, start, store};
 
 fn record(temp: i64) -> Branch {
     let rows = [("temp", temp), ("power", 3)];
@@ -71,7 +72,7 @@ async fn watch(store: &StoreHandle) -> Heard {
 }
 
 async fn hear(heard: &[&Heard], expected: &[&str]) {
-    until("the alarms", || async {
+    until_async("the alarms", || async {
         heard
             .iter()
             .all(|heard| heard.lock().unwrap().len() >= expected.len())

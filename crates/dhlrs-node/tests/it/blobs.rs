@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use dhlrs_node::{Error, ErrorKind, Node, NodeBuilder, StoreHandle, StoreOptions};
+use dhlrs_process_testkit::{PATIENCE, until_async};
 use dhlrs_storage::{MemoryVfs, Survival, Vfs as _};
 use dhlrs_wire::RefusalKind;
 
-use crate::mesh::{Mesh, PATIENCE, join, reached, soon, start, start_again, until};
+use crate::mesh::{Mesh, join, reached, soon, start, start_again};
 
 const PIECE: usize = 256 << 10;
 
@@ -34,7 +35,7 @@ async fn fetch(store: &StoreHandle, path: &str) -> Result<Vec<u8>, Error> {
 
 /// Waits until the attributes have come, which travel by themselves.
 async fn told(store: &StoreHandle, path: &str) {
-    until("the attributes", || async {
+    until_async("the attributes", || async {
         let reading = store.get(path).await.unwrap();
         reading.is_some_and(|reading| reading.attributes().get("blob").is_some())
     })
@@ -97,7 +98,7 @@ async fn what_nobody_has_is_refused_and_so_is_what_was_never_attached() {
     let store = field(&base).await;
     told(&store, "w1.photo").await;
     camp.shutdown().await;
-    until("the camp is gone", || async {
+    until_async("the camp is gone", || async {
         let error = fetch(&store, "w1.photo").await.unwrap_err();
         error.refusal() == Some(RefusalKind::NoBlob)
     })
@@ -294,7 +295,7 @@ async fn of_two_attachments_at_one_place_one_shows_whole() {
     let second = at_base.attach("photo", Cursor::new(b"second"));
     let second = soon(second.into_future()).await.unwrap().blob;
     link.heal();
-    until("both show the same", || async {
+    until_async("both show the same", || async {
         let reading = at_camp.get("photo").await.unwrap().unwrap();
         let blob = reading.attributes().get("blob").cloned();
         blob == Some(second.hash.to_string().into())

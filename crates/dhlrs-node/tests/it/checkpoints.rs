@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use dhlrs_node::{NodeBuilder, StoreHandle, StoreLimits, StoreOptions, WatchEvent};
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::{MemoryVfs, Vfs};
 use dhlrs_wire::RefusalKind;
 
 use crate::gate::{Gate, GatedVfs};
-use crate::mesh::{Mesh, soon, start, store, until, value};
+use crate::mesh::{Mesh, soon, start, store, value};
 use crate::warnings::{heard, listen};
 
 const STORE: &str = "data/stores/main";
@@ -121,12 +122,12 @@ async fn writers_do_not_wait_while_a_checkpoint_is_read_to_let_an_older_one_go()
     for n in first..first + 60 {
         soon(here.set("x", n).into_future()).await.unwrap();
     }
-    until("the checkpoint to be read", || async { gate.waiting() > 0 }).await;
+    until_async("the checkpoint to be read", || async { gate.waiting() > 0 }).await;
     let oldest = checkpoints(&disk).remove(0);
     soon(here.set("x", 0).into_future()).await.unwrap();
     assert!(checkpoints(&disk).contains(&oldest), "it was not read yet");
     gate.shut(false);
-    until("the older one to go", || async {
+    until_async("the older one to go", || async {
         !checkpoints(&disk).contains(&oldest)
     })
     .await;

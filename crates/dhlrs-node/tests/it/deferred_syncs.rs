@@ -3,9 +3,10 @@
 use dhlrs_bag::{Attributes, Edit, Value};
 use dhlrs_node::{Node, NodeErrorKind, StoreOptions};
 use dhlrs_path::Path;
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::{MemoryVfs, Survival};
 
-use crate::mesh::{Mesh, start, store, until, value};
+use crate::mesh::{Mesh, start, store, value};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -82,7 +83,7 @@ async fn a_node_starts_on_a_full_disk_after_a_power_cut_and_serves_reads() {
     assert_ne!(shown.incarnation, written.revision.incarnation);
 
     disk.set_capacity_bytes(None);
-    until("room", || async { here.set("flow", 3).await.is_ok() }).await;
+    until_async("room", || async { here.set("flow", 3).await.is_ok() }).await;
     node.shutdown().await;
     let node = gateway(&after_power_cut(&disk)).await;
     assert_eq!(value(&store(&node, "far"), "level").await, Some(1.into()));

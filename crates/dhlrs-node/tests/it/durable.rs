@@ -4,10 +4,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use dhlrs_node::StoreOptions;
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::{Fault, MemoryVfs, Survival, Vfs};
 use dhlrs_wire::RefusalKind;
 
-use crate::mesh::{Mesh, join, soon, start, start_again, store, until, value};
+use crate::mesh::{Mesh, join, soon, start, start_again, store, value};
 use crate::warnings::{heard, listen};
 
 #[tokio::test]
@@ -35,7 +36,7 @@ async fn a_restart_keeps_the_tree_the_revisions_and_the_sessions() {
     let sessions = far.status_of(None).await.unwrap().stores[0].sessions;
     assert_eq!(sessions, 1, "the session that was open goes on");
     near.shutdown().await;
-    until("the session to be closed", || async {
+    until_async("the session to be closed", || async {
         far.status_of(None).await.unwrap().stores[0].sessions == 0
     })
     .await;
@@ -156,7 +157,7 @@ async fn a_full_disk_refuses_writes_and_takes_them_again_when_there_is_room() {
     assert_eq!(error.refusal(), Some(RefusalKind::Unavailable));
     assert!(error.message().contains("disk full"), "{error}");
     disk.set_capacity_bytes(None);
-    until("room", || async { here.set("x", 3).await.is_ok() }).await;
+    until_async("room", || async { here.set("x", 3).await.is_ok() }).await;
     assert_eq!(value(&here, "x").await, Some(3.into()));
 }
 
@@ -192,7 +193,7 @@ async fn a_log_that_was_deleted_under_a_running_node_is_noticed() {
             }
         };
         shift(dir, away);
-        until("the store to say so", || async { !status().await.durable }).await;
+        until_async("the store to say so", || async { !status().await.durable }).await;
         let state = status().await.state;
         assert!(state.contains("not found"), "{state}");
         let restart = "restart this node if they are an older copy";
@@ -205,7 +206,7 @@ async fn a_log_that_was_deleted_under_a_running_node_is_noticed() {
         assert_eq!(value(&here, "x").await, Some(1.into()));
 
         shift(away, dir);
-        until("the store to go on", || async { status().await.durable }).await;
+        until_async("the store to go on", || async { status().await.durable }).await;
         here.set("x", 3).await.unwrap();
     }
 }

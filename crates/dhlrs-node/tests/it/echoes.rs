@@ -2,10 +2,11 @@
 
 use dhlrs_bag::{Edit, Shown};
 use dhlrs_node::{Node, NodeBuilder, StoreHandle, StoreOptions};
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::MemoryVfs;
 use dhlrs_trigger::{Event, Flow, Reactions};
 
-use crate::mesh::{Mesh, join, reached, soon, start, store, until, value};
+use crate::mesh::{Mesh, join, reached, soon, start, store, value};
 use crate::topics::{Program, until_state};
 use crate::warnings;
 
@@ -67,7 +68,7 @@ async fn others(mesh: &Mesh, ring: &[Hop], rules: Option<&str>) -> Vec<Node> {
 
 async fn shows(store: &StoreHandle, path: &str, number: i64) {
     let what = format!("{path} = {number}");
-    until(&what, || async {
+    until_async(&what, || async {
         value(store, path).await == Some(number.into())
     })
     .await;
@@ -167,7 +168,7 @@ async fn a_conclusion_comes_back_through_a_broker_and_is_published() {
         shows(&store(&post, "post"), "Fee.b1.cents", kg * 30).await;
     }
     let program = Program::at(&mesh, out).await;
-    until("the published fee", || async {
+    until_async("the published fee", || async {
         program
             .folded()
             .await
@@ -188,7 +189,7 @@ async fn the_answers_of_a_release_at_a_broker_are_told_from_its_copies() {
         Program::at(&mesh, "memory://hub/t0").await,
         Program::at(&mesh, "memory://hub/t1").await,
     );
-    until("the entry", || async { !out.records().await.is_empty() }).await;
+    until_async("the entry", || async { !out.records().await.is_empty() }).await;
     let own = out.records().await[0].header("cause").unwrap().to_owned();
     let (plain, trigger) = ("7e".repeat(16), format!("{}{:016x}", "7e".repeat(8), 1));
     let cases = [
@@ -212,7 +213,7 @@ async fn the_answers_of_a_release_at_a_broker_are_told_from_its_copies() {
         back.send(key, &[("cause", cause), ("reason", reason)], Some("1"))
             .await;
     }
-    until("the last answer", || async {
+    until_async("the last answer", || async {
         out.folded().await.0.contains_key("jobs.conclusion")
     })
     .await;
@@ -251,7 +252,7 @@ async fn a_mirror_forwards_nothing_to_the_same_path_of_its_original() {
     )
     .await;
     let copy = b.store("copy").await.unwrap();
-    until("the copy", || async { copy.get("jobs.j1").await.is_ok() }).await;
+    until_async("the copy", || async { copy.get("jobs.j1").await.is_ok() }).await;
     main.remove("jobs.j1").await.unwrap();
     let relay = join(
         mesh.node("relay").store(owned().forward("in.**", original)),
@@ -282,7 +283,7 @@ async fn a_ring_through_two_replicas_causes_a_warning() {
     )
     .await;
     a.store("twins").await.unwrap().set("x", 1).await.unwrap();
-    until("the warning", || async {
+    until_async("the warning", || async {
         !warnings::heard("store twins: changes that another replica").is_empty()
     })
     .await;
@@ -306,7 +307,7 @@ async fn a_forward_of_bags_without_their_content_names_the_right_pattern() {
     for path in ["boats.b1.seats", "vans.v1.seats", "vans.v1.owner.age"] {
         store(&node, "a").set(path, 30).await.unwrap();
     }
-    until("the warning", || async {
+    until_async("the warning", || async {
         !warnings::heard("forward vans.*.owner.**").is_empty()
     })
     .await;

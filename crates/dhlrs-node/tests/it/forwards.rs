@@ -1,9 +1,10 @@
 //! Durable triggers: each change is forwarded exactly once, even if either node is killed.
 
 use dhlrs_node::{NodeBuilder, StoreOptions};
+use dhlrs_process_testkit::{PATIENCE, until_async};
 use dhlrs_storage::{MemoryVfs, Survival};
 
-use crate::mesh::{Mesh, assert_echoes_end, join, start, start_again, store, until, value};
+use crate::mesh::{Mesh, assert_echoes_end, join, start, start_again, store, value};
 
 fn from(mesh: &Mesh, disk: &MemoryVfs) -> NodeBuilder {
     let options = StoreOptions::owned("main").forward("out.**", "to/main/main/in");
@@ -23,17 +24,17 @@ async fn a_change_below_the_pattern_arrives_below_the_address_and_no_other_does(
     let (source, target) = (store(&from, "from"), store(&to, "to"));
     source.set("secret", 1).await.unwrap();
     source.set("out.a.b", 2).await.unwrap();
-    until("it to arrive", || async {
+    until_async("it to arrive", || async {
         value(&target, "in.a.b").await == Some(2.into())
     })
     .await;
     source.rename("out.a", "c").await.unwrap();
-    until("it to move", || async {
+    until_async("it to move", || async {
         value(&target, "in.c.b").await == Some(2.into())
     })
     .await;
     source.remove("out.c").await.unwrap();
-    until("it to go", || async {
+    until_async("it to go", || async {
         value(&target, "in.c.b").await.is_none()
     })
     .await;
@@ -46,7 +47,7 @@ async fn each_change_is_sent_on_once_through_kills_of_either_side() {
     let (disk_from, disk_to) = (MemoryVfs::new(), MemoryVfs::new());
     let mut to = start(mesh.durable("to", &disk_to)).await;
     let mut sender = start(from(&mesh, &disk_from)).await;
-    sender.connected(crate::mesh::PATIENCE).await.unwrap();
+    sender.connected(PATIENCE).await.unwrap();
     let mut n = 0;
     for round in 0..4 {
         for _ in 0..15 {
@@ -64,7 +65,7 @@ async fn each_change_is_sent_on_once_through_kills_of_either_side() {
         }
     }
     let target = store(&to, "to");
-    until("the last one", || async {
+    until_async("the last one", || async {
         value(&target, "in.x").await == Some(n.into())
     })
     .await;

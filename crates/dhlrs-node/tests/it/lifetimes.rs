@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use dhlrs_node::{ErrorKind, WatchEvent};
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::MemoryVfs;
 use dhlrs_transport::{MemoryBus, MemoryOptions};
 
-use crate::mesh::{Mesh, join, soon, start, store, until, value};
+use crate::mesh::{Mesh, join, soon, start, store, value};
 
 fn tasks() -> usize {
     tokio::runtime::Handle::current()
@@ -52,7 +53,7 @@ async fn a_dropped_node_leaves_no_task_and_its_handles_say_so() {
     );
     here.set("x", 1).await.unwrap();
     drop(far);
-    until("no task", || async { tasks() == 0 }).await;
+    until_async("no task", || async { tasks() == 0 }).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use dhlrs_bag::{ChangeKind, Shown, Value};
 use dhlrs_node::{Identity, NodeErrorKind, StoreOptions, WatchEvent};
+use dhlrs_process_testkit::{PATIENCE, until_async};
 use dhlrs_storage::MemoryVfs;
 use dhlrs_trigger::Flow;
 use dhlrs_wire::RefusalKind;
 use futures_util::future::try_join_all;
 
-use crate::mesh::{Mesh, PATIENCE, join, soon, start, start_again, store, until, value};
+use crate::mesh::{Mesh, join, soon, start, start_again, store, value};
 use crate::topics::Program;
 
 const TOPIC: &str = "memory://hub/wells";
@@ -90,7 +91,7 @@ async fn each_reader_of_a_replica_sees_the_merged_value() {
         office.store("seen").await.unwrap(),
     );
     let program = Program::at(&mesh, TOPIC).await;
-    until("the sum everywhere", || async {
+    until_async("the sum everywhere", || async {
         let published = program.folded().await.0.remove("wells.w7.visits");
         value(&copy, "wells.w7.visits").await == Some(55.into())
             && value(&rules, "Seen.w7.visits").await == Some(55.into())

@@ -5,25 +5,14 @@ use std::time::Duration;
 
 use dhlrs_bag::Value;
 use dhlrs_node::{Node, NodeBuilder, NodeErrorKind, StoreHandle, StoreOptions};
+use dhlrs_process_testkit::{PATIENCE, until_async};
 use dhlrs_storage::MemoryVfs;
 use dhlrs_transport::MemoryBus;
-
-/// Longer than anything takes, even on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(PATIENCE, future)
         .await
         .expect("it takes too long")
-}
-
-/// Asks again and again until the answer is yes.
-pub(crate) async fn until<F: Future<Output = bool>>(what: &str, mut is_so: impl FnMut() -> F) {
-    let begun = std::time::Instant::now();
-    while !is_so().await {
-        assert!(begun.elapsed() < PATIENCE, "not in time: {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
 }
 
 #[derive(Clone, Default)]
@@ -94,7 +83,7 @@ pub(crate) async fn value(store: &StoreHandle, path: &str) -> Option<Value> {
 /// Waits until a process can be reached.
 pub(crate) async fn reached(node: &Node, name: &str) {
     let name = format!("{name}/main").parse().unwrap();
-    until("a route", || async {
+    until_async("a route", || async {
         node.status_of(Some(&name)).await.is_ok()
     })
     .await;
@@ -111,7 +100,7 @@ pub(crate) async fn assert_echoes_end(a: &Node, b: &Node, bag: &str) {
             writer.set(path.as_str(), round).await.unwrap();
         }
         for (reader, path) in stores.iter().rev().zip(&paths) {
-            until(path, || async {
+            until_async(path, || async {
                 value(reader, path).await == Some(round.into())
             })
             .await;

@@ -1,8 +1,9 @@
 //! A write is applied once, and in order, whatever is cut or killed on its way.
 
+use dhlrs_process_testkit::PATIENCE;
 use dhlrs_storage::MemoryVfs;
 
-use crate::mesh::{Mesh, PATIENCE, join, reached, start, start_again, store, value};
+use crate::mesh::{Mesh, join, reached, start, start_again, store, value};
 
 #[tokio::test]
 async fn writes_under_way_through_cuts_are_applied_once_and_in_order() {

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Content, Name, ResolverRef, Value};
 use dhlrs_node::{Node, StoreOptions};
+use dhlrs_process_testkit::until_async;
 use dhlrs_resolver::{ResolveError, ResolveErrorKind, ResolverOptions};
 use dhlrs_wire::RefusalKind;
 
-use crate::mesh::{Mesh, join, reached, start, store, until, value};
+use crate::mesh::{Mesh, join, reached, start, store, value};
 
 fn named(name: &str) -> Option<ResolverRef> {
     Some(ResolverRef::new(Name::new(name).unwrap()))
@@ -104,7 +105,7 @@ async fn a_read_that_nobody_waits_for_any_more_ends_its_resolver() {
     here.set_resolver("lazy", named("never")).await.unwrap();
     let brief = Duration::from_millis(100);
     assert!(tokio::time::timeout(brief, here.get("lazy")).await.is_err());
-    until("the resolver to be dropped", || async {
+    until_async("the resolver to be dropped", || async {
         dropped.load(Ordering::SeqCst) == 1
     })
     .await;
@@ -116,7 +117,7 @@ async fn a_read_that_nobody_waits_for_any_more_ends_its_resolver() {
         ),
         "{error:?}"
     );
-    until("the resolver to be dropped", || async {
+    until_async("the resolver to be dropped", || async {
         dropped.load(Ordering::SeqCst) == 2
     })
     .await;
@@ -173,7 +174,7 @@ async fn a_remote_value_that_cannot_be_read_says_why() {
     assert_eq!(error.refusal(), Some(RefusalKind::Resolver), "{error}");
     assert!(error.message().contains("people.nobody"), "{error}");
     drop(crm);
-    until("the link to be gone", || async {
+    until_async("the link to be gone", || async {
         let error = orders.get("orders.o1.who").await.unwrap_err();
         error.message().contains("no route")
     })

@@ -7,11 +7,12 @@ use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_feed::Capability;
 use dhlrs_identity::PublicKey;
 use dhlrs_node::{Identity, NodeBuilder, StoreHandle, StoreOptions};
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::MemoryVfs;
 use dhlrs_transport::Keeps;
 use futures_util::StreamExt;
 
-use crate::mesh::{Mesh, start, store, until, value};
+use crate::mesh::{Mesh, start, store, value};
 use crate::topics::{Program, even};
 
 const MEETING: &str = "memory://hub/rooted";
@@ -68,7 +69,7 @@ async fn a_root_decides_over_authors_that_it_never_meets() {
         if round == 0 {
             main.grant(team.key(), Capability::default()).await.unwrap();
         } else {
-            until("what the team has written", || async {
+            until_async("what the team has written", || async {
                 value(&main, "wells").await == Some((round - 1).into())
             })
             .await;
@@ -78,11 +79,11 @@ async fn a_root_decides_over_authors_that_it_never_meets() {
         node.shutdown().await;
         let node = start(at_team()).await;
         let main = store(&node, "team");
-        until("what the office has written", || async {
+        until_async("what the office has written", || async {
             value(&main, "plan").await == Some(round.into())
         })
         .await;
-        until("it to be granted", || async {
+        until_async("it to be granted", || async {
             main.set("wells", round).await.is_ok()
         })
         .await;
@@ -171,7 +172,7 @@ async fn the_topic_of_a_store_with_a_root_stays_short() {
     // One of them has been there, goes away and writes on.
     let away = start(gone.node(&mesh, &root, Some(MEETING))).await;
     let copy = store(&away, "gone");
-    until("it to be granted", || async {
+    until_async("it to be granted", || async {
         copy.set("seen", true).await.is_ok()
     })
     .await;
@@ -180,7 +181,7 @@ async fn the_topic_of_a_store_with_a_root_stays_short() {
     let away = start(gone.node(&mesh, &root, None)).await;
     store(&away, "gone").set("unheard", 1_i64).await.unwrap();
     away.shutdown().await;
-    until("its visit", || async {
+    until_async("its visit", || async {
         value(&main, "seen").await.is_some()
     })
     .await;
@@ -201,19 +202,19 @@ async fn the_topic_of_a_store_with_a_root_stays_short() {
     node.shutdown().await;
     let newcomer = start(new.node(&mesh, &root, Some(ANOTHER))).await;
     let copy = store(&newcomer, "new");
-    until("what the topic has", || async {
+    until_async("what the topic has", || async {
         value(&copy, "wells.w7999").await == expected
     })
     .await;
     newcomer.shutdown().await;
     let back = start(gone.node(&mesh, &root, Some(MEETING))).await;
     let copy = store(&back, "gone");
-    until("its write to be a draft", || async {
+    until_async("its write to be a draft", || async {
         let drafts = copy.drafts().await;
         drafts.is_ok_and(|drafts| drafts.iter().any(|draft| draft.event.path == "unheard"))
     })
     .await;
-    until("what was written since", || async {
+    until_async("what was written since", || async {
         value(&copy, "wells.w7999").await == expected
     })
     .await;
@@ -244,7 +245,7 @@ async fn a_broker_that_stands_still_gets_a_checkpoint() {
     node.shutdown().await;
     let newcomer = start(new.node(&mesh, &root, Some(MEETING))).await;
     let copy = store(&newcomer, "new");
-    until("what the topic has", || async {
+    until_async("what the topic has", || async {
         value(&copy, "wells.w7999").await == expected
     })
     .await;

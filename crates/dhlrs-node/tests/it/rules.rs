@@ -4,9 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use dhlrs_bag::{Name, Value};
 use dhlrs_node::{FunctionCall, FunctionError, NodeBuilder, NodeErrorKind, StoreOptions};
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::MemoryVfs;
 
-use crate::mesh::{Mesh, start, until, value};
+use crate::mesh::{Mesh, start, value};
 
 const WELLS: &str = r#"
 fact Well(level: number, place)  at "field/wells.{well}"
@@ -51,7 +52,7 @@ async fn a_dry_well_is_told_once_and_a_visit_is_the_all_clear() {
     wells.set("wells.w7.level", 1.4).await.unwrap();
     let change = watch.next().await.unwrap();
     assert!(format!("{change:?}").contains("Dry.w7"), "{change:?}");
-    until("what follows", || async {
+    until_async("what follows", || async {
         alarms.get("fired.tell").await.unwrap().is_some()
     })
     .await;
@@ -60,7 +61,7 @@ async fn a_dry_well_is_told_once_and_a_visit_is_the_all_clear() {
 
     // Neither another value of the match nor a restart is news.
     wells.set("wells.w7.place", "lower valley").await.unwrap();
-    until("another place", || async {
+    until_async("another place", || async {
         value(&alarms, "Dry.w7.place").await == Some(Value::from("lower valley"))
     })
     .await;
@@ -79,11 +80,11 @@ async fn a_dry_well_is_told_once_and_a_visit_is_the_all_clear() {
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_nanos();
     let now = dhlrs_bag::Timestamp::from_ns(i64::try_from(now).unwrap());
     wells.set("wells.w7.visits.v1.at", now).await.unwrap();
-    until("what follows", || async {
+    until_async("what follows", || async {
         alarms.get("Dry.w7").await.unwrap().is_none()
     })
     .await;
-    until("what follows", || async {
+    until_async("what follows", || async {
         alarms.get("fired.tell").await.unwrap().is_none()
     })
     .await;
@@ -100,7 +101,7 @@ async fn others_write_records_and_texts_alone() {
         node.store("alarms").await.unwrap(),
     );
     wells.set("wells.w7.level", 1).await.unwrap();
-    until("what follows", || async {
+    until_async("what follows", || async {
         alarms.get("fired.tell").await.unwrap().is_some()
     })
     .await;
@@ -112,7 +113,7 @@ async fn others_write_records_and_texts_alone() {
 
     // The match reacts again, with another key.
     alarms.remove("fired.tell").await.unwrap();
-    until("what follows", || async { sent.lock().unwrap().len() == 2 }).await;
+    until_async("what follows", || async { sent.lock().unwrap().len() == 2 }).await;
     let keys: Vec<String> = sent
         .lock()
         .unwrap()
@@ -123,7 +124,7 @@ async fn others_write_records_and_texts_alone() {
 
     let lower = WELLS.replace("level < 2", "level < 1");
     alarms.set("rules", lower).await.unwrap();
-    until("what follows", || async {
+    until_async("what follows", || async {
         alarms.get("Dry.w7").await.unwrap().is_none()
     })
     .await;
@@ -210,12 +211,12 @@ async fn a_rule_store_goes_on_where_nobody_names_it() {
         node.store("desk").await.unwrap(),
     );
     shop.set("orders.o1.amount", 200).await.unwrap();
-    until("a conclusion", || async {
+    until_async("a conclusion", || async {
         desk.get("Large.o1").await.unwrap().is_some()
     })
     .await;
     shop.set("orders.o1.amount", 20).await.unwrap();
-    until("none", || async {
+    until_async("none", || async {
         desk.get("Large.o1").await.unwrap().is_none()
     })
     .await;
@@ -236,7 +237,7 @@ async fn a_text_sees_what_happened_while_another_was_in_force() {
         node.store("desk").await.unwrap(),
     );
     shop.set("orders.o1.amount", 200).await.unwrap();
-    until("a conclusion", || async {
+    until_async("a conclusion", || async {
         desk.get("Large.o1").await.unwrap().is_some()
     })
     .await;
@@ -244,14 +245,14 @@ async fn a_text_sees_what_happened_while_another_was_in_force() {
     desk.set("rules", "fact Well(level) at \"field/wells.*\"")
         .await
         .unwrap();
-    until("none", || async {
+    until_async("none", || async {
         desk.get("Large.o1").await.unwrap().is_none()
     })
     .await;
     shop.remove("orders.o1").await.unwrap();
     shop.set("orders.o2.amount", 200).await.unwrap();
     desk.set("rules", LARGE).await.unwrap();
-    until("another", || async {
+    until_async("another", || async {
         desk.get("Large.o2").await.unwrap().is_some()
     })
     .await;
@@ -286,8 +287,8 @@ async fn rules_over_rules_in_memory_do_not_react_again_after_a_restart() {
         shop.set(format!("orders.o{round}.amount").as_str(), 200)
             .await
             .unwrap();
-        until("a call", || async { sent.lock().unwrap().len() > round }).await;
-        until("its record", || async {
+        until_async("a call", || async { sent.lock().unwrap().len() > round }).await;
+        until_async("its record", || async {
             let records = bell.get("fired.tell").await.unwrap();
             records.is_some_and(|records| records.row.children as usize == round + 1)
         })
@@ -329,18 +330,18 @@ async fn matches_that_are_skipped_are_no_flood() {
         .set("rules", tell)
         .attributes(skip.into_iter().collect());
     set.await.unwrap();
-    until("records", || async {
+    until_async("records", || async {
         bell.get("fired.tell").await.unwrap().is_some()
     })
     .await;
     assert!(bell.get("halted").await.unwrap().is_none());
     shop.set("orders.new.amount", 200).await.unwrap();
-    until("a call", || async { sent.lock().unwrap().len() == 1 }).await;
+    until_async("a call", || async { sent.lock().unwrap().len() == 1 }).await;
 
     // Without it they are.
     bell.set("rules", "").await.unwrap();
     bell.set("rules", tell).await.unwrap();
-    until("the brake", || async {
+    until_async("the brake", || async {
         bell.get("halted.tell").await.unwrap().is_some()
     })
     .await;

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use dhlrs_node::{Identity, Node, NodeBuilder, NodeErrorKind, StoreOptions};
+use dhlrs_process_testkit::PATIENCE;
 use dhlrs_storage::MemoryVfs;
 use dhlrs_transport_websocket::WebSocketTransport;
 
-use crate::mesh::{Mesh, PATIENCE, join, start, start_again, store, value};
+use crate::mesh::{Mesh, join, start, start_again, store, value};
 
 fn node(name: &str) -> NodeBuilder {
     Node::builder(name.parse().unwrap()).transport("ws", WebSocketTransport::new())

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use dhlrs_bag::{Edit, Value};
 use dhlrs_node::{ErrorKind, Identity, NodeBuilder, StoreHandle, StoreOptions};
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::MemoryVfs;
 use dhlrs_wire::{EXTRAS_MAX, RefusalKind};
 use futures_util::{FutureExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 
-use crate::mesh::{Mesh, join, start, store, until, value};
+use crate::mesh::{Mesh, join, start, store, value};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Order {
@@ -293,13 +294,13 @@ async fn updates_of_copies_merge_and_a_guard_sees_the_other_copy() {
     let (hill_node, coast_node) = (start(on_disk()).await, join(copy("coast"), &["hill"]).await);
     let (hill, coast) = (store(&hill_node, "hill"), store(&coast_node, "coast"));
     change(&hill, |order| order.total = 1).await;
-    until("the order", || async {
+    until_async("the order", || async {
         value(&coast, "o1.total").await.is_some()
     })
     .await;
     let read = hill.published().unwrap().1;
     change(&coast, |order| order.ship.count = 2).await;
-    until("the count", || async {
+    until_async("the count", || async {
         value(&hill, "o1.ship.count").await == Some(2.into())
     })
     .await;
@@ -325,7 +326,7 @@ async fn updates_of_copies_merge_and_a_guard_sees_the_other_copy() {
     hill_node.shutdown().await;
 
     let _hill_node = start(on_disk()).await;
-    until("the total", || async {
+    until_async("the total", || async {
         value(&coast, "o1.total").await == Some(9.into())
     })
     .await;

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use dhlrs_node::{Node, NodeBuilder, StoreHandle, StoreOptions, SyncErrorKind, SyncObstacle};
 use dhlrs_path::Path;
+use dhlrs_process_testkit::PATIENCE;
 use dhlrs_transport_websocket::WebSocketTransport;
 use dhlrs_wire::ProblemKind;
-
-const PATIENCE: Duration = Duration::from_secs(30);
 
 fn builder(name: &str, options: StoreOptions) -> NodeBuilder {
     Node::builder(name.parse().unwrap())

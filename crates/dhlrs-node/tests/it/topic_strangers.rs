@@ -2,11 +2,12 @@
 
 use dhlrs_feed::TopicRecord;
 use dhlrs_node::{Node, NodeBuilder, StoreOptions};
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::MemoryVfs;
 use dhlrs_transport::Keeps;
 use futures_util::StreamExt;
 
-use crate::mesh::{Mesh, join, start, store, until, value};
+use crate::mesh::{Mesh, join, start, store, value};
 use crate::topics::{Program, even, until_state};
 
 const MEETING: &str = "memory://hub/field";
@@ -44,7 +45,7 @@ async fn what_others_have_written_reaches_the_topic_in_order() {
     write(&author, "author", WRITES, LETTERS).await;
     let last = format!("w{}", WRITES - 1);
     let copy = store(&courier, "courier");
-    until("all writes", || async {
+    until_async("all writes", || async {
         value(&copy, &last).await.is_some()
     })
     .await;
@@ -52,7 +53,7 @@ async fn what_others_have_written_reaches_the_topic_in_order() {
     courier.shutdown().await;
 
     let courier = start(replica(&mesh, "courier", &two, Some(MEETING))).await;
-    until("the topic to have them", || async {
+    until_async("the topic to have them", || async {
         mesh.bus.broker("hub").records("field") > 0
     })
     .await;
@@ -60,7 +61,7 @@ async fn what_others_have_written_reaches_the_topic_in_order() {
     courier.shutdown().await;
     let newcomer = start(replica(&mesh, "new", &MemoryVfs::new(), Some(MEETING))).await;
     let copy = store(&newcomer, "new");
-    until("the last write", || async {
+    until_async("the last write", || async {
         value(&copy, &last).await.is_some()
     })
     .await;
@@ -107,7 +108,7 @@ async fn a_changed_run_does_not_take_the_place_of_the_genuine_one() {
     topic.append(changed, None).await.unwrap();
     let newcomer = start(replica(&mesh, "new", &MemoryVfs::new(), Some(MEETING))).await;
     let copy = store(&newcomer, "new");
-    until("the last write", || async {
+    until_async("the last write", || async {
         value(&copy, "w59").await.is_some()
     })
     .await;

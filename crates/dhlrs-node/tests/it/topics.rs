@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use dhlrs_node::{Node, NodeBuilder, StoreOptions};
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::{MemoryVfs, Survival};
 use dhlrs_transport::{
     Keeps, MemoryBroker, MemoryEndpoint, ReadFrom, Reading, Record, Topic, Transport, TransportUrl,
 };
 
-use crate::mesh::{Mesh, assert_echoes_end, start, start_again, store, until, value};
+use crate::mesh::{Mesh, assert_echoes_end, start, start_again, store, value};
 
 const SHOP: &str = "memory://hub/shop";
 const ORDERS: &str = "memory://hub/orders";
@@ -112,10 +113,10 @@ async fn a_program_sees_each_change_as_an_event() {
     let program = Program::at(&mesh, SHOP).await;
     let main = store(&node, "hill");
     main.set("orders.o1.status", "new").await.unwrap();
-    until("the first", || async { program.records().await.len() == 1 }).await;
+    until_async("the first", || async { program.records().await.len() == 1 }).await;
     let paid = main.set("orders.o1.status", "paid").reason("till 3");
     let revision = paid.await.unwrap().revision;
-    until("the second", || async {
+    until_async("the second", || async {
         program.records().await.len() == 2
     })
     .await;
@@ -176,7 +177,7 @@ async fn a_topic_ends_equal_whoever_dies() {
     let expected: BTreeMap<String, String> = (recorded.all(&tree))
         .map(|node| (node.path.to_string(), node.body.unwrap()))
         .collect();
-    until("the topic to show the same", || async {
+    until_async("the topic to show the same", || async {
         program.folded().await == (expected.clone(), 0)
     })
     .await;
@@ -224,7 +225,7 @@ async fn an_empty_store_leaves_a_full_topic_as_it_is() {
     store(&node, "hill").set("orders.o2", 2).await.unwrap();
     node.shutdown().await;
     let _node = start(publishing(&mesh, "hill", &disk)).await;
-    until("the store's own", || async {
+    until_async("the store's own", || async {
         program.folded().await.0 == dictionary(&[("orders.o2", "2")])
     })
     .await;
@@ -273,7 +274,7 @@ async fn of_two_publishers_the_first_one_stops() {
         let program = Program::at(&mesh, SHOP).await;
         let mut first = start(publishing(&mesh, "first", &disks[0])).await;
         store(&first, "first").set("orders.o1", 1).await.unwrap();
-        until("the first", || async { program.records().await.len() == 1 }).await;
+        until_async("the first", || async { program.records().await.len() == 1 }).await;
         if is_idle {
             // It has nothing to say in this life.
             first.shutdown().await;
@@ -285,7 +286,7 @@ async fn of_two_publishers_the_first_one_stops() {
         second.shutdown().await;
         let _second = start(publishing(&mesh, "second", &disks[1])).await;
         let of_second = dictionary(&[("orders.o2", "2")]);
-        until("the second to take over", || async {
+        until_async("the second to take over", || async {
             program.folded().await.0 == of_second
         })
         .await;
@@ -311,7 +312,7 @@ async fn each_command_is_named_as_the_reason_of_its_change() {
     };
     let _node = start(with(&mesh, "hill", &disk, both)).await;
     let published = Program::at(&mesh, SHOP).await;
-    until("all changes", || async {
+    until_async("all changes", || async {
         published.records().await.len() == 20
     })
     .await;
@@ -338,7 +339,7 @@ async fn the_id_of_a_command_keeps_no_rule_from_reacting() {
     };
     let _node = start(with(&mesh, "hill", &disk, both)).await;
     let published = Program::at(&mesh, SHOP).await;
-    until("the change", || async {
+    until_async("the change", || async {
         published.records().await.len() == 1
     })
     .await;
@@ -376,7 +377,7 @@ async fn each_command_is_carried_out_once_whoever_dies() {
         }
     }
     let main = store(&node, "hill");
-    until("the last one", || async {
+    until_async("the last one", || async {
         value(&main, "orders.o1").await == Some(sent.into())
     })
     .await;
@@ -401,7 +402,7 @@ async fn wrong_commands_are_put_aside_with_the_reason() {
         .await;
     let node = start(consuming(&mesh, "hill", &disk)).await;
     let main = store(&node, "hill");
-    until("the last one", || async {
+    until_async("the last one", || async {
         value(&main, "orders.o3.a.b").await == Some(3.into())
     })
     .await;
@@ -501,7 +502,7 @@ async fn the_status_counts_a_write_that_the_topic_lacks_at_once() {
 
 /// Waits until the node says this of its topic.
 pub(crate) async fn until_state(node: &Node, is_so: impl Fn(&str) -> bool) {
-    until("another state of the topic", || async {
+    until_async("another state of the topic", || async {
         let topics = node.topics_of(None).await.unwrap();
         topics.iter().any(|topic| is_so(&topic.state))
     })
@@ -510,7 +511,7 @@ pub(crate) async fn until_state(node: &Node, is_so: impl Fn(&str) -> bool) {
 
 /// Waits until the node and its topic lack nothing of each other.
 pub(crate) async fn even(node: &Node) {
-    until("the topic to be even", || async {
+    until_async("the topic to be even", || async {
         let topics = node.topics_of(None).await.unwrap();
         topics.first().is_some_and(|topic| {
             topic.state == "running" && topic.waiting == 0 && !topic.position.is_empty()
@@ -533,7 +534,7 @@ async fn a_moved_item_is_published_at_its_new_place() {
     store.move_to("orders.o1.1", "orders.o1.#0").await.unwrap();
     for (url, body) in [(SHOP, "[[2],[1]]"), (ORDERS, r#"{"1":[2],"0":[1]}"#)] {
         let program = Program::at(&mesh, url).await;
-        until(body, || async {
+        until_async(body, || async {
             program.folded().await.0 == dictionary(&[("orders.o1", body)])
         })
         .await;
@@ -558,7 +559,7 @@ async fn with_lists_a_list_of_records_is_published_as_one() {
     let numbered = r#"{"lines":{"0":{"sku":"tea"},"1":[1]},"sizes":{"0":1},"none":{}}"#;
     for (url, body) in [(SHOP, order), (ORDERS, numbered)] {
         let program = Program::at(&mesh, url).await;
-        until(body, || async {
+        until_async(body, || async {
             program.folded().await.0 == dictionary(&[("orders.o1", body)])
         })
         .await;

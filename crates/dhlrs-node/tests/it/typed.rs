@@ -2,9 +2,10 @@
 
 use dhlrs_bag::{Branch, Value};
 use dhlrs_node::{ErrorKind, FromValue, Node, StoreOptions};
+use dhlrs_process_testkit::PATIENCE;
 use dhlrs_wire::RefusalKind;
 
-use crate::mesh::{Mesh, PATIENCE, join, start, store};
+use crate::mesh::{Mesh, join, start, store};
 
 #[derive(Debug, PartialEq)]
 struct Metres(f64);

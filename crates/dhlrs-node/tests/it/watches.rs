@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use dhlrs_bag::Value;
 use dhlrs_node::{Node, StoreLimits, StoreOptions, Watch, WatchEvent};
+use dhlrs_process_testkit::until_async;
 use dhlrs_storage::MemoryVfs;
 use dhlrs_wire::RefusalKind;
 
-use crate::mesh::{Mesh, join, reached, soon, start, start_again, store, until};
+use crate::mesh::{Mesh, join, reached, soon, start, start_again, store};
 
 /// The next changes: revision, path, new value.
 async fn told(watch: &mut Watch) -> Vec<(u64, String, Option<Value>)> {
@@ -234,7 +235,7 @@ async fn a_dropped_watch_is_ended_at_its_source() {
     let watches = || async { far.status_of(None).await.unwrap().stores[0].watches };
     assert_eq!(watches().await, 1);
     drop(watch);
-    until("no watch", || async { watches().await == 0 }).await;
+    until_async("no watch", || async { watches().await == 0 }).await;
     // One that never began leaves nothing either.
     mesh.bus.link("near", "far").stall();
     let timeout = Duration::from_millis(50);
@@ -244,7 +245,7 @@ async fn a_dropped_watch_is_ended_at_its_source() {
             .is_err()
     );
     mesh.bus.link("near", "far").heal();
-    until("no watch", || async { watches().await == 0 }).await;
+    until_async("no watch", || async { watches().await == 0 }).await;
 }
 
 #[tokio::test]

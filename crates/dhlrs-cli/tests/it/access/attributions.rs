@@ -1,11 +1,11 @@
 //! The history names the principal and the reason of each write.
 
 use dhlrs_broker_testkit::skip_without;
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
 use super::{Office, words};
 use crate::http::curl;
-use crate::replicas::until;
 use crate::world::{Done, Server, World};
 
 /// `PRINCIPAL REASON` of these events, the oldest first, without repetitions.

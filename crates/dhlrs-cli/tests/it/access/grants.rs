@@ -1,8 +1,9 @@
 //! Grants by name and for one path, shutting out, and the log of these changes.
 
+use dhlrs_process_testkit::until;
+
 use super::{Office, words};
 use crate::desk::says;
-use crate::replicas::until;
 use crate::status::problems;
 use crate::world::World;
 

@@ -3,11 +3,12 @@
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use dhlrs_process_testkit::until;
+
 use super::{Office, words};
 use crate::cluster::hosts::{HUB, Network};
 use crate::cluster::member::Member;
 use crate::desk::says;
-use crate::replicas::until;
 use crate::world::{Running, Server};
 
 impl Office {

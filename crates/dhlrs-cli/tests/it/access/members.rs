@@ -3,10 +3,11 @@
 use std::fs::{self, File};
 use std::io::Write;
 
+use dhlrs_process_testkit::until;
+
 use super::{Office, words};
 use crate::cluster::member::{Member, Site};
 use crate::desk::says;
-use crate::replicas::until;
 
 #[test]
 fn a_returning_member_takes_removals_and_a_push_ends_other_differences() {

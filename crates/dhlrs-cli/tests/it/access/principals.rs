@@ -2,12 +2,12 @@
 
 use dhlrs::http::{Listener, Options, Tokens, router};
 use dhlrs::{Node, StoreOptions};
+use dhlrs_process_testkit::until;
 
 use super::callers::{TOKEN, jwt_file, private_file, status};
 use super::{Office, words};
 use crate::cluster::member::Site;
 use crate::desk::says;
-use crate::replicas::until;
 use crate::status::problems;
 use crate::world::{Done, Server, World};
 

@@ -5,13 +5,13 @@ use std::net::TcpStream;
 use std::process::Command;
 
 use dhlrs_broker_testkit::{find_program, free_ports, skip_without};
+use dhlrs_process_testkit::until;
 use dhlrs_transport_testkit::TlsMaterial;
 
 use super::callers::{TOKEN, private_file, status};
 use super::words;
 use crate::cluster::member::Member;
 use crate::deployments::files::repository_file;
-use crate::replicas::until;
 use crate::world::{Done, Running, Server, World};
 
 const CONFIGURATION: &str = "

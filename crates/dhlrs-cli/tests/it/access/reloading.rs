@@ -1,11 +1,11 @@
 //! Files that a running node reads again.
 
 use dhlrs_broker_testkit::skip_without;
+use dhlrs_process_testkit::until;
 use dhlrs_transport_testkit::TlsMaterial;
 
 use super::{Office, words};
 use crate::http::curl;
-use crate::replicas::until;
 use crate::status::problems;
 use crate::world::{Done, Running, World};
 

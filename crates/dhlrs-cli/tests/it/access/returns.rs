@@ -2,9 +2,10 @@
 
 use std::fs;
 
+use dhlrs_process_testkit::until;
+
 use super::{Office, words};
 use crate::desk::says;
-use crate::replicas::until;
 use crate::status::problems;
 use crate::world::Server;
 

@@ -1,10 +1,10 @@
 //! A backup has all that its node needs, or names the gap.
 
 use dhlrs::Identity;
+use dhlrs_process_testkit::until;
 
 use super::{Host, PHOTO};
 use crate::desk::says;
-use crate::replicas::until;
 
 #[test]
 fn backup_and_verify_both_read_the_further_stores_of_a_member() {

@@ -5,10 +5,10 @@ use std::{cell::Cell, fs, time::Duration};
 use dhlrs::cluster::{Cluster, ClusterConfig};
 use dhlrs::{Identity, Node, StoreHandle, StoreLimits, StoreOptions};
 use dhlrs_bag::{Edit, Value};
+use dhlrs_process_testkit::PATIENCE;
 
 use crate::world::{Done, World};
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// The number of changes per write. A compaction point is due after 1,000.
 const WIDTH: usize = 40;
 /// The least writes between two backups.

@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use dhlrs::{Node, StoreHandle};
 use dhlrs_broker_testkit::skip_without;
-use dhlrs_process_testkit::poll;
+use dhlrs_process_testkit::{PATIENCE, poll};
 
 use super::member::{Member, Site};
 use crate::http::curl;
 
-const PATIENCE: Duration = Duration::from_secs(300);
 const DOCUMENT_BYTES: usize = 200_000;
 const PLACES: usize = 6;
 

@@ -11,13 +11,12 @@ use std::time::Duration;
 use std::{env, thread};
 
 use dhlrs::Node;
-use dhlrs_process_testkit::{ChildProcess, poll, repetitions};
+use dhlrs_process_testkit::{ChildProcess, PATIENCE, poll, repetitions};
 
 use super::member::{Member, Site};
 
 /// Long enough for an election on a busy machine. Above 37, the link timeout of 30 s would hide a broken failover.
 const TTL_S: u64 = 24;
-const PATIENCE: Duration = Duration::from_secs(120);
 const NAMES: [&str; 4] = ["shell", "rust", "python", "js"];
 const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients");
 /// Makes a run of the test the holder in Rust.

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use dhlrs::{Node, RefusalKind};
+use dhlrs_process_testkit::{eventually, until};
 
 use super::member::{Member, Site};
 
@@ -30,18 +30,13 @@ async fn write(url: String, client: usize, acknowledged: Acknowledged) {
 }
 
 pub(super) fn leader(site: &Site, members: &[Member; 3]) -> usize {
-    let began = Instant::now();
-    loop {
+    eventually(|| {
         let status = site.dhlrs(&["status"]).out;
         let leads = |member: &Member| {
             status.contains(&format!("ready, 3 of 3, leader {}", member.ready().0))
         };
-        match members.iter().position(leads) {
-            Some(leader) => return leader,
-            None => assert!(began.elapsed().as_secs() < 90, "{status}"),
-        }
-        sleep(Duration::from_millis(100));
-    }
+        members.iter().position(leads).ok_or(status)
+    })
 }
 
 #[expect(
@@ -54,11 +49,10 @@ fn survives(kills: usize, stops: usize) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let writers = [0, 1, 2].map(|at| runtime.spawn(write(site.url(at), at, acknowledged.clone())));
     let writes_go_on = || {
-        let (wanted, began) = (acknowledged.lock().unwrap().len() + 30, Instant::now());
-        while acknowledged.lock().unwrap().len() < wanted {
-            assert!(began.elapsed().as_secs() < 90, "no write is acknowledged");
-            sleep(Duration::from_millis(20));
-        }
+        let wanted = acknowledged.lock().unwrap().len() + 30;
+        until("writes are acknowledged", || {
+            acknowledged.lock().unwrap().len() >= wanted
+        });
     };
     for round in 0..kills + stops {
         writes_go_on();

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
+use dhlrs_process_testkit::until;
+
 use super::kills::leader;
 use super::member::{Member, Site};
 use super::program::{Calls, Program, STORED};
 use crate::hook::{Hook, response};
 use crate::mirrors::{serve, status, until_shown};
-use crate::replicas::until;
 
 const SCORE: &str = r#"fact Claim() at "shop/claims.{id}" fact Score(id) key id
     rule "score" when c: Claim() then call f(scored: c.id) into Score(id: c.id)"#;

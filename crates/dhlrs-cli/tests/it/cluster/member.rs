@@ -1,13 +1,10 @@
 //! Members as processes, whose output is read while they run.
 
 use std::process::Command;
-use std::time::Duration;
 
-use dhlrs_process_testkit::{TestNode, poll};
+use dhlrs_process_testkit::{PATIENCE, TestNode, poll};
 
 use crate::world::{Done, World};
-
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
 
 /// A directory, and four ports for the members that start in it.
 pub(crate) struct Site {

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use dhlrs::cluster::{Cluster, ClusterConfig, QueueOptions, actor};
 use dhlrs_broker_testkit::skip_without;
+use dhlrs_process_testkit::until;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
 
 use super::member::{Member, Site};
 use crate::http::curl;
-use crate::replicas::until;
 
 #[derive(Default, Serialize, Deserialize)]
 struct Lamp(bool);

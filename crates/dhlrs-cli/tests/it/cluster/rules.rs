@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread::sleep;
 use std::time::Duration;
 
+use dhlrs_process_testkit::until;
+
 use super::kills::leader;
 use super::member::{Member, Site};
 use crate::hook::{Hook, response};
 use crate::mirrors::{serve, until_shown};
-use crate::replicas::until;
 use crate::world::Running;
 
 const RULES: &str = r#"

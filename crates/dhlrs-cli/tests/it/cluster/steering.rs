@@ -1,11 +1,11 @@
 //! The list of members, the drain, and the HTTP of a member.
 
 use dhlrs_broker_testkit::skip_without;
+use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
 use super::member::{Member, Site};
 use crate::http::curl;
-use crate::replicas::until;
 
 #[test]
 fn a_drained_leader_has_handed_its_vote_to_a_learner() {

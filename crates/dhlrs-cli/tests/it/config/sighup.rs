@@ -1,9 +1,9 @@
 //! SIGHUP reports the changes of the configuration file, and applies none of them.
 
 use dhlrs_broker_testkit::free_ports;
-use dhlrs_process_testkit::TestNode;
+use dhlrs_process_testkit::{TestNode, until};
 
-use crate::{replicas::until, world::World};
+use crate::world::World;
 
 const SECRET: &str = "swordfish";
 

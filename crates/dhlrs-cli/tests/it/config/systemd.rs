@@ -10,12 +10,9 @@ use std::{
 };
 
 use dhlrs_broker_testkit::free_ports;
-use dhlrs_process_testkit::TestNode;
+use dhlrs_process_testkit::{TestNode, until};
 
-use crate::{
-    replicas::until,
-    world::{Done, World, text},
-};
+use crate::world::{Done, World, text};
 
 const ANY_PORT: &str = "--listen ws://127.0.0.1:0";
 

@@ -3,10 +3,11 @@
 use std::{cell::Cell, time::Duration};
 
 use dhlrs::{Node, StoreHandle, WatchEvent};
+use dhlrs_process_testkit::{PATIENCE, until_async};
 use dhlrs_transport_testkit::{BrokerFaults, brokers::Broker};
 use tokio::time::{sleep, timeout};
 
-use super::{PATIENCE, pinned};
+use super::pinned;
 use crate::world::{Server, World};
 
 const PACE: Duration = Duration::from_millis(50);
@@ -21,18 +22,9 @@ fn store(client: &Node, address: &str) -> StoreHandle {
     client.remote(&address.parse().unwrap())
 }
 
-async fn eventually(what: &str, holds: impl AsyncFn() -> bool) {
-    let polled = async {
-        while !holds().await {
-            sleep(PACE).await;
-        }
-    };
-    assert!(timeout(PATIENCE, polled).await.is_ok(), "{what}");
-}
-
 async fn has(store: &StoreHandle, path: &str, number: i64) {
     let is_there = async || store.get_as(path).await.ok() == Some(Some(number));
-    eventually(&format!("{path} = {number}"), is_there).await;
+    until_async(&format!("{path} = {number}"), is_there).await;
 }
 
 async fn outlive(broker: Option<Broker>, suspension: Duration) {
@@ -107,7 +99,7 @@ async fn outlive(broker: Option<Broker>, suspension: Duration) {
     let fail = async {
         let goes_on = async || {
             let from = count.get();
-            eventually("writes go on", async || count.get() >= from + 10).await;
+            until_async("writes go on", async || count.get() >= from + 10).await;
         };
         let is_listed = async || {
             let status = at_hub.status_of(Some(&"hub/p".parse().unwrap())).await;
@@ -116,7 +108,7 @@ async fn outlive(broker: Option<Broker>, suspension: Duration) {
         goes_on().await;
         assert!(is_listed().await);
         broker.kill().await;
-        eventually("the status shows the loss", async || !is_listed().await).await;
+        until_async("the status shows the loss", async || !is_listed().await).await;
         broker.start().await;
         goes_on().await;
         assert!(is_listed().await);

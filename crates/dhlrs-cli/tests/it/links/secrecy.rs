@@ -9,9 +9,10 @@ use dhlrs::{
     kafka::KafkaTransport,
     transport::{Keeps, ReadFrom, Reading, Transport},
 };
+use dhlrs_process_testkit::PATIENCE;
 use dhlrs_transport_testkit::{brokers::Broker, realm};
 
-use super::{PATIENCE, pinned, until};
+use super::{pinned, until};
 use crate::world::World;
 
 const PATH: &str = "vault.combination";

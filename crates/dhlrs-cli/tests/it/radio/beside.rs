@@ -11,14 +11,13 @@ use std::{
 };
 
 use dhlrs_broker_testkit::free_ports;
-use dhlrs_process_testkit::ChildProcess;
+use dhlrs_process_testkit::{ChildProcess, until};
 use serde_json::json;
 
 use super::{
     ether::Ether,
     mesh::team,
     rnsd::{configuration, environment},
-    until,
 };
 use crate::world::World;
 

@@ -2,12 +2,9 @@
 
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
-use dhlrs_process_testkit::ChildProcess;
+use dhlrs_process_testkit::{ChildProcess, until};
 
-use super::{
-    rnsd::{Rnsd, configuration, environment},
-    until,
-};
+use super::rnsd::{Rnsd, configuration, environment};
 use crate::world::{Running, World, text};
 
 /// The values of the peer's first fields, as `get --json` prints them.

@@ -3,12 +3,10 @@
 use std::{cell::Cell, time::Duration};
 
 use dhlrs::{Node, StoreHandle, WatchEvent};
+use dhlrs_process_testkit::{PATIENCE, until_async};
 use tokio::time::{sleep, timeout};
 
-use super::{
-    PATIENCE,
-    rnsd::{Rnsd, environment},
-};
+use super::rnsd::{Rnsd, environment};
 use crate::world::{Server, World};
 
 const PACE: Duration = Duration::from_millis(200);
@@ -19,18 +17,9 @@ async fn client(via: &Server) -> Node {
     node
 }
 
-async fn eventually(what: &str, holds: impl AsyncFn() -> bool) {
-    let polled = async {
-        while !holds().await {
-            sleep(PACE).await;
-        }
-    };
-    assert!(timeout(PATIENCE, polled).await.is_ok(), "{what}");
-}
-
 async fn has(store: &StoreHandle, path: &str, number: i64) {
     let is_there = async || store.get_as(path).await.ok() == Some(Some(number));
-    eventually(&format!("{path} = {number}"), is_there).await;
+    until_async(&format!("{path} = {number}"), is_there).await;
 }
 
 #[tokio::test]
@@ -112,13 +101,13 @@ async fn nothing_is_lost_or_applied_twice_while_each_rnsd_is_killed() {
     let fail = async {
         let goes_on = async || {
             let from = count.get();
-            eventually("writes go on", async || count.get() >= from + 5).await;
+            until_async("writes go on", async || count.get() >= from + 5).await;
         };
         for (place, daemon) in daemons.iter_mut().enumerate() {
             goes_on().await;
             daemon.kill();
             let shows_loss = async || place == 1 || !listen().await.contains(&own_url);
-            eventually("the status shows the loss", shows_loss).await;
+            until_async("the status shows the loss", shows_loss).await;
             daemon.start_again();
         }
         goes_on().await;

@@ -3,12 +3,9 @@
 use std::{io::Write, net::TcpStream, thread::sleep, time::Duration};
 
 use dhlrs_broker_testkit::free_ports;
-use dhlrs_process_testkit::{Relay, poll};
+use dhlrs_process_testkit::{Relay, poll, until};
 
-use super::{
-    rnsd::{Rnsd, environment},
-    until,
-};
+use super::rnsd::{Rnsd, environment};
 use crate::world::{Running, World};
 
 const ADDRESS: &str = "0123456789abcdef0123456789abcdef";

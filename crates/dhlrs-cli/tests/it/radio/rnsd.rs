@@ -8,10 +8,9 @@ use std::{
 };
 
 use dhlrs_broker_testkit::{free_ports, skip};
-use dhlrs_process_testkit::ChildProcess;
+use dhlrs_process_testkit::{ChildProcess, until};
 use tempfile::TempDir;
 
-use super::until;
 use crate::world::World;
 
 /// The variable that specifies the directory with the virtual environments `meshlogd-VERSION-venv`.

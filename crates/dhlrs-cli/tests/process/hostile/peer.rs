@@ -4,7 +4,6 @@ use std::io::Read;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use bytes::Bytes;
 use dhlrs_clock::Time;
@@ -14,12 +13,11 @@ use dhlrs_identity::{
 use dhlrs_link::{
     ChannelProperties, Config, Ending, LinkId, LinkInput, LinkOutput, Links, Peer, Side,
 };
+use dhlrs_process_testkit::PATIENCE;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::{Message, WebSocket, client};
 
 const LINK: LinkId = LinkId::new(1);
-/// No answer may take longer.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A hostile peer with its own name and key.
 pub(crate) struct Attacker {

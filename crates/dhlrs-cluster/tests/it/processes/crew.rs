@@ -8,15 +8,13 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use dhlrs_cluster::{Cluster, ClusterConfig};
-use dhlrs_process_testkit::ChildProcess;
+use dhlrs_process_testkit::{ChildProcess, PATIENCE};
 use tempfile::TempDir;
 
 /// Five times a sync on a busy disk. With the default, members on such a disk elect no leader.
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// A session needs commits within two fifths of this. On a busy disk, a commit can take over a second.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
-/// The time for which a test waits for the next line of a worker, and for an answer.
-pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// The variable with a worker's number.
 const WORKER: &str = "DHLRS_TEST_WORKER";
 

@@ -5,9 +5,9 @@ use std::fs::File;
 use std::time::Duration;
 
 use dhlrs_cluster::{Cluster, ClusterErrorKind};
-use dhlrs_process_testkit::repetitions;
+use dhlrs_process_testkit::{PATIENCE, repetitions};
 
-use super::crew::{Crew, PATIENCE, note, numbers, signal, test_with};
+use super::crew::{Crew, note, numbers, signal, test_with};
 
 /// At each multiple of this, the holder is stopped between its read and its write. Halfway, a member is killed.
 fn stop_every() -> u64 {

@@ -5,9 +5,9 @@ use std::fs::File;
 use std::time::Duration;
 
 use dhlrs_cluster::{Cluster, ClusterErrorKind, DQueue, QueueOptions};
-use dhlrs_process_testkit::repetitions;
+use dhlrs_process_testkit::{PATIENCE, repetitions};
 
-use super::crew::{PATIENCE, note, numbers, signal, test_with};
+use super::crew::{note, numbers, signal, test_with};
 
 /// Each job with a multiple of this number kills its first consumer.
 fn kill_every() -> u64 {

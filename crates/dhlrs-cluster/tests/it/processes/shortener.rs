@@ -7,9 +7,9 @@ use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use dhlrs_process_testkit::ChildProcess;
+use dhlrs_process_testkit::{ChildProcess, PATIENCE, poll};
 
 struct Shortener(ChildProcess);
 
@@ -25,7 +25,7 @@ impl Shortener {
         ] {
             command.env_remove(name);
         }
-        command.stdout(Stdio::piped()).stderr(Stdio::null());
+        command.stdout(Stdio::piped());
         Self(ChildProcess::spawn(command.current_dir(dir)).unwrap())
     }
 
@@ -83,10 +83,10 @@ fn survives_kills(links_between: usize) {
         }
     };
     let has_more_links = || {
-        let (wanted, began) = (links.lock().unwrap().len() + links_between, Instant::now());
-        while links.lock().unwrap().len() < wanted && began.elapsed().as_secs() < 120 {
-            thread::sleep(Duration::from_millis(10));
-        }
+        let wanted = links.lock().unwrap().len() + links_between;
+        poll(PATIENCE, || {
+            (links.lock().unwrap().len() >= wanted).then_some(())
+        });
         links.lock().unwrap().len() >= wanted
     };
     let went_on = thread::scope(|scope| {
