@@ -31,10 +31,10 @@ type Wrong = Box<dyn std::error::Error>;
 #[tokio::main]
 async fn main() -> Result<(), Wrong> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    if let [role, dir, url] = arguments.as_slice()
+    if let [role, dir, tablet] = arguments.as_slice()
         && role == "office"
     {
-        return office(FilePath::new(dir), url).await;
+        return office(FilePath::new(dir), tablet).await;
     }
     let dir = tempfile::tempdir()?;
     let sent = || fs::read_to_string(dir.path().join("sent")).unwrap_or_default();
@@ -52,18 +52,20 @@ async fn main() -> Result<(), Wrong> {
     field.set("wells.w7.visits.v1.at", yesterday).await?;
     south.shutdown().await;
 
-    let (mut process, url) = start_office(dir.path(), "ws://127.0.0.1:0")?;
-    let north = tablet(dir.path(), "north", Some(&url)).await?;
+    // The office dials the northern tablet, so it may get another port at each start.
+    let north = tablet(dir.path(), "north", None).await?;
+    let north_url = north.listen_urls().join(" ");
+    let (mut process, _) = start_office(dir.path(), &north_url)?;
     let alarms = north.handle(&"office/main/alarms".parse()?);
-    north.connected(Duration::from_secs(30)).await?;
-    let mut watch = alarms.watch("Dry").await?;
+    until(async || Ok(alarms.get("").await.is_ok())).await?;
+    let mut watch = alarms.watch("Dry").from(1).await?;
     until(async || Ok(alarms.get("fired.tell").await?.is_some())).await?;
     assert_eq!(sent(), "no water: upper valley\n");
 
     // A delivered alarm is not repeated, even if the office crashes.
     process.kill()?;
     process.wait()?;
-    let (mut process, _) = start_office(dir.path(), &url)?;
+    let (mut process, url) = start_office(dir.path(), &north_url)?;
     let field = north.store("field").await?;
     field.set("wells.w8.level", 5).await?;
     let office = north.handle(&"office/main/field".parse()?);
@@ -98,15 +100,15 @@ async fn tablet(dir: &FilePath, name: &str, office: Option<&str>) -> Result<Node
         .store(StoreOptions::replicated("field").gossip_interval_ms(100));
     let node = match office {
         Some(url) => node.connect(url),
-        None => node,
+        None => node.listen("ws://127.0.0.1:0"),
     };
     Ok(node.start().await?)
 }
 
-/// Starts the office as a separate process, so that the example can kill it.
-fn start_office(dir: &FilePath, url: &str) -> Result<(Child, String), Wrong> {
+/// Starts the office as a separate process, so that the example can kill it. Returns the process and its URL.
+fn start_office(dir: &FilePath, tablet: &str) -> Result<(Child, String), Wrong> {
     let mut process = Command::new(std::env::current_exe()?)
-        .args(["office".as_ref(), dir.as_os_str(), url.as_ref()])
+        .args(["office".as_ref(), dir.as_os_str(), tablet.as_ref()])
         .stdout(Stdio::piped())
         .spawn()?;
     let output = process.stdout.take().ok_or("no output")?;
@@ -115,11 +117,12 @@ fn start_office(dir: &FilePath, url: &str) -> Result<(Child, String), Wrong> {
     Ok((process, url.trim().to_owned()))
 }
 
-async fn office(dir: &FilePath, url: &str) -> Result<(), Wrong> {
+async fn office(dir: &FilePath, tablet: &str) -> Result<(), Wrong> {
     let file = dir.join("sent");
     let node = Node::builder("office/main".parse()?)
         .data_dir(dir.join("office"))
-        .listen(url)
+        .listen("ws://127.0.0.1:0")
+        .connect(tablet)
         .store(StoreOptions::replicated("field").gossip_interval_ms(100))
         .store(StoreOptions::rules("alarms", RULES).reacts("office/main"))
         .function("sms", move |call| {

@@ -287,12 +287,14 @@ async fn survive(
         "killed",
         &format!(
             "demo/north (process {}) with SIGKILL, {} writes in flight, at revision {}",
-            aftermath.killed().pid,
+            aftermath.killed_pid(),
             aftermath.in_flight(),
             aftermath.revision_before()
         ),
     )?;
-    let restart = camp.restart(aftermath.killed()).await?;
+    let began = Instant::now();
+    camp.start(Role::North, None).await?;
+    let restart = began.elapsed();
     let pid = camp.serving(Role::North)?.pid();
     let settling = aftermath.settle(north, records);
     let (mut crash, in_the_north, in_the_south) = camp.during("checking", settling).await?;

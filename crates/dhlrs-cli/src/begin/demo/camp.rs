@@ -5,14 +5,14 @@ use std::{
     ffi::OsString,
     fs,
     future::{self, Future},
-    net::SocketAddr,
-    time::Instant,
+    io,
+    net::{Ipv4Addr, SocketAddr},
 };
 
 use dhlrs::{NodeName, StoreAddress};
 use dhlrs_identity::{Ed25519Signer, PublicKey, Signer};
 use futures_util::future::select_all;
-use tokio::time::{Duration, timeout};
+use tokio::{net::TcpSocket, time::timeout};
 
 use super::scratch::Scratch;
 use super::serving::Serving;
@@ -45,6 +45,10 @@ pub(super) struct Camp {
     running: BTreeMap<Role, Serving>,
     // The store's public root key. The base camp holds the secret key.
     root: PublicKey,
+    // The URL of the north team, whose writers reconnect after its restart.
+    north_url: String,
+    // Keeps the port of `north_url` from other processes.
+    _reservation: Option<TcpSocket>,
     // The temporary directory. It is dropped last, after all processes that write to it.
     scratch: Scratch,
 }
@@ -54,8 +58,13 @@ impl Camp {
     pub(super) fn new() -> Result<Self, Failure> {
         let scratch = Scratch::new()?;
         let root = identity_file::load_or_make(&scratch.path().join(ROOT_KEY))?;
+        let (north_url, _reservation) = reserve_port().map_err(|cause| {
+            check_failed(format!("cannot reserve a port on 127.0.0.1: {cause}")).caused_by(cause)
+        })?;
         Ok(Self {
             running: BTreeMap::new(),
+            north_url,
+            _reservation,
             root: Ed25519Signer::new(root).public_key(),
             scratch,
         })
@@ -64,7 +73,11 @@ impl Camp {
     /// Starts a process, reusing its data from any earlier run. If `meets` is set, the process connects to the node
     /// with that role.
     pub(super) async fn start(&mut self, role: Role, meets: Option<Role>) -> Result<(), Failure> {
-        self.start_at(role, &["--listen", ANY_PORT], meets).await
+        let url = match role {
+            Role::North => self.north_url.clone(),
+            _ => ANY_PORT.to_owned(),
+        };
+        self.start_at(role, &["--listen", &url], meets).await
     }
 
     /// Starts the base camp's node with `--http`, and returns its HTTP URL.
@@ -91,26 +104,14 @@ impl Camp {
         Ok(())
     }
 
-    /// Kills a process with SIGKILL.
-    pub(super) async fn kill(&mut self, role: Role) -> Result<Killed, Failure> {
+    /// Kills a process with SIGKILL, and returns its id.
+    pub(super) async fn kill(&mut self, role: Role) -> Result<u32, Failure> {
         let serving = self.running.remove(&role);
         let mut serving = serving.ok_or_else(|| not_running(role))?;
-        let killed = Killed {
-            role,
-            pid: serving.pid(),
-            url: serving.url().to_owned(),
-        };
+        let pid = serving.pid();
         serving.kill()?;
         serving.gone().await;
-        Ok(killed)
-    }
-
-    /// Restarts a killed process with the same port and data. Returns the startup time.
-    pub(super) async fn restart(&mut self, killed: &Killed) -> Result<Duration, Failure> {
-        let began = Instant::now();
-        self.start_at(killed.role, &["--listen", &killed.url], None)
-            .await?;
-        Ok(began.elapsed())
+        Ok(pid)
     }
 
     /// Returns the disk usage of a process's replica, in bytes.
@@ -218,14 +219,6 @@ impl Camp {
     }
 }
 
-/// The details needed to restart a killed process.
-#[derive(Debug)]
-pub(super) struct Killed {
-    role: Role,
-    pub(super) pid: u32,
-    url: String,
-}
-
 impl Role {
     /// The roles that write records: all except the courier.
     pub(super) const ALL: [Self; 3] = [Self::Base, Self::North, Self::South];
@@ -248,6 +241,16 @@ impl Role {
     pub(super) fn store(self) -> Result<StoreAddress, Failure> {
         Ok(StoreAddress::new(self.name()?, STORE.parse().map_err(bug)?))
     }
+}
+
+// Returns a URL with a free port, and the socket that holds the port. Only Linux lets a process listen beside that socket.
+// The other systems assign their ports in turn, and so do not reuse this one soon.
+fn reserve_port() -> io::Result<(String, Option<TcpSocket>)> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
+    let url = format!("ws://{}", socket.local_addr()?);
+    Ok((url, cfg!(target_os = "linux").then_some(socket)))
 }
 
 // Converts a failure to the kind `CheckFailed`, except for errors that the user can fix.

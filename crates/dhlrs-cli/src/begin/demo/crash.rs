@@ -4,7 +4,7 @@ use dhlrs::{Revision, StoreHandle};
 use dhlrs_path::Path;
 use tokio::time::{Duration, sleep};
 
-use super::camp::{Camp, Killed, Role};
+use super::camp::{Camp, Role};
 use super::clients::{Client, awaited};
 use super::figures::Crash;
 use super::records::{RECORDS, Records};
@@ -39,7 +39,7 @@ pub(super) struct Aftermath {
     // The writes attempted through the client that was dropped.
     tried: Vec<Tried>,
     before: Revision,
-    killed: Killed,
+    killed_pid: u32,
     in_flight: u64,
     revision_before: u64,
 }
@@ -76,7 +76,7 @@ impl Storm {
     pub(super) async fn strike(self, camp: &mut Camp) -> Result<Aftermath, Failure> {
         let revision_before = self.near.revision().max(self.far.revision());
         let in_flight = self.near.in_flight() + self.far.in_flight();
-        let killed = camp.kill(Role::North).await?;
+        let killed_pid = camp.kill(Role::North).await?;
         self.near.stop();
         // Dropping the client cancels its requests, so they are never retried.
         drop(self.near_client);
@@ -85,7 +85,7 @@ impl Storm {
             south: self.south,
             tried: self.near.finish().await?,
             before: self.before,
-            killed,
+            killed_pid,
             in_flight,
             revision_before,
         })
@@ -93,8 +93,8 @@ impl Storm {
 }
 
 impl Aftermath {
-    pub(super) const fn killed(&self) -> &Killed {
-        &self.killed
+    pub(super) const fn killed_pid(&self) -> u32 {
+        self.killed_pid
     }
 
     pub(super) const fn in_flight(&self) -> u64 {
@@ -152,7 +152,7 @@ impl Aftermath {
             )));
         }
         let crash = Crash {
-            killed_pid: self.killed.pid,
+            killed_pid: self.killed_pid,
             in_flight: self.in_flight,
             revision_before: self.revision_before,
             revision_after: revision_after.number,

@@ -126,11 +126,6 @@ impl Serving {
         self.pid
     }
 
-    /// The listen URL, including the port.
-    pub(super) fn url(&self) -> &str {
-        &self.ready.url
-    }
-
     pub(super) fn key(&self) -> PublicKey {
         self.ready.key
     }
