@@ -116,8 +116,12 @@ fn java(home: &Home) -> Result<Command, BrokerError> {
     }
     let mut java = program::command("java")?;
     java.args(["-Xms256m", "-Xmx512m", "-XX:+UseSerialGC"]);
-    // This flag halves the start-up time. Tests restart brokers often, and never run them for long.
-    java.arg("-XX:TieredStopAtLevel=1");
+    // These flags halve the start-up time. Tests restart brokers often, and never run them for long.
+    java.args([
+        "-XX:TieredStopAtLevel=1",
+        "-XX:+UnlockDiagnosticVMOptions",
+        "-XX:-BytecodeVerificationRemote",
+    ]);
     java.arg(format!("-Dlog4j2.configurationFile={LOGGING_FILE}"));
     java.arg("-cp").arg(jars.join("*"));
     Ok(java)

@@ -1,23 +1,27 @@
 //! Guarded writes between real processes.
 
-use std::{collections::BTreeMap, env, process::Command, time::Duration};
+use std::{collections::BTreeMap, env, process::Command};
 
 use dhlrs::Node;
+use dhlrs_process_testkit::{PATIENCE, repetitions};
 
 use crate::world::World;
 
 const WRITERS: usize = 8;
-const UPDATES: u32 = 200;
 /// Makes a run of the test one of its writers: the node's URL, a space, and the writer's field.
 const WRITER: &str = "DHLRS_TEST_WRITER";
 
+/// The updates of each writer.
+fn updates() -> u32 {
+    repetitions(25, 200)
+}
+
 #[tokio::main(flavor = "current_thread")]
 async fn add_to(url: &str, field: &str) {
-    let patience = Duration::from_secs(60);
     let node = Node::client(url).unwrap().start().await.unwrap();
-    node.connected(patience).await.unwrap();
+    node.connected(PATIENCE).await.unwrap();
     let store = node.store("m/p/main").await.unwrap();
-    for _ in 0..UPDATES {
+    for _ in 0..updates() {
         let update = store.update("record", |record: Option<BTreeMap<String, u32>>| {
             let mut record = record.unwrap_or_default();
             // All writers share the total, so updates would be lost without compare-and-swap.
@@ -27,8 +31,8 @@ async fn add_to(url: &str, field: &str) {
             record
         });
         update
-            .timeout(patience)
-            .retry_for(10 * patience)
+            .timeout(PATIENCE)
+            .retry_for(10 * PATIENCE)
             .await
             .unwrap();
     }
@@ -62,8 +66,11 @@ fn eight_processes_update_one_record_and_lose_nothing() {
     }
     let record = server.dhlrs(&world, &["get", "//main/record"]).ok();
     let mut record: BTreeMap<String, u32> = serde_json::from_str(&record).unwrap();
-    assert_eq!(record.remove("total"), Some(1_600));
-    assert_eq!(record.into_values().collect::<Vec<_>>(), [200; WRITERS]);
+    assert_eq!(record.remove("total"), Some(WRITERS as u32 * updates()));
+    assert_eq!(
+        record.into_values().collect::<Vec<_>>(),
+        [updates(); WRITERS]
+    );
 }
 
 #[test]

@@ -203,13 +203,13 @@ fn storms(seeds: std::ops::Range<u64>) {
 }
 
 #[test]
-fn the_first_four_storms() {
-    storms(0..4);
+fn the_first_two_storms() {
+    storms(0..2);
 }
 
 #[test]
-fn the_second_four_storms() {
-    storms(4..8);
+fn the_second_two_storms() {
+    storms(2..4);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! pruning. Equal in the end, and silent.
 
 use dhlrs_feed::{CloseReason, LinkOptions};
+use dhlrs_process_testkit::repetitions;
 
 use crate::authors::key;
 use crate::members::Backup;
@@ -104,7 +105,7 @@ fn storm(seed: u64, steps: u64) -> Network {
 #[test]
 fn members_are_equal_after_every_storm() {
     let mut forks = 0;
-    for seed in 0..60 {
+    for seed in 0..repetitions(20, 60) {
         let network = storm(seed, 150);
         network.check_members();
         let proofs = network.replicas.iter().map(|replica| replica.proofs.len());

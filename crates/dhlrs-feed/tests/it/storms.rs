@@ -2,6 +2,7 @@
 //! silent.
 
 use dhlrs_feed::LinkOptions;
+use dhlrs_process_testkit::repetitions;
 
 use crate::authors::set;
 use crate::network::Network;
@@ -93,7 +94,7 @@ fn storm(seed: u64, forks: bool) {
 
 #[test]
 fn replicas_are_equal_after_every_storm() {
-    for seed in 0..60 {
+    for seed in 0..repetitions(20, 60) {
         storm(seed, seed % 2 == 1);
     }
 }

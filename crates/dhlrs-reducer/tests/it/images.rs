@@ -3,7 +3,7 @@
 //! The random histories restore now and then, too, and go on with both.
 
 use dhlrs_feed::{FeedId, HomePath, OnConcurrentWrite, TreeOp};
-use dhlrs_process_testkit::Random;
+use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_reducer::{CheckpointErrorKind, IMAGE_CHUNK_BYTES_MAX, Reducer, ReducerReader};
 
 use crate::history::Sim;
@@ -40,7 +40,7 @@ fn history(seed: u64, is_rooted: bool) -> Sim {
 
 #[test]
 fn a_feed_can_be_closed_and_taken_back_after_a_restart() {
-    for seed in 0..60 {
+    for seed in 0..repetitions(15, 60) {
         let sim = history(seed, false);
         let mut random = Random::new(seed);
         for replica in &sim.replicas {
@@ -168,7 +168,7 @@ fn bytes_that_are_no_image_do_no_harm() {
 #[test]
 fn long_feeds_shrink_and_go_on_alike() {
     let mut longest = 0;
-    for seed in 0..2 {
+    for seed in 0..repetitions(1, 2) {
         for is_rooted in [false, true] {
             let mut sim = Sim::new(seed, is_rooted, |reducer| reducer);
             let mut random = Random::new(seed + 1_000);

@@ -1,7 +1,7 @@
 //! Edits that replicas make without knowing of each other: all end alike, and as promised.
 
 use dhlrs_bag::{Bag, Branch, Edit, Position, Value};
-use dhlrs_process_testkit::Random;
+use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_reducer::Reducer;
 
 use crate::history::{Replica, author};
@@ -11,7 +11,7 @@ use crate::scene::label;
 
 #[test]
 fn replicas_that_edit_apart_end_alike() {
-    for seed in 0..SEEDS {
+    for seed in 0..repetitions(20, SEEDS) {
         let mut edits = Edits(Random::new(seed ^ 0x6d65_7368));
         let mut replicas: Vec<Replica> = (0..3)
             .map(|n| Replica::new(author(n), false, |reducer| reducer))

@@ -6,7 +6,7 @@ use dhlrs_feed::{
     RunWriter, StoreId, TreeOp,
 };
 use dhlrs_identity::KeyedHashSigner;
-use dhlrs_process_testkit::Random;
+use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_reducer::Reducer;
 
 use crate::history::author;
@@ -100,7 +100,7 @@ impl Pair {
 
 #[test]
 fn runs_of_any_length_are_read_cut_and_restored_like_their_events() {
-    for seed in 0..40 {
+    for seed in 0..repetitions(10, 40) {
         let (mut pair, mut random) = (Pair::new(), Random::new(seed));
         for _ in 0..30 {
             match random.below(9) {

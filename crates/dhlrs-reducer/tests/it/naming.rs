@@ -1,6 +1,6 @@
 //! An event names heads and what it acts on. That comes to the same trees as naming every feed that has advanced.
 
-use dhlrs_process_testkit::Random;
+use dhlrs_process_testkit::{Random, repetitions};
 
 use crate::history::{Replica, author};
 use crate::intents::{Edits, edit};
@@ -48,7 +48,7 @@ fn history(seed: u64, names_less: bool) -> (Vec<Shows>, usize) {
 #[test]
 fn heads_and_what_is_acted_on_are_enough() {
     let (mut all, mut less) = (0, 0);
-    for seed in 0..SEEDS {
+    for seed in 0..repetitions(25, SEEDS) {
         let (expected, found) = (history(seed, false), history(seed, true));
         let same = expected.0.iter().zip(&found.0).take_while(|(a, b)| a == b);
         assert_eq!(

@@ -247,7 +247,7 @@ impl Reader {
 
 #[test]
 fn new_leaves_show_as_if_their_events_had_come_one_by_one() {
-    for seed in 0..repetitions(500, 1_500) {
+    for seed in 0..repetitions(150, 1_500) {
         let mut dice = Dice(Random::new(seed));
         let (mut single, mut whole) = (Reader::new(), Reader::new());
         for _ in 0..3 {

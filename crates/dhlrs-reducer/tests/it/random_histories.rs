@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::Bag;
-use dhlrs_process_testkit::Random;
+use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_reducer::{ConflictKind, Reducer};
 
 use crate::history::{Replica, Sim};
@@ -22,7 +22,7 @@ fn seeds() -> std::ops::Range<u64> {
         reason = "more seeds are asked for from outside"
     )]
     let Ok(text) = std::env::var("DHLRS_HISTORIES") else {
-        return 0..HISTORIES;
+        return 0..repetitions(HISTORIES / 4, HISTORIES);
     };
     let (from, to) = text.split_once("..").unwrap();
     from.parse().unwrap()..to.parse().unwrap()

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use dhlrs_bag::Edit;
+use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex};
 use dhlrs_store::{Mirroring, Ruling};
 
@@ -244,7 +245,7 @@ fn laws_hold(seeds: Range<u64>) {
 
 #[test]
 fn split_rules_make_the_calls_of_one_store() {
-    laws_hold(0..8);
+    laws_hold(0..repetitions(4, 8));
 }
 
 /// With this seed, a store reads two rule stores but not their source, and opens last after a crash.

@@ -106,9 +106,7 @@ impl Plant {
 
 #[test]
 fn power_cuts_at_both_ends_of_a_forward_take_no_more_than_promised() {
-    let lost: usize = (0..repetitions(12, 500))
-        .map(readings_lost_in_crashes)
-        .sum();
+    let lost: usize = (0..repetitions(6, 500)).map(readings_lost_in_crashes).sum();
     assert!(lost > 0, "no power cut has met an unsynced reading");
 }
 

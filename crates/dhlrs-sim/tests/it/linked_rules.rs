@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Edit, Snapshot};
 use dhlrs_engine::CallId;
+use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Fate, Happening, Loss, NodeIndex, Weather, WireId};
 use dhlrs_store::{Mirroring, Ruling};
 
@@ -367,7 +368,7 @@ fn engines_equal_one(seeds: impl Iterator<Item = u64> + Clone) {
 
 #[test]
 fn several_engines_equal_one() {
-    engines_equal_one(SEEDS.into_iter());
+    engines_equal_one(SEEDS.into_iter().take(repetitions(3, SEEDS.len())));
 }
 
 #[test]

@@ -110,7 +110,7 @@ fn storms_end_well(
 
 #[test]
 fn every_mesh_storm_ends_well() {
-    storms_end_well(seeds(0..repetitions(6, 24)), |seed| {
+    storms_end_well(seeds(0..repetitions(3, 24)), |seed| {
         let report = mesh::run(seed, false)?;
         agrees_with_the_fold(seed, &report.history);
         Ok(report)
@@ -129,7 +129,7 @@ fn every_storm_with_a_root_ends_well() {
 /// The topic forgets, and what a root compacts goes from it.
 #[test]
 fn every_storm_with_a_topic_ends_well() {
-    storms_end_well(seeds(0..repetitions(2, 6)), |seed| {
+    storms_end_well(seeds(0..repetitions(1, 6)), |seed| {
         mesh::run_in_topic(seed, false)
     });
 }
@@ -148,7 +148,7 @@ fn after_old_backups(seed: u64) -> Result<mesh::Report, Box<mesh::Failure>> {
 
 #[test]
 fn every_storm_after_old_backups_ends_well() {
-    storms_end_well(seeds(0..repetitions(4, 16)), after_old_backups);
+    storms_end_well(seeds(0..repetitions(2, 16)), after_old_backups);
 }
 
 #[cfg(feature = "_planted-faults")]

@@ -1,6 +1,7 @@
 //! Mirrors: their content, their traffic, and their refusals.
 
 use dhlrs_bag::{Edit, GuardedEdit, Value};
+use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex, WireId};
 use dhlrs_store::{Mirroring, Ruling};
 use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Request, Selection, View};
@@ -160,7 +161,7 @@ fn a_crash_during_a_large_answer_never_shows_a_part_of_it() {
     // The answer exceeds a ticket.
     const PARTS: i64 = 100;
     let mut incomplete = 0;
-    for seed in 0..6 {
+    for seed in 0..repetitions(2, 6) {
         let mut pair = Pair::new(seed, "");
         pair.cluster.cut(pair.wire);
         // Until the last question is answered.

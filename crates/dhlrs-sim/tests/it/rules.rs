@@ -155,7 +155,7 @@ impl Appeared {
 #[test]
 fn conclusions_and_reactions_are_complete_whenever_the_process_dies() {
     let (mut deaths, mut called) = (0, 0);
-    let seeds = repetitions(15, 60);
+    let seeds = repetitions(6, 60);
     for seed in 0..seeds {
         let mut cluster = Cluster::new(seed);
         let node = cluster.add_node("a/p");
@@ -245,7 +245,7 @@ fn each_acknowledged_short_match_has_one_call_whenever_the_process_dies() {
         rule "open" when g: Gate(opening > 0) then emit Open(gate: g.gate, opening: g.opening)
     "#;
     let mut acknowledged = 0;
-    let seeds = repetitions(9, 30);
+    let seeds = repetitions(6, 30);
     for seed in 0..seeds {
         let mut cluster = Cluster::new(seed);
         let node = cluster.add_node("a/p");

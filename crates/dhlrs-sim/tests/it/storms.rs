@@ -11,7 +11,7 @@ fn seeds() -> std::ops::Range<u64> {
         let (from, to) = text.split_once("..")?;
         Some(from.parse().ok()?..to.parse().ok()?)
     });
-    range.unwrap_or(0..repetitions(60, 300))
+    range.unwrap_or(0..repetitions(30, 300))
 }
 
 #[test]

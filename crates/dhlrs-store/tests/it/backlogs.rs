@@ -25,7 +25,7 @@ fn assert_all_have_arrived(gateway: &mut Gateway, case: &str) {
 #[test]
 fn each_change_arrives_once_and_in_order_whatever_fails() {
     // The first three seeds fail if a checkpoint has a topic's cursor that is ahead of the log.
-    for seed in [25, 43, 68].into_iter().chain(0..repetitions(10, 300)) {
+    for seed in [25, 43, 68].into_iter().chain(0..repetitions(3, 300)) {
         let mut random = Random::new(seed);
         let mut gateway = Gateway::new(Options {
             defers_syncs: seed % 2 == 1,

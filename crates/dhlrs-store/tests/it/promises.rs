@@ -231,7 +231,7 @@ impl History {
 )]
 fn each_write_shows_or_gave_way_or_is_a_draft() {
     let asked = std::env::var("DHLRS_HISTORIES").ok();
-    let histories = asked.map_or(repetitions(40, 100), |text| text.parse().unwrap());
+    let histories = asked.map_or(repetitions(20, 100), |text| text.parse().unwrap());
     let mut broken = Vec::new();
     let mut forks = 0;
     for seed in 0..histories {

@@ -1,7 +1,7 @@
 //! After any history, a replica that rereads its disk recovers the same state.
 
 use dhlrs_clock::Stamp;
-use dhlrs_process_testkit::Random;
+use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_store::Input;
 use dhlrs_wire::{Intent, OtherEvent, Request, Selection};
 
@@ -140,7 +140,7 @@ fn a_read_of_the_past_shows_nothing_that_is_not_on_disk() {
 /// Any ticket, any order, clocks that jump: what is on disk is what was live.
 #[test]
 fn what_is_read_again_is_what_was_live() {
-    for seed in 5..12_u64 {
+    for seed in 5..repetitions(9, 12_u64) {
         let mut random = Random::new(seed);
         let mut pick = move |end| random.roll(end);
         let window = [None, Some(2), Some(9)][pick(3) as usize];
