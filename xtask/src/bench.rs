@@ -14,8 +14,8 @@ use crate::pipeline::genro;
 use crate::smoke::build_with;
 use crate::{Workspace, XtaskError, web};
 
-/// The packages that have benchmarks: the facade those of the whole, this one those of a part.
-const PACKAGES: &[&str] = &["dhlrs", env!("CARGO_PKG_NAME")];
+/// The package of the benchmarks in Rust.
+pub(crate) const PACKAGE: &str = "dhlrs-bench";
 
 /// The benchmarks that run the program `dhlrs`, too.
 const RUN_PROGRAM: [&str; 2] = ["feed", "link"];
@@ -27,8 +27,6 @@ const RUNS_ETCD: &str = "cluster";
 const RUNS_CLIENTS: &str = "http";
 /// The profile of `cargo install`.
 const PROFILE: &str = "release";
-/// With these features and all [`PACKAGES`], the benchmarks in Rust share one build of their dependencies.
-const SHARED_FEATURES: &str = "dhlrs/cluster,dhlrs/http";
 /// The benchmark of the build, which is no target of Cargo.
 const BUILD: &str = "build";
 
@@ -91,7 +89,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     }
     if SCRIPTS.contains(&options.name.as_str()) {
         let script = workspace.root().join(format!(
-            "xtask/benches/scripts/{}.py",
+            "bench/scripts/{}.py",
             options.name.replace('-', "_")
         ));
         let status = Command::new("python3")
@@ -104,18 +102,13 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             .map_err(|error| XtaskError::new(format!("cannot run python3: {error}")))?
             .success());
     }
-    let there: Vec<(&str, &Target)> = workspace
-        .metadata()
-        .workspace_packages()
-        .into_iter()
-        .filter(|package| PACKAGES.contains(&package.name.as_str()))
-        .flat_map(|package| package.targets.iter().map(move |target| (package, target)))
-        .filter(|(_, target)| target.is_bench())
-        .map(|(package, target)| (package.name.as_str(), target))
+    let packages = workspace.metadata().workspace_packages().into_iter();
+    let there: Vec<&Target> = packages
+        .filter(|package| package.name == PACKAGE)
+        .flat_map(|package| &package.targets)
         .collect();
-    let found = there.iter().find(|(_, target)| target.name == options.name);
-    let Some((package, target)) = found else {
-        let there: Vec<&str> = there.iter().map(|(_, own)| own.name.as_str()).collect();
+    let Some(target) = there.iter().find(|target| target.name == options.name) else {
+        let there: Vec<&str> = there.iter().map(|target| target.name.as_str()).collect();
         return Err(XtaskError::new(format!(
             "no benchmark `{}`; there are: {}, {}, {BROWSER}, {BUILD}",
             options.name,
@@ -124,21 +117,21 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         )));
     };
     let name = target.name.as_str();
-    let bench = |mut cargo: Command, packages: &[&str], features: &str| {
+    let bench = |mut cargo: Command, package: &str| {
         cargo
             .args(["bench", "--profile", PROFILE, "--locked", "--bench", name])
-            .args(packages.iter().flat_map(|package| ["--package", package]))
-            .args(["--features", features])
+            .args(["--package", package])
             .args(["--features", &target.required_features.join(",")])
             .arg("--")
             .args(options.beside.is_some().then_some("--json"))
             .args(&options.arguments);
         cargo
     };
-    let mut cargo = bench(workspace.cargo(), PACKAGES, SHARED_FEATURES);
+    let mut cargo = bench(workspace.cargo(), PACKAGE);
     if let Some(commit) = &options.beside {
         let earlier = Earlier::extract(workspace, commit)?;
-        return beside::compare(bench(earlier.cargo(workspace), &[package], ""), cargo);
+        let package = beside::package_of(&earlier, name);
+        return beside::compare(bench(earlier.cargo(workspace), package), cargo);
     }
     if RUN_PROGRAM.contains(&name) {
         cargo.env("DHLRS_PROGRAM", build_with(workspace, PROFILE, &[])?);

@@ -75,12 +75,8 @@ pub fn build(workspace: &Workspace) -> Result<(), XtaskError> {
 pub(crate) fn bench(workspace: &Workspace, program: &Path) -> Result<(), XtaskError> {
     build(workspace)?;
     let mut node = Command::new("node");
-    node.arg(
-        workspace
-            .root()
-            .join("clients/js-replica/test/bench/run.js"),
-    )
-    .arg(install::node(workspace, "peers", BENCH_PACKAGES)?);
+    node.arg(workspace.root().join("bench/browser/run.js"))
+        .arg(install::node(workspace, "peers", BENCH_PACKAGES)?);
     succeed(with_chromium(workspace, node.env("DHLRS", program))?)
 }
 

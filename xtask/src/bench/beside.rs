@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::{XtaskError, report};
+use crate::{XtaskError, earlier::Earlier, report};
 
 /// The benchmarks whose figures can be compared.
 pub(super) const NAMES: [&str; 2] = ["bag", "link"];
@@ -19,6 +19,15 @@ const FLOORS: [&str; 3] = ["append", "echo", "redis"];
 
 /// Operations a second, by measure: the best of all turns.
 type Speeds = BTreeMap<String, f64>;
+
+/// The package that has a benchmark at an earlier commit. Up to 0.1.2, `bench/` held only the peers.
+pub(super) fn package_of(earlier: &Earlier, name: &str) -> &'static str {
+    match name {
+        _ if earlier.source.join("bench").join(name).is_dir() => super::PACKAGE,
+        "link" => "dhlrs",
+        _ => "xtask",
+    }
+}
 
 /// Prints each measure that both commands have. `true` if none has become slower.
 pub(super) fn compare(mut earlier: Command, mut own: Command) -> Result<bool, XtaskError> {

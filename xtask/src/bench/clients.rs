@@ -20,7 +20,7 @@ pub(super) fn run(workspace: &Workspace) -> Result<bool, XtaskError> {
     let root = workspace.root();
     let status = Command::new(install::python(workspace, "redis", PYTHON_PACKAGES)?)
         .arg("-B")
-        .arg(root.join("xtask/benches/scripts/http_clients.py"))
+        .arg(root.join("bench/scripts/http_clients.py"))
         .arg(build_with(workspace, PROFILE, &[])?)
         .arg(install::node(workspace, "redis", NODE_PACKAGES)?)
         .env("PYTHONPATH", root.join("clients/python/src"))

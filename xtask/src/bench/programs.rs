@@ -23,7 +23,7 @@ pub(super) fn run(workspace: &Workspace, options: &Options) -> Result<bool, Xtas
     let mut python = Command::new("python3");
     python
         .arg("-B")
-        .arg(workspace.root().join("xtask/benches/scripts/programs.py"))
+        .arg(workspace.root().join("bench/scripts/programs.py"))
         .arg(build_with(workspace, PROFILE, &[])?)
         .arg(&options.name)
         .args(arguments.chunks(2).filter(|pair| pair[0] != KEYS).flatten());

@@ -14,14 +14,14 @@ use super::{
     tally::Tally,
     tests::{self, Binary},
 };
-use crate::{Workspace, XtaskError, report, smoke::PROGRAM, tidy::EDGE_LAYER};
+use crate::{Workspace, XtaskError, bench, report, smoke::PROGRAM, tidy::EDGE_LAYER};
 
 /// The package whose dev-dependency selects the features that all builds share.
 pub(super) const SHARED_FEATURES: &str = "test-features";
 /// The features that the steps after the basic suite add.
 pub(crate) const FEATURES: &str = "dhlrs-cli/nats,dhlrs-cli/redis,dhlrs-cli/meshlog";
 /// The features that are added where the client of Kafka can be compiled.
-pub(crate) const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls,xtask/brokers";
+pub(crate) const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls";
 const KAFKA_PACKAGE: &str = "dhlrs-transport-kafka";
 /// The packages whose examples end by themselves.
 const WITH_EXAMPLES: [&str; 2] = ["dhlrs", "dhlrs-reducer"];
@@ -43,6 +43,7 @@ pub(super) struct Built {
 pub(super) fn cargo(run: &Run<'_>, command: &str) -> Command {
     let mut cargo = run.workspace.cargo();
     cargo.args([command, "--locked", "--workspace", "--features", FEATURES]);
+    cargo.args(["--exclude", bench::PACKAGE]);
     if run.has_kafka {
         cargo.args(["--features", KAFKA_FEATURES]);
     } else {

@@ -16,8 +16,8 @@ use crate::{Workspace, XtaskError, install};
 /// Scripts that are older than these checks. The list only shrinks.
 const EXEMPT: &[&str] = &[
     "crates/dhlrs-bag-lines/tests/oracle/bag_oracle.py",
-    "xtask/benches/bag/genro.py",
-    "xtask/benches/rules/peer.py",
+    "bench/bag/genro.py",
+    "bench/rules/peer.py",
     "xtask/topics/fold.py",
     "xtask/topics/reading.py",
     "xtask/topics/send.py",
@@ -145,9 +145,11 @@ fn files<'a>(run: &Run<'a>, extensions: &[&str]) -> Vec<&'a Path> {
     .collect()
 }
 
-/// Whether `test` or `tests` is a word of the path, as in `tests/a.py`, `test_a.py` and `a.test.js`.
+/// Whether `test` or `tests` is a word of the path, as in `tests/a.py`, `test_a.py` and `a.test.js`. The benchmark
+/// in browsers counts too, because it is built on the fixtures of their tests.
 fn is_test(file: &Path) -> bool {
     let path = file.to_string_lossy();
     let mut words = path.split(['/', '.', '_']);
-    words.any(|word| matches!(word, "test" | "tests" | "conftest"))
+    file.starts_with("bench/browser")
+        || words.any(|word| matches!(word, "test" | "tests" | "conftest"))
 }

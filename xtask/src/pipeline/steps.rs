@@ -20,7 +20,7 @@ use super::{
     tally::Tally,
     tests::{self, RELEASED_DATA},
 };
-use crate::{Workspace, XtaskError, brokers, dist, install, smoke, tidy, topics, web};
+use crate::{Workspace, XtaskError, bench, brokers, dist, install, smoke, tidy, topics, web};
 
 /// The step that starts the brokers. They end with the run.
 pub(super) const BROKERS: &str = "brokers";
@@ -251,7 +251,7 @@ fn verify(run: &Run<'_>) -> Result<Tally, XtaskError> {
 fn packing(run: &Run<'_>) -> Command {
     let mut cargo = run.workspace.cargo();
     cargo.args(["package", "--locked", "--workspace", "--allow-dirty"]);
-    cargo.args(["--exclude", SHARED_FEATURES]);
+    cargo.args(["--exclude", SHARED_FEATURES, "--exclude", bench::PACKAGE]);
     cargo
 }
 

@@ -2,7 +2,7 @@
 
 use super::{Problem, graph::tree};
 use crate::{
-    Workspace, XtaskError,
+    Workspace, XtaskError, bench,
     pipeline::build::{FEATURES, KAFKA_FEATURES},
 };
 
@@ -14,7 +14,8 @@ pub(super) fn features_agree(workspace: &Workspace) -> Result<Vec<Problem>, Xtas
     const FORMAT: &str = "--format={p}: {f}";
     let demo = tree(workspace, &[FORMAT, "--edges=no-dev", "--features=shared"])?;
     let features = format!("--features={FEATURES},{KAFKA_FEATURES}");
-    let tests = tree(workspace, &[FORMAT, "--workspace", &features])?;
+    let benches = format!("--exclude={}", bench::PACKAGE);
+    let tests = tree(workspace, &[FORMAT, "--workspace", &benches, &features])?;
     let mut problems = Vec::new();
     for line in demo.difference(&tests) {
         let name = line.split(' ').next().unwrap_or_default();

@@ -3,7 +3,7 @@
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 
-import { connect } from "../../../clients/js/src/index.js";
+import { connect } from "../../clients/js/src/index.js";
 
 const [modules, url, redisUrl, ...sizes] = process.argv.slice(2);
 const [ROUNDS, ROUND_S, RECORDS] = sizes.map(Number);

@@ -106,10 +106,8 @@ def new_lease(port: int) -> int:
 
 def distinct_ports(servers: int) -> tuple[list[int], list[int]]:
     """The ports for clients, and those for peers."""
-    ports: set[int] = set()
-    while len(ports) < 2 * servers:
-        ports.add(free_port())
-    return sorted(ports)[:servers], sorted(ports)[servers:]
+    ports = [free_port() for _ in range(2 * servers)]
+    return ports[:servers], ports[servers:]
 
 
 def fetch(port: int, method: str, path: str, body: str | None = None) -> str:

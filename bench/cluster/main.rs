@@ -3,7 +3,7 @@
 //! `cargo xtask bench cluster [--rounds N] [--seconds S] [--keys N]`. Values have 100 bytes. Clients are tasks of this
 //! process, over one connection to the leader; calls "in a member" run in the leader's process. Both sides take turns within
 //! each round, and a ratio is the median over the rounds. A missed aim is printed, and does not fail the run.
-//! The rows over HTTP are those of `xtask/benches/scripts/programs.py`.
+//! The rows over HTTP are those of `bench/scripts/programs.py`.
 #![expect(
     clippy::unwrap_used,
     reason = "a measurement that cannot go on is over"

@@ -1,4 +1,4 @@
-//! The same work in loro, yrs and automerge, measured by the program `bench/` of this repository.
+//! The same work in loro, yrs and automerge, measured by the program `bench/peers` of this repository.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -8,7 +8,7 @@ use std::process::{ChildStdin, ChildStdout, Command, Stdio};
 use dhlrs_process_testkit::ChildProcess;
 
 /// The command that builds the comparison program.
-const BUILD: &str = "cargo build --release --manifest-path bench/Cargo.toml";
+const BUILD: &str = "cargo build --release --manifest-path bench/peers/Cargo.toml";
 
 /// The libraries, as the comparison program names them.
 pub(crate) const PEERS: [&str; 3] = ["loro", "yrs", "automerge"];
@@ -31,7 +31,7 @@ impl Peers {
     ///
     /// Why there is nothing to compare with, and what to do about it.
     pub(crate) fn start() -> Result<Self, String> {
-        let manifest = Path::new(env!("CARGO_MANIFEST_DIR")).join("../bench/Cargo.toml");
+        let manifest = Path::new(env!("CARGO_MANIFEST_DIR")).join("peers/Cargo.toml");
         let built = Command::new(env!("CARGO"))
             .args(["build", "--release", "--locked", "--manifest-path"])
             .arg(&manifest)

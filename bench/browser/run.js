@@ -8,7 +8,7 @@ import { createRequire } from "node:module";
 import { basename, join } from "node:path";
 import { gzipSync } from "node:zlib";
 
-import { Base, WEB } from "../field.js";
+import { Base, WEB } from "../../clients/js-replica/test/field.js";
 
 const RECORDS = Number(process.env.DHLRS_RECORDS ?? 10_000);
 const [BATCH_RECORDS, OPENS, WRITES] = [50, 5, 100];

@@ -37,13 +37,13 @@ pub(crate) struct Program {
 pub(crate) fn programs() -> Vec<Program> {
     let manners = [64, 128].map(|guests| Program {
         name: format!("manners {guests}, s"),
-        rules: include_str!("../../../crates/dhlrs-rules/tests/programs/manners.rules"),
+        rules: include_str!("../../crates/dhlrs-rules/tests/programs/manners.rules"),
         peer: "manners.clp",
         facts: guests_of(guests),
     });
     let waltz = Program {
         name: "waltz 50, s".to_owned(),
-        rules: include_str!("../../../crates/dhlrs-rules/tests/programs/waltz.rules"),
+        rules: include_str!("../../crates/dhlrs-rules/tests/programs/waltz.rules"),
         peer: "waltz.clp",
         facts: cubes(50),
     };
@@ -83,7 +83,7 @@ impl Program {
 
 /// Runs a program on these facts in CLIPS.
 pub(crate) fn run_peer(python: &Path, program: &str, facts: &[Fact]) -> Result<Peer, Wrong> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/rules");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("rules");
     let mut peer = Command::new(python)
         .arg(folder.join("peer.py"))
         .arg(program)

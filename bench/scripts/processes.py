@@ -1,5 +1,6 @@
 """Child processes of benchmarks, and their cost. For Linux."""
 
+import atexit
 import socket
 import subprocess
 import sys
@@ -47,8 +48,15 @@ def memory_mb(pid: int) -> float:
 
 
 def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
+    """A port that the system assigns to no other socket while this process runs.
+
+    A bound socket that never listens holds it. A server with `SO_REUSEADDR` can listen there.
+    """
+    reservation = socket.socket()
+    atexit.register(reservation.close)
+    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reservation.bind(("127.0.0.1", 0))
+    return int(reservation.getsockname()[1])
 
 
 def start_redis(stack: ExitStack, *options: str) -> tuple[int, int]:

@@ -13,7 +13,7 @@
 mod automerge;
 mod loro;
 mod peer;
-#[path = "../../xtask/benches/timer/mod.rs"]
+#[path = "../../timer/mod.rs"]
 mod timer;
 mod yrs;
 
