@@ -1,10 +1,10 @@
-"""Installs both clients into empty environments, and runs them against one node.
+"""Runs both clients against one node, from the environments that `install.py` has made.
 
 Usage: DHLRS=PROGRAM python3 clients/tests/together.py WORKDIR
 """
 
 import json
-import shutil
+import os
 import subprocess
 import sys
 import time
@@ -19,11 +19,8 @@ sys.path.insert(0, str(CLIENTS / "python/tests"))
 from serving import Node
 
 PROCESSES_PER_LANGUAGE = 8
-UPDATES_PER_PROCESS = 100
+UPDATES_PER_PROCESS = 100 if "DHLRS_LONG" in os.environ else 10
 COMMAND_S_MAX = 600
-GUNICORN = "gunicorn==27.0.1"
-PYJWT = "PyJWT[crypto]==2.15.1"
-JSONSCHEMA = "jsonschema-rs==0.60.3"
 
 # The typed JSON of the values in `peer.py` and `peer.mjs`.
 SAMPLES = {
@@ -41,33 +38,11 @@ SAMPLES = {
 
 
 def main(workdir):
-    python, node_peer = install_python(workdir / "venv"), install_js(workdir / "npm")
-    run(python, "-m", "unittest", "discover", "-s", CLIENTS / "python/tests")
-    run(python, HERE / "ordering.py")
-    run(python, HERE / "sign_in.py")
-    run(python, HERE / "responses.py")
+    python, node_peer = workdir / "venv/bin/python", workdir / "npm/peer.mjs"
     peers = {"python": [python, HERE / "peer.py"], "js": ["node", node_peer]}
     with Node() as node:
         exchange_values(node, peers)
         race(node, peers)
-
-
-def install_python(folder):
-    run(sys.executable, "-m", "venv", "--clear", folder)
-    python = folder / "bin/python"
-    packages = [CLIENTS / "python", GUNICORN, PYJWT, JSONSCHEMA]
-    run(python, "-m", "pip", "install", "-q", "--disable-pip-version-check", *packages)
-    return python
-
-
-def install_js(folder):
-    if folder.exists():
-        shutil.rmtree(folder)
-    folder.mkdir()
-    options = ["--install-links", "--ignore-scripts", "--no-audit", "--no-fund"]
-    run("npm", "install", *options, "--no-update-notifier", "--prefix", folder, CLIENTS / "js")
-    # Node looks for imports beside the script.
-    return shutil.copy(HERE / "peer.mjs", folder)
 
 
 def exchange_values(node, peers):

@@ -11,7 +11,7 @@ use cargo_metadata::Target;
 
 use crate::earlier::Earlier;
 use crate::pipeline::genro;
-use crate::smoke::build_with;
+use crate::program::build_with;
 use crate::{Workspace, XtaskError, web};
 
 /// The package of the benchmarks in Rust.

@@ -9,7 +9,6 @@ use std::{
 
 use dhlrs_broker_testkit::{BROKERS_VARIABLE, Entry, Home, Kind, Server, Setup, Started, State};
 
-pub(crate) use self::install::is_installed;
 use crate::{Workspace, XtaskError, report};
 
 /// The subcommands of `cargo xtask brokers`.

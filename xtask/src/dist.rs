@@ -12,8 +12,9 @@ use std::{
 };
 
 use crate::{
-    Workspace, XtaskError, report,
-    smoke::{self, PROGRAM},
+    Workspace, XtaskError,
+    program::{self, PROGRAM},
+    report,
     workspace::{make_parent, output},
 };
 
@@ -73,7 +74,7 @@ pub fn run(workspace: &Workspace) -> Result<(), XtaskError> {
 }
 
 pub(crate) fn build(workspace: &Workspace) -> Result<PathBuf, XtaskError> {
-    smoke::build_with(workspace, "dist", &FEATURES)
+    program::build_with(workspace, "dist", &FEATURES)
 }
 
 /// Packages a stripped copy of `program` into the directory `out`.
@@ -83,7 +84,7 @@ pub(crate) fn pack(
     out: &Path,
 ) -> Result<Packages, XtaskError> {
     let (scratch, name) = (
-        smoke::new_folder("dhlrs-dist-")?,
+        crate::workspace::new_folder("dhlrs-dist-")?,
         format!("{PROGRAM}-{VERSION}-{OS}-{ARCH}"),
     );
     let content = scratch.path().join(&name);

@@ -7,7 +7,7 @@ use std::{
     process::Command,
 };
 
-use crate::{Workspace, XtaskError, smoke::PROGRAM, workspace::succeed};
+use crate::{Workspace, XtaskError, program::PROGRAM, workspace::succeed};
 
 /// The released commits, oldest first. Their nodes and their data have to keep working.
 pub(crate) const RELEASES: [&str; 5] = ["24864c5", "0707850", "a7a8b6a", "47a1107", "9e6b590"];

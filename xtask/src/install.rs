@@ -46,7 +46,7 @@ pub(crate) fn packages(names: &[&str]) -> Result<(), XtaskError> {
 pub(crate) fn server(package: &str, name: &str) -> Result<(), XtaskError> {
     let _alone = APT.lock().unwrap_or_else(PoisonError::into_inner);
     report(&format!("unpacking {name}"));
-    let folder = crate::smoke::new_folder("dhlrs-server-")?;
+    let folder = crate::workspace::new_folder("dhlrs-server-")?;
     let script = r#"
         apt-get download -qq "$0" || { apt-get update -qq; apt-get download -qq "$0"; }
         dpkg-deb --extract ./*.deb .

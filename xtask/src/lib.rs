@@ -16,12 +16,11 @@ mod error;
 mod install;
 pub mod mutants;
 pub mod pipeline;
+mod program;
 mod report;
 pub mod sim;
-pub mod smoke;
 pub mod source;
 pub mod tidy;
-pub mod topics;
 pub mod web;
 mod workspace;
 

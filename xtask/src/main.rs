@@ -4,7 +4,12 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use xtask::{
-    Workspace, XtaskError, bench, brokers, dist, mutants, pipeline, sim, smoke, tidy, topics, web,
+    Workspace, XtaskError, bench, brokers, dist, mutants,
+    pipeline::{
+        self,
+        proofs::{compat, smoke, topics},
+    },
+    sim, tidy, web,
 };
 
 #[derive(Parser)]
@@ -35,7 +40,7 @@ enum Command {
     /// and brokers are killed; needs Python
     Topics(topics::Options),
     /// Runs nodes of each release beside nodes of this version, and upgrades them; needs the programs `git` and `tar`
-    Compat(smoke::compat::Options),
+    Compat(compat::Options),
     /// Prints what a connection, a set, a get, a merge and an idle day cost on the radio in memory
     Radio,
     /// Builds the package dhlrs-replica and the field application, into target/web; needs Node and npm
@@ -77,8 +82,8 @@ fn run(cli: Cli) -> Result<bool, XtaskError> {
         Command::Sim(options) => sim::run(&workspace, &options),
         Command::Smoke(options) => smoke::run(&workspace, &options),
         Command::Topics(options) => topics::run(&workspace, &options),
-        Command::Compat(options) => smoke::compat::run(&workspace, &options),
-        Command::Web => web::build(&workspace).map(|()| true),
+        Command::Compat(options) => compat::run(&workspace, &options),
+        Command::Web => web::build(&workspace, web::Module::Shipped).map(|()| true),
         Command::Dist => dist::run(&workspace).map(|()| true),
         Command::Radio => pipeline::radio(&workspace),
         Command::Mutants(options) => mutants::run(&workspace, &options),

@@ -7,10 +7,11 @@ pub(crate) mod genro;
 mod group;
 mod installed;
 mod platforms;
-mod pool;
 mod projects;
+pub mod proofs;
 mod released;
 pub(crate) mod run;
+mod runner;
 pub(crate) mod scripts;
 mod setup;
 mod step;
@@ -25,14 +26,13 @@ use std::{
 };
 
 pub use self::steps::radio;
-pub(crate) use self::steps::with_release;
 use self::{
     run::Run,
     step::{Lane, Step, Suite},
     steps::{BROKERS, STEPS},
     tally::Tally,
 };
-use crate::{Workspace, XtaskError, brokers, report, report::failures};
+use crate::{Workspace, XtaskError, brokers, report, report::failures, web::Module};
 
 /// The options of `cargo xtask test`.
 #[derive(Debug, Default, clap::Args)]
@@ -59,6 +59,9 @@ pub struct Options {
     /// Fails if a test or a step is skipped
     #[arg(long)]
     no_skips: bool,
+    /// Kills a test after so many seconds; by default 600, and six hours for a long form
+    #[arg(long, value_name = "SECONDS")]
+    time_limit: Option<u64>,
     /// Lists the steps and runs nothing
     #[arg(long)]
     list: bool,
@@ -111,7 +114,14 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     }
     let setup_took = start.elapsed();
     for stage in [basic, others] {
-        let run = Run::new(workspace, options.verbose);
+        let mut run = Run::new(workspace).verbose(options.verbose);
+        if stage
+            .iter()
+            .any(|planned| planned.step.suite == Suite::Long)
+        {
+            run.module = Module::Shipped;
+        }
+        run.time_limit = options.time_limit.map(Duration::from_secs);
         let run_lane = &|lane| {
             for planned in stage.iter().filter(|planned| planned.step.lane == lane) {
                 planned
@@ -124,6 +134,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
                 scope.spawn(move || run_lane(lane));
             }
         });
+        run.durations.save(workspace)?;
     }
     let has_brokers = plan.iter().any(|planned| planned.step.name == BROKERS);
     let brokers_ended = has_brokers.then(|| brokers::after_tests(workspace));

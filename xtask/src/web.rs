@@ -1,14 +1,14 @@
 //! `cargo xtask web`: the WebAssembly module, its npm package and the field application.
 
-use std::{path::Path, process::Command};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use dhlrs_broker_testkit::find_program;
 
 use crate::{
-    Workspace, XtaskError, install,
-    pipeline::{run::in_background, scripts::node_modules},
-    report,
-    workspace::succeed,
+    Workspace, XtaskError, install, pipeline::scripts::node_modules, report, workspace::succeed,
 };
 
 const TARGET: &str = "wasm32-unknown-unknown";
@@ -22,14 +22,35 @@ const BENCH_PACKAGES: &[&str] = &[
     "yjs@13.6.33",
 ];
 
-/// Builds `dhlrs-replica` and `field-app` in the directory `web` of the target directory.
+/// A build of the WebAssembly module.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Module {
+    /// As small as possible.
+    Shipped,
+    /// For tests: larger and slower, but it compiles in a fraction of the time.
+    Quick,
+}
+
+impl Module {
+    /// The name of its profile, and of its directory in the target directory.
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Shipped => "web",
+            Self::Quick => "web-quick",
+        }
+    }
+}
+
+/// Builds `dhlrs-replica` and `field-app` in the directory of the module.
 ///
 /// # Errors
 ///
 /// A toolchain cannot be had, or a step fails.
-pub fn build(workspace: &Workspace) -> Result<(), XtaskError> {
+pub fn build(workspace: &Workspace, module: Module) -> Result<(), XtaskError> {
     let tsc = node_modules(workspace)?.join(".bin/tsc");
-    let [wasm, bindgen, web] = ["wasm", "bindgen", "web"].map(|name| workspace.target().join(name));
+    let profile = module.name();
+    let [wasm, bindgen, web] =
+        ["wasm", "bindgen", profile].map(|name| workspace.target().join(name));
     report("building the module for browsers; the first time, this takes minutes");
     let mut cargo = install::cargo_for(workspace, TARGET)?;
     cargo.args([
@@ -42,9 +63,10 @@ pub fn build(workspace: &Workspace) -> Result<(), XtaskError> {
         "cdylib",
     ]);
     cargo
-        .args(["--profile", "web", "--target", TARGET, "--target-dir"])
+        .args(["--profile", profile, "--target", TARGET, "--target-dir"])
         .arg(&wasm);
-    succeed(&mut in_background(&cargo))?;
+    // Tests wait for this build, so it keeps its priority.
+    succeed(&mut cargo)?;
 
     let mut bind = workspace.cargo();
     bind.args([
@@ -56,9 +78,9 @@ pub fn build(workspace: &Workspace) -> Result<(), XtaskError> {
         "--target-dir",
     ])
     .arg(bindgen);
-    bind.arg(wasm.join(TARGET).join("web/dhlrs_web.wasm"))
+    bind.arg(wasm.join(TARGET).join(profile).join("dhlrs_web.wasm"))
         .arg(wasm.join("bound"));
-    succeed(&mut in_background(&bind))?;
+    succeed(&mut bind)?;
 
     let script = workspace
         .root()
@@ -73,19 +95,25 @@ pub fn build(workspace: &Workspace) -> Result<(), XtaskError> {
 
 /// Measures a replica beside Automerge and Yjs.
 pub(crate) fn bench(workspace: &Workspace, program: &Path) -> Result<(), XtaskError> {
-    build(workspace)?;
+    build(workspace, Module::Shipped)?;
     let mut node = Command::new("node");
     node.arg(workspace.root().join("bench/browser/run.js"))
         .arg(install::node(workspace, "peers", BENCH_PACKAGES)?);
-    succeed(with_chromium(workspace, node.env("DHLRS", program))?)
+    succeed(
+        node.env("DHLRS", program)
+            .envs(browser_variables(workspace, Module::Shipped)?),
+    )
 }
 
-/// Tells a script where Chromium, Playwright and the built package are.
-pub(crate) fn with_chromium<'a>(
+/// The variables that tell a script where Chromium, Playwright and the built package are.
+pub(crate) fn browser_variables(
     workspace: &Workspace,
-    node: &'a mut Command,
-) -> Result<&'a mut Command, XtaskError> {
-    node.env("DHLRS_NODE_MODULES", node_modules(workspace)?)
-        .env("DHLRS_WEB", workspace.target().join("web"));
-    Ok(node.envs(find_program("chromium").map(|path| ("CHROMIUM", path))))
+    module: Module,
+) -> Result<Vec<(&'static str, PathBuf)>, XtaskError> {
+    let mut variables = vec![
+        ("DHLRS_NODE_MODULES", node_modules(workspace)?),
+        ("DHLRS_WEB", workspace.target().join(module.name())),
+    ];
+    variables.extend(find_program("chromium").map(|path| ("CHROMIUM", path)));
+    Ok(variables)
 }

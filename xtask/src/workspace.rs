@@ -7,6 +7,7 @@ use std::{
 };
 
 use cargo_metadata::{Metadata, MetadataCommand, Package};
+use tempfile::TempDir;
 
 use crate::XtaskError;
 
@@ -184,4 +185,10 @@ pub(crate) fn output(command: &mut Command) -> Result<String, XtaskError> {
 pub(crate) fn make_parent(file: &Path) -> Result<(), XtaskError> {
     let made = file.parent().map_or(Ok(()), fs::create_dir_all);
     made.map_err(|error| XtaskError::io("cannot make the folder of", file, error))
+}
+
+/// A temporary directory, which is deleted on drop.
+pub(crate) fn new_folder(prefix: &str) -> Result<TempDir, XtaskError> {
+    let folder = tempfile::Builder::new().prefix(prefix).tempdir();
+    folder.map_err(|error| XtaskError::io("cannot make a folder in", &std::env::temp_dir(), error))
 }

@@ -2,7 +2,7 @@
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,6 +16,8 @@ const OUTPUT_BYTES_MAX = 64 << 20;
 
 const program = process.env.DHLRS;
 if (!program) throw new Error("set DHLRS to the path of the program dhlrs");
+/** The directory of the logs that the runner prints after a failure. */
+const logs = process.env.DHLRS_TEST_LOGS;
 
 export class TestNode {
   /** The working directory of the node, which ends with it. */
@@ -45,6 +47,7 @@ export class TestNode {
     this.#exit = once(this.#process, "close");
     let log = "";
     this.#process.stderr.on("data", (text) => (log = (log + text).slice(-4_000)));
+    if (logs) this.#process.stderr.pipe(createWriteStream(join(logs, `${this.#process.pid}.log`)));
     const timer = setTimeout(() => this.#process.kill("SIGKILL"), START_MS_MAX);
     try {
       for await (const line of createInterface({ input: this.#process.stdout })) {

@@ -40,6 +40,9 @@ class Node:
                 stdout=stdout,
                 stderr=stderr,
             )
+        if logs := os.environ.get("DHLRS_TEST_LOGS"):
+            # The runner prints these logs after a failure.
+            os.link(self.folder / "log", Path(logs) / f"{self._process.pid}.log")
         deadline = time.monotonic() + WAIT_S_MAX
         while self.is_running() and time.monotonic() < deadline:
             lines = out.read_text().split("\n")[:-1]

@@ -25,7 +25,7 @@ impl Kind {
 
     /// Returns the name in [`REQUIRE_VARIABLE`], which is also the URL scheme without TLS.
     #[must_use]
-    pub fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Nats => "nats",
             Self::Redis => "redis",

@@ -25,6 +25,7 @@ mod home;
 mod kafka;
 mod kind;
 mod nats;
+mod network;
 mod ports;
 mod process;
 mod program;
@@ -38,6 +39,8 @@ pub use endpoint::Endpoint;
 pub use error::BrokerError;
 pub use home::{BROKERS_VARIABLE, Home};
 pub use kind::{Kind, REQUIRE_VARIABLE};
+#[doc(hidden)]
+pub use network::{NEEDS_SHARED_NETWORK, OWN_NETWORK_VARIABLE, require_shared_network};
 pub use ports::free_ports;
 pub use process::{Process, Signal};
 pub use program::find_program;

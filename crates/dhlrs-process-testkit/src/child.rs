@@ -5,7 +5,7 @@ use std::ops::{Deref, DerefMut};
 use std::process::{Child, ChildStderr, ChildStdout, Command, Output, Stdio};
 use std::thread;
 
-use crate::{Transcript, system};
+use crate::{Transcript, logs, system};
 
 /// A guard around a [`Child`]. Dropping it sends SIGKILL, and waits for the exit.
 ///
@@ -47,14 +47,15 @@ impl ChildProcess {
         read_line(self.err.as_mut())
     }
 
-    /// Drains standard error in the background from now on.
+    /// Drains standard error in the background from now on. The runner of the tests gets a copy.
     pub fn record_errors(&mut self) -> Transcript {
-        Transcript::of(self.err.take())
+        let copy = self.err.as_ref().and_then(|_| logs::create(self.id()));
+        Transcript::of(self.err.take(), copy)
     }
 
     /// Drains standard output in the background from now on.
     pub fn record_output(&mut self) -> Transcript {
-        Transcript::of(self.out.take())
+        Transcript::of(self.out.take(), None)
     }
 
     /// Sends a signal, named as for `kill`: `-TERM`.

@@ -17,6 +17,7 @@
 //! Servers that outlive a test belong to `dhlrs-broker-testkit`.
 
 mod child;
+mod logs;
 mod node;
 mod poll;
 mod random;
@@ -29,6 +30,7 @@ mod transcript;
 #[doc(hidden)]
 pub use self::{
     child::{ChildProcess, output_with_input},
+    logs::{LOGS_VARIABLE, share_log},
     node::TestNode,
     poll::{PATIENCE, eventually, poll, poll_async, until, until_async},
     random::Random,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use crate::{ChildProcess, PATIENCE, ReadyLine, Transcript, poll};
+use crate::{ChildProcess, PATIENCE, ReadyLine, Transcript, poll, share_log};
 
 /// Lines of the log that an error quotes.
 const QUOTED_LINES_MAX: usize = 20;
@@ -102,6 +102,9 @@ impl TestNode {
             None => Stdio::piped(),
         };
         let mut process = spawn(command.stdout(Stdio::piped()).stderr(log))?;
+        if let Some(file) = log_file {
+            share_log(process.id(), file);
+        }
         Ok(Self {
             output: process.record_output(),
             errors: process.record_errors(),

@@ -1,6 +1,7 @@
 //! Output that is collected while its process runs.
 
-use std::io::{self, BufRead};
+use std::fs::File;
+use std::io::{self, BufRead, Write};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -35,7 +36,8 @@ impl Transcript {
         self.text()
     }
 
-    pub(crate) fn of(pipe: Option<impl BufRead + Send + 'static>) -> Self {
+    /// Each line is also appended to `copy`.
+    pub(crate) fn of(pipe: Option<impl BufRead + Send + 'static>, mut copy: Option<File>) -> Self {
         let shared = Arc::new(Shared::default());
         let transcript = Self(Arc::clone(&shared));
         let Some(mut pipe) = pipe else {
@@ -45,6 +47,7 @@ impl Transcript {
         thread::spawn(move || {
             let mut line = Vec::new();
             while let Ok(1..) = pipe.read_until(b'\n', &mut line) {
+                let _ = copy.as_mut().map(|file| file.write_all(&line));
                 shared.lock().text.push_str(&String::from_utf8_lossy(&line));
                 shared.changed.notify_all();
                 line.clear();

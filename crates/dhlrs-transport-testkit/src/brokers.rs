@@ -20,7 +20,9 @@ use std::{fs, io};
 
 use async_trait::async_trait;
 
-use dhlrs_broker_testkit::{BrokerError, Endpoint, Home, Kind, Server, Setup, skip};
+use dhlrs_broker_testkit::{
+    BrokerError, Endpoint, Home, Kind, Server, Setup, require_shared_network, skip,
+};
 use tempfile::TempDir;
 
 use crate::BrokerFaults;
@@ -98,6 +100,7 @@ impl Broker {
 
     /// Returns the broker's URL, `SCHEME://HOST:PORT`.
     pub fn url(&self) -> &str {
+        require_shared_network();
         &self.endpoint.url
     }
 
@@ -220,7 +223,9 @@ fn find_endpoint(kind: Kind, tls: bool) -> Result<Option<(Endpoint, Home)>, Brok
     Ok(endpoint.map(|endpoint| (endpoint, home)))
 }
 
-pub(crate) fn replace(from: &Path, to: &Path) {
+/// Makes the directory `to` a copy of `from`.
+#[doc(hidden)]
+pub fn replace(from: &Path, to: &Path) {
     if to.exists() {
         fs::remove_dir_all(to).expect("the former copy can be deleted");
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::smoke::new_folder;
+use crate::workspace::new_folder;
 use crate::workspace::succeed;
 use crate::{Workspace, XtaskError, report};
 

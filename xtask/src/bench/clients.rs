@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use super::PROFILE;
-use crate::smoke::build_with;
+use crate::program::build_with;
 use crate::{Workspace, XtaskError, install};
 
 /// The argument that leaves out the other rows.

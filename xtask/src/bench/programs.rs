@@ -6,7 +6,7 @@ use std::process::Command;
 
 use super::{Options, PROFILE};
 use crate::earlier::{Earlier, ready_program};
-use crate::smoke::{PACKAGE, PROGRAM, build_with};
+use crate::program::{PACKAGE, PROGRAM, build_with};
 use crate::workspace::succeed;
 use crate::{Workspace, XtaskError};
 

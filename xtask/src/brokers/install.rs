@@ -24,11 +24,6 @@ pub(super) fn programs(workspace: &Workspace, home: &Home, setup: Setup) -> Resu
     Ok(())
 }
 
-/// Whether a server of this kind can be started on this machine.
-pub(crate) fn is_installed(home: &Home, kind: Kind) -> bool {
-    missing(home, kind).is_empty() && !lacks_jars(home, kind)
-}
-
 fn missing(home: &Home, kind: Kind) -> Vec<Program> {
     let needed: &[Program] = match kind {
         Kind::Nats => &[("nats-server", "nats-server")],

@@ -3,7 +3,7 @@
 use std::{path::Path, process::Command};
 
 use super::VERSION;
-use crate::{Workspace, XtaskError, smoke::PROGRAM, workspace::output};
+use crate::{Workspace, XtaskError, program::PROGRAM, workspace::output};
 
 /// Clap's indentation of a description that is below its option.
 const DESCRIPTION_INDENT: &str = "          ";

@@ -14,7 +14,7 @@ use super::{
     tally::Tally,
     tests::{self, Binary},
 };
-use crate::{Workspace, XtaskError, bench, report, smoke::PROGRAM, tidy::EDGE_LAYER};
+use crate::{Workspace, XtaskError, bench, program::PROGRAM, tidy::EDGE_LAYER};
 
 /// The package whose dev-dependency selects the features that all builds share.
 pub(super) const SHARED_FEATURES: &str = "test-features";
@@ -39,13 +39,15 @@ pub(super) struct Built {
     pub(super) tests: Vec<Binary>,
 }
 
-/// A command of Cargo for the whole workspace, with the features of the tests.
+/// A command of Cargo for the workspace without the benchmarks, with the features of the tests.
 pub(super) fn cargo(run: &Run<'_>, command: &str) -> Command {
     let mut cargo = run.workspace.cargo();
     cargo.args([command, "--locked", "--workspace", "--features", FEATURES]);
     cargo.args(["--exclude", bench::PACKAGE]);
     if run.has_kafka {
         cargo.args(["--features", KAFKA_FEATURES]);
+        // Whatever the profile is, librdkafka compiles with `-g -O2`, which takes three times as long.
+        cargo.env("GNUMAKEFLAGS", r"CPPFLAGS=-fPIC\ -I.");
     } else {
         cargo.args(["--exclude", KAFKA_PACKAGE]);
     }
@@ -81,7 +83,7 @@ pub(super) fn core(run: &Run<'_>) -> Result<Tally, XtaskError> {
 /// Compiles the program as `cargo demo` does, and the tests of its commands.
 pub(super) fn program(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut cargo = run.workspace.cargo();
-    cargo.args(["test", "--locked", "--test", "it"]);
+    cargo.args(["test", "--locked", "--test", "it", "--test", "proofs"]);
     let built = compile(run, cargo)?;
     run.built.get_or_init(|| built);
     Ok(Tally::of(true))
@@ -90,13 +92,8 @@ pub(super) fn program(run: &Run<'_>) -> Result<Tally, XtaskError> {
 /// Compiles all tests, the examples, and the program with the brokers.
 pub(super) fn all(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let built = compile(run, cargo(run, "test"))?;
+    tests::require_features(&built)?;
     let mut tally = Tally::of(true);
-    for absent in tests::absent(&built.tests)? {
-        report(&format!(
-            "error: the features of the tests leave out {absent}"
-        ));
-        tally = Tally::of(false);
-    }
     tally += KAFKA_TOOLS.skip(KAFKA_PACKAGE).unwrap_or_default();
     run.built.get_or_init(|| built);
     Ok(tally)
@@ -122,18 +119,24 @@ fn compile(run: &Run<'_>, mut cargo: Command) -> Result<Built, XtaskError> {
     let mut built = Built::default();
     for message in Message::parse_stream(output.as_bytes()).flatten() {
         if let Message::CompilerArtifact(artifact) = message {
-            built.add(&artifact);
+            built.add(&artifact)?;
         }
     }
     built.examples.sort();
-    built.tests.sort();
+    built.tests.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(built)
 }
 
 impl Built {
-    fn add(&mut self, artifact: &Artifact) {
+    /// The test binary with the name `PACKAGE/TARGET`.
+    pub(super) fn binary(&self, name: &str) -> Result<&Binary, XtaskError> {
+        let found = self.tests.iter().find(|binary| binary.name == name);
+        found.ok_or_else(|| XtaskError::new(format!("there is no test binary {name}")))
+    }
+
+    fn add(&mut self, artifact: &Artifact) -> Result<(), XtaskError> {
         let (Some(executable), target) = (&artifact.executable, &artifact.target) else {
-            return;
+            return Ok(());
         };
         let executable = PathBuf::from(executable);
         let folder = artifact
@@ -142,7 +145,7 @@ impl Built {
             .parent()
             .unwrap_or(Path::new(""));
         if artifact.profile.test {
-            self.tests.push(Binary::new(folder, target, executable));
+            self.tests.push(Binary::new(folder, target, executable)?);
         } else if target.is_example()
             && WITH_EXAMPLES
                 .iter()
@@ -152,5 +155,6 @@ impl Built {
         } else if target.is_bin() && target.name == PROGRAM {
             self.program = executable;
         }
+        Ok(())
     }
 }

@@ -1,11 +1,20 @@
 //! The clients for Python and JavaScript, the inspector, replicas in browsers, and the description of the HTTP API.
 
-use std::{path::Path, process::Command};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use dhlrs_broker_testkit::find_program;
 
-use super::{Run, group::HOLDERS, setup, tally::Tally, tests};
-use crate::{XtaskError, earlier, install, web};
+use super::{
+    Run,
+    group::HOLDERS,
+    runner::{self, Job},
+    setup,
+    tally::Tally,
+};
+use crate::{XtaskError, earlier, install, web, workspace::new_folder};
 
 const VITE: &str = "vite@6.4.1";
 /// Later versions send `emulation.setMediaFeaturesOverride`, which Firefox 153 lacks.
@@ -18,117 +27,186 @@ const REACT: &[&str] = &[
 ];
 const HTTPX: &[&str] = &["httpx==0.29.0", "httpx-sse==0.4.3"];
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
+/// The scripts in `clients/tests` that test the installed Python client, beside its own tests.
+const PYTHON_SCRIPTS: [&str; 4] = ["together.py", "ordering.py", "sign_in.py", "responses.py"];
 
 /// Runs the tests of each client, and lets both work on one store.
-pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let mut tally = run.part("js", &mut node_tests(run, "clients/js/test")?)?;
-    let folder = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
-    let mut together = with_program(run, "python3")?;
-    together.arg("clients/tests/together.py").arg(folder.path());
-    tally += run.part("python, and both", &mut together)?;
+pub(super) fn clients(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
+    let folder = new_folder("dhlrs-clients-")?;
+    let mut install = with_program(run, "python3")?;
+    install.arg("clients/tests/install.py").arg(folder.path());
+    let mut tally = run.command("install.py", &mut install)?;
+    if tally.failed > 0 {
+        return Ok(tally);
+    }
+    let python = || with_program(run, folder.path().join("venv/bin/python"));
+    let mut jobs = Vec::new();
+    for name in PYTHON_SCRIPTS {
+        let (mut command, script) = (python()?, format!("clients/tests/{name}"));
+        command
+            .arg(&script)
+            .args((name == "together.py").then_some(folder.path()));
+        jobs.push(Job::new(script, command));
+    }
+    for file in files(run, "clients/python/tests", |name| {
+        name.starts_with("test_")
+    })? {
+        let mut command = python()?;
+        command
+            .args(["-m", "unittest", "--verbose"])
+            .args(file.file_stem());
+        command.env(
+            "PYTHONPATH",
+            run.workspace.root().join("clients/python/tests"),
+        );
+        jobs.push(Job::new(file.to_string_lossy(), command));
+    }
+    jobs.extend(node_tests(run, "clients/js/test", &[])?);
+    tally += runner::run(
+        run,
+        jobs.into_iter().map(|job| job.long_if(is_long)),
+        runner::cores(),
+    );
     Ok(tally)
 }
 
 /// Lets all clients share one lock. The long form adds a client of the newest release, from the Git history.
 pub(super) fn holders(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
-    let mut test = tests::named(&run.built()?.tests, "dhlrs-cli/it")?.command();
-    test.args([HOLDERS, "--ignored", "--nocapture"])
-        .env(
-            "DHLRS_PYTHON",
-            install::python(run.workspace, "holders", HTTPX)?,
-        )
-        .envs(setup::faketime_library().map(|library| ("DHLRS_FAKETIME", library)));
-    let scratch = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
+    let mut variables = vec![(
+        "DHLRS_PYTHON",
+        install::python(run.workspace, "holders", HTTPX)?,
+    )];
+    variables.extend(setup::faketime_library().map(|library| ("DHLRS_FAKETIME", library)));
+    let scratch = new_folder("dhlrs-holders-")?;
     if is_long {
         let [.., commit] = earlier::RELEASES;
         let release = earlier::Earlier::extract_below(run.workspace, commit, scratch.path())?;
-        test.env("DHLRS_LONG", "1")
-            .env("DHLRS_RELEASED_CLIENTS", release.source.join("clients"));
+        variables.push(("DHLRS_RELEASED_CLIENTS", release.source.join("clients")));
     }
-    run.command("holders", &mut test)
+    let jobs = run
+        .built()?
+        .binary("dhlrs-cli/it")?
+        .jobs(HOLDERS)?
+        .into_iter();
+    Ok(runner::run(
+        run,
+        jobs.map(|job| job.envs(&variables).long_if(is_long)),
+        1,
+    ))
 }
 
 /// Drives the inspector in Chromium.
 pub(super) fn inspector(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let mut tests = node_tests(run, "crates/dhlrs-http/tests/page")?;
-    run.command("inspector", web::with_chromium(run.workspace, &mut tests)?)
+    let jobs = page_tests(run, "crates/dhlrs-http/tests/page", &[])?;
+    Ok(runner::run(run, jobs, 1))
 }
 
 /// Drives the React hook of the manual in Chromium.
 pub(super) fn react(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let mut tests = node_tests(run, "clients/tests/react")?;
-    tests.env("DHLRS_REACT", install::node(run.workspace, "react", REACT)?);
-    run.command("react", web::with_chromium(run.workspace, &mut tests)?)
+    let modules = install::node(run.workspace, "react", REACT)?;
+    let jobs = page_tests(run, "clients/tests/react", &[("DHLRS_REACT", modules)])?;
+    Ok(runner::run(run, jobs, 1))
 }
 
 /// Drives `examples/board` in Chromium.
 pub(super) fn board(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let mut tests = node_tests(run, "clients/tests/board")?;
-    run.command("board", web::with_chromium(run.workspace, &mut tests)?)
+    Ok(runner::run(
+        run,
+        page_tests(run, "clients/tests/board", &[])?,
+        1,
+    ))
 }
 
 /// Drives replicas in Chromium. The long form has all kills and loads.
 pub(super) fn browser(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
-    let mut tests = browser_tests(run)?;
-    tests.envs(is_long.then_some(("DHLRS_LONG", "1")));
-    run.command("browser", &mut tests)
+    let jobs = replica_tests(run)?.into_iter();
+    Ok(runner::run(run, jobs.map(|job| job.long_if(is_long)), 1))
 }
 
-/// Drives replicas in Firefox. It calls its makers' services at each start, so it gets a network that has only loopback.
+/// Drives replicas in Firefox. It calls its makers' services at each start, so its step needs network namespaces.
 pub(super) fn firefox(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let tests = browser_tests(run)?;
     let modules = install::node(run.workspace, "firefox", &[FIREFOX_PLAYWRIGHT])?;
-    let variables = tests.get_envs();
-    let mut isolated = with_program(run, "unshare")?;
-    isolated
-        .args(["--map-root-user", "--net", "sh", "-c"])
-        .arg(r#"ip link set lo up && exec "$0" "$@""#)
-        .arg(tests.get_program())
-        .args(tests.get_args())
-        .envs(variables.filter_map(|(name, value)| Some((name, value?))))
-        .env("DHLRS_PLAYWRIGHT", modules.join("playwright-core"))
-        .envs(find_program("firefox").map(|path| ("DHLRS_FIREFOX", path)));
-    run.command("firefox", &mut isolated)
+    let mut variables = vec![("DHLRS_PLAYWRIGHT", modules.join("playwright-core"))];
+    variables.extend(find_program("firefox").map(|path| ("DHLRS_FIREFOX", path)));
+    let jobs = replica_tests(run)?.into_iter();
+    Ok(runner::run(
+        run,
+        jobs.map(|job| job.envs(&variables).slow()),
+        1,
+    ))
 }
 
 /// Drives the browser package of each release beside the present one, at a present base.
 pub(super) fn released_browser(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let with = |commit: &&str| {
-        let scratch = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
+        let scratch = new_folder("dhlrs-package-")?;
         let package = earlier::browser_package(run.workspace, commit, scratch.path())?;
-        let mut tests = node_tests(run, "clients/tests/released-browser")?;
-        tests
-            .env("DHLRS_RELEASE", commit)
-            .env("DHLRS_RELEASED_PACKAGE", package);
-        run.command(commit, web::with_chromium(run.workspace, &mut tests)?)
+        let variables = [("DHLRS_RELEASED_PACKAGE", package)];
+        let jobs = page_tests(run, "clients/tests/released-browser", &variables)?.into_iter();
+        Ok(runner::run(
+            run,
+            jobs.map(|job| job.env("DHLRS_RELEASE", commit)),
+            1,
+        ))
     };
     earlier::BROWSER_RELEASES.iter().map(with).sum()
 }
 
-fn browser_tests(run: &Run<'_>) -> Result<Command, XtaskError> {
-    let mut tests = node_tests(run, "clients/js-replica/test")?;
-    let modules = install::node(run.workspace, "vite", &[VITE])?;
-    web::with_chromium(run.workspace, tests.env("DHLRS_VITE", modules.join("vite")))?;
-    Ok(tests)
-}
-
 /// Checks the answers against `/openapi.json`, and the metrics with `promtool`.
 pub(super) fn contract(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let python = install::python(run.workspace, "contract", &[SCHEMATHESIS])?;
-    run.command(
-        "contract",
-        with_program(run, python)?.arg("clients/tests/contract.py"),
-    )
+    const SCRIPT: &str = "clients/tests/contract.py";
+    let mut python = with_program(
+        run,
+        install::python(run.workspace, "contract", &[SCHEMATHESIS])?,
+    )?;
+    python.arg(SCRIPT);
+    Ok(runner::run(run, [Job::new(SCRIPT, python).slow()], 1))
 }
 
-/// `node --test` for the files `*.test.js` of a directory, one after the other.
-fn node_tests(run: &Run<'_>, folder: &str) -> Result<Command, XtaskError> {
-    let files = run.workspace.files().iter();
-    let tests = files
-        .filter(|file| file.starts_with(folder) && file.to_string_lossy().ends_with(".test.js"));
-    let mut node = with_program(run, "node")?;
-    node.args(["--test", "--test-concurrency=1"]).args(tests);
-    Ok(node)
+fn replica_tests(run: &Run<'_>) -> Result<Vec<Job>, XtaskError> {
+    let vite = install::node(run.workspace, "vite", &[VITE])?.join("vite");
+    page_tests(run, "clients/js-replica/test", &[("DHLRS_VITE", vite)])
+}
+
+/// Like [`node_tests`], for tests that drive a browser.
+fn page_tests(
+    run: &Run<'_>,
+    folder: &str,
+    variables: &[(&str, PathBuf)],
+) -> Result<Vec<Job>, XtaskError> {
+    let browser = web::browser_variables(run.workspace, run.module)?;
+    node_tests(run, folder, &[&browser, variables].concat())
+}
+
+/// A job for each file `*.test.js` of a directory.
+fn node_tests(
+    run: &Run<'_>,
+    folder: &str,
+    variables: &[(&str, PathBuf)],
+) -> Result<Vec<Job>, XtaskError> {
+    let job = |file: &Path| {
+        let mut node = with_program(run, "node")?;
+        node.arg(file);
+        Ok(Job::new(file.to_string_lossy(), node).envs(variables))
+    };
+    let tests = files(run, folder, |name| name.ends_with(".test.js"))?;
+    tests.into_iter().map(job).collect()
+}
+
+/// The files below a directory whose names are wanted. Fails if there is none, as after a renaming.
+fn files<'a>(
+    run: &Run<'a>,
+    folder: &str,
+    is_wanted: fn(&str) -> bool,
+) -> Result<Vec<&'a Path>, XtaskError> {
+    let all = run.workspace.files().iter().map(PathBuf::as_path);
+    let has_name =
+        |file: &&Path| is_wanted(&file.file_name().unwrap_or_default().to_string_lossy());
+    let files = Vec::from_iter(all.filter(|file| file.starts_with(folder)).filter(has_name));
+    if files.is_empty() {
+        return Err(XtaskError::new(format!("{folder} has no tests")));
+    }
+    Ok(files)
 }
 
 /// A command in the repository's root, which finds the program in `DHLRS`.

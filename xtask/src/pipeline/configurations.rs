@@ -5,7 +5,7 @@ use std::{path::PathBuf, process::Command};
 use dhlrs_broker_testkit::find_program;
 
 use super::{Run, tally::Tally};
-use crate::{XtaskError, install, report, smoke};
+use crate::{XtaskError, install, report, workspace::new_folder};
 
 /// The program is not installed, and a mistyped directive is only a warning. So the script substitutes the program, and
 /// fails on any message about the unit.
@@ -46,7 +46,7 @@ pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
             tally += Tally::skip(name, &format!("install {name}"));
             continue;
         };
-        let directory = smoke::new_folder("dhlrs-configuration-")?;
+        let directory = new_folder("dhlrs-configuration-")?;
         let mut shell = Command::new("sh");
         shell.args(["-ec", script]).current_dir(&directory);
         shell.env("TOOL", tool).env("ROOT", run.workspace.root());

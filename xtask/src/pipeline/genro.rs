@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{Run, tally::Tally, tests};
+use super::{Run, runner, tally::Tally};
 use crate::{Workspace, XtaskError, install};
 
 /// The variable that tells tests and benchmarks which Python has genro-bag.
@@ -12,9 +12,13 @@ pub(super) const BINARY: &str = "dhlrs-bag-lines/genro";
 
 /// Runs the comparison. `--verbose` shows its figures.
 pub(super) fn compare(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let mut test = tests::named(&run.built()?.tests, BINARY)?.command();
-    test.arg("--nocapture").env(PYTHON, python(run.workspace)?);
-    run.command(BINARY, &mut test)
+    let python = python(run.workspace)?;
+    let jobs = run.built()?.binary(BINARY)?.jobs("")?.into_iter();
+    Ok(runner::run(
+        run,
+        jobs.map(|job| job.env(PYTHON, &python)),
+        1,
+    ))
 }
 
 /// A Python that has genro-bag. The first call installs it.

@@ -1,5 +1,8 @@
 //! The groups of Rust tests. Each test has exactly one, so the steps together run each test once.
 
+use super::proofs::{self, compat, smoke, topics};
+use super::runner::cores;
+
 /// The ignored tests that the step `random` runs.
 pub(super) const MANY_HISTORIES: &str = "random_histories::many_of_stores";
 /// The ignored tests that `cargo xtask compat` runs.
@@ -15,6 +18,9 @@ const GROUPS: &[(&str, &str, Group)] = &[
     ("dhlrs-cli/it", WITH_A_RELEASE, Group::Elsewhere),
     ("dhlrs-cli/it", HOLDERS, Group::Elsewhere),
     ("xtask/it", "tidy::the_house_is_tidy", Group::Elsewhere),
+    (proofs::BINARY, compat::TESTS, Group::Elsewhere),
+    (proofs::BINARY, smoke::TESTS, Group::Smoke),
+    (proofs::BINARY, topics::TESTS, Group::Topics),
     ("dhlrs-cli/it", "manual::the_readme", Group::Readme),
     ("dhlrs-cli/it", "demo::tells_its_story", Group::Demo),
     ("dhlrs-cli/it", "cluster::kills::", Group::Cluster),
@@ -33,10 +39,12 @@ pub(super) enum Group {
     Logic,
     Readme,
     Demo,
+    Smoke,
     Cluster,
     /// Tests of the edge on tokio's paused clock.
     Simulated,
     Transports,
+    Topics,
     /// Every test without another group.
     Edge,
     /// Tests that a step runs in a way of its own.
@@ -55,7 +63,16 @@ impl Group {
         }
     }
 
-    /// Whether its tests wait for timers and sockets. The others cannot fail by being slow, so they can run at a low priority.
+    /// The number of its tests that run at a time.
+    pub(super) fn workers(self) -> usize {
+        match self {
+            // These wait for much of their time.
+            Self::Edge => 2 * cores(),
+            _ => cores(),
+        }
+    }
+
+    /// Whether its tests wait for timers and sockets.
     pub(super) fn has_real_time(self) -> bool {
         !matches!(self, Self::Logic | Self::Simulated)
     }

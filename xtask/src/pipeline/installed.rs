@@ -7,19 +7,18 @@ use std::{
     net::TcpStream,
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    time::Duration,
 };
 
-use dhlrs_process_testkit::TestNode;
+use dhlrs_process_testkit::{PATIENCE, TestNode};
 
 use super::{Run, build::plain_target, run::in_background, tally::Tally};
 use crate::{
-    Workspace, XtaskError, dist, report,
-    smoke::{self, PROGRAM, process::WAIT_SECONDS_MAX},
-    workspace::output,
+    Workspace, XtaskError, dist,
+    program::{self, PACKAGE, PROGRAM},
+    report,
+    workspace::{new_folder, output},
 };
 
-const PACKAGE: &str = "dhlrs-cli";
 /// The files of the inspector. Some are symbolic links, which a packed crate must contain as regular files.
 const PAGE: &str = "crates/dhlrs-http/page";
 
@@ -59,7 +58,7 @@ const PACKED_TEXTS: &[(&str, &str)] = &[
 
 /// Installs the last commit without its lock file, and then the crates of the step `package`. Tries each program.
 pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let folder = smoke::new_folder("dhlrs-installed-")?;
+    let folder = new_folder("dhlrs-installed-")?;
     // Cargo assumes that Git sources never change, and would reuse crates built from another commit.
     let mut clean = run.workspace.cargo();
     clean.args(["clean", "--workspace", "--target-dir"]);
@@ -80,7 +79,7 @@ pub(super) fn packages(
     program: &Path,
     runs_demo: bool,
 ) -> Result<Tally, XtaskError> {
-    let folder = smoke::new_folder("dhlrs-packages-")?;
+    let folder = new_folder("dhlrs-packages-")?;
     let dist::Packages { archive, debian } = dist::pack(run.workspace, program, folder.path())?;
     output(
         Command::new("tar")
@@ -117,7 +116,7 @@ pub(super) fn packages(
         }
         tally += Tally::of(
             serves_inspector(run.workspace, &program, home)?
-                && (!runs_demo || smoke::demo(&program)?),
+                && (!runs_demo || program::demo(&program)?),
         );
     }
     Ok(tally)
@@ -135,7 +134,7 @@ fn install_and_try(run: &Run<'_>, root: &Path, source: &[&str]) -> Result<Tally,
     let mut tally = run.part(&name, &mut in_background(&cargo))?;
     if tally.failed == 0 {
         let program = root.join(format!("bin/{PROGRAM}{EXE_SUFFIX}"));
-        tally += Tally::of(smoke::demo(&program)?);
+        tally += Tally::of(program::demo(&program)?);
         tally += Tally::of(serves_inspector(run.workspace, &program, root)?);
     }
     Ok(tally)
@@ -221,7 +220,7 @@ fn serves_inspector(
 /// Returns the whole response. HTTP/1.0 avoids chunked encoding, and closes the connection at the end.
 fn get(address: &str, path: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(Duration::from_secs(WAIT_SECONDS_MAX)))?;
+    stream.set_read_timeout(Some(PATIENCE))?;
     stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n").as_bytes())?;
     let mut response = String::new();
     stream.read_to_string(&mut response)?;

@@ -2,12 +2,15 @@
 
 use std::process::Command;
 
-use super::{Run, run::in_background, tally::Tally, tests};
-use crate::{
-    XtaskError, install,
-    smoke::{self, PROGRAM},
-    workspace::output,
+use super::{
+    Run,
+    proofs::{TESTED_PROGRAM, smoke},
+    run::in_background,
+    runner,
+    tally::Tally,
+    tests,
 };
+use crate::{XtaskError, install, program::PROGRAM, workspace::output};
 
 /// Rust's target, the name of Debian's toolchain, and the emulator.
 const ARM: [[&str; 3]; 2] = [
@@ -53,12 +56,15 @@ pub(super) fn arm(run: &Run<'_>) -> Result<Tally, XtaskError> {
         );
         run.workspace.write(&emulated, &script)?;
         output(Command::new("chmod").arg("+x").arg(&emulated))?;
-        tally += Tally::of(smoke::one_day(&emulated)?);
-        let mut released = tests::named(&run.built()?.tests, "dhlrs-cli/it")?.command();
-        released
-            .arg(tests::RELEASED_DATA)
-            .env("DHLRS_TESTED_PROGRAM", &emulated);
-        tally += run.part("data of releases", &mut released)?;
+        tally += smoke::one_day(run, &emulated)?;
+        let released = run
+            .built()?
+            .binary("dhlrs-cli/it")?
+            .jobs(tests::RELEASED_DATA)?;
+        let released = released
+            .into_iter()
+            .map(|job| job.slow().env(TESTED_PROGRAM, &emulated));
+        tally += runner::run(run, released, runner::cores());
         Ok(tally)
     };
     ARM.into_iter().map(try_one).sum()

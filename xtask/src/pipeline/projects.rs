@@ -6,8 +6,9 @@ use dhlrs_broker_testkit::Kind as Broker;
 
 use super::{Run, run::in_background, tally::Tally};
 use crate::{
-    XtaskError, brokers, smoke,
+    XtaskError, brokers,
     tidy::readmes::{self, CRATES_FOLDER},
+    workspace::new_folder,
 };
 
 /// The variable that limits the step `alone` to some crates, separated by commas.
@@ -75,7 +76,7 @@ fn project(
     main: &str,
 ) -> Result<Tally, XtaskError> {
     let workspace = run.workspace;
-    let folder = smoke::new_folder("dhlrs-project-")?;
+    let folder = new_folder("dhlrs-project-")?;
     let crates = workspace.root().join("crates");
     let dependencies =
         dependencies.replace(CRATES_FOLDER, &crates.to_string_lossy().replace('\\', "/"));

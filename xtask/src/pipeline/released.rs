@@ -2,11 +2,10 @@
 
 use std::{fs, path::Path, process::Command};
 
-use super::{Run, run::in_background, steps::SERVER, tally::Tally};
+use super::{Run, proofs::compat, run::in_background, steps::SERVER, tally::Tally};
 use crate::{
     XtaskError,
     earlier::{Earlier, RELEASES},
-    smoke::compat,
 };
 
 /// The manifest of the examples. `CRATES` stands for the directory of the present crates.
@@ -128,5 +127,5 @@ pub(super) fn nodes(run: &Run<'_>) -> Result<Tally, XtaskError> {
     if let Err(error) = Earlier::extract(run.workspace, commit) {
         return Ok(Tally::skip("compat", &error.to_string()));
     }
-    compat::run(run.workspace, &compat::Options::default()).map(Tally::of)
+    compat::all(run)
 }

@@ -1,7 +1,10 @@
 //! The state that the steps of one run share, and the way they run commands.
 
 use std::{
+    env,
+    ffi::OsStr,
     io::{self, BufRead, BufReader},
+    iter,
     process::{Command, Stdio},
     sync::OnceLock,
     time::{Duration, Instant},
@@ -9,8 +12,8 @@ use std::{
 
 use dhlrs_broker_testkit::find_program;
 
-use super::{build::Built, seconds, setup::KAFKA_TOOLS, tally::Tally};
-use crate::{Workspace, XtaskError, report};
+use super::{build::Built, runner::Durations, seconds, setup::KAFKA_TOOLS, tally::Tally};
+use crate::{Workspace, XtaskError, report, web::Module};
 
 /// The variable from which property tests draw their cases.
 const CASES_SEED: &str = "PROPTEST_RNG_SEED";
@@ -30,19 +33,31 @@ pub(super) struct Run<'a> {
     pub(super) built: OnceLock<Built>,
     /// Set by the step `optimised`.
     pub(super) optimised: OnceLock<Built>,
-    is_verbose: bool,
+    /// The module for browsers that is built and tested.
+    pub(super) module: Module,
+    pub(super) durations: Durations,
+    /// Replaces the time limit of each test.
+    pub(super) time_limit: Option<Duration>,
+    pub(super) is_verbose: bool,
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn new(workspace: &'a Workspace, is_verbose: bool) -> Self {
+    pub(super) fn new(workspace: &'a Workspace) -> Self {
         Self {
             workspace,
             has_kafka: (KAFKA_TOOLS.is_there)(),
             core: OnceLock::new(),
             built: OnceLock::new(),
             optimised: OnceLock::new(),
-            is_verbose,
+            module: Module::Quick,
+            durations: Durations::default(),
+            time_limit: None,
+            is_verbose: false,
         }
+    }
+
+    pub(super) fn verbose(self, is_verbose: bool) -> Self {
+        Self { is_verbose, ..self }
     }
 
     pub(super) fn core(&self) -> Result<&Built, XtaskError> {
@@ -78,10 +93,7 @@ impl<'a> Run<'a> {
         name: &str,
         command: &mut Command,
     ) -> Result<(bool, String), XtaskError> {
-        // Use the same cases on each run, so that the result depends only on the code. `cargo test` generates new cases.
-        if std::env::var_os(CASES_SEED).is_none() {
-            command.env(CASES_SEED, "1");
-        }
+        command.envs(fixed_cases());
         let ended = self.watch(name, command);
         let (has_succeeded, output) =
             ended.map_err(|error| XtaskError::new(format!("cannot run {name}: {error}")))?;
@@ -119,25 +131,33 @@ impl<'a> Run<'a> {
 
 /// The command at a low priority, so that it does not delay tests that depend on real time.
 pub(crate) fn in_background(command: &Command) -> Command {
-    let mut background = match find_program("nice") {
-        Some(nice) => {
-            let mut nice = Command::new(nice);
-            nice.arg(command.get_program());
-            nice
-        }
-        None => Command::new(command.get_program()),
-    };
-    background.args(command.get_args());
+    wrapped(find_program("nice").as_slice(), command)
+}
+
+/// The command behind a program with its arguments. An empty prefix gives a copy.
+pub(super) fn wrapped(prefix: &[impl AsRef<OsStr>], command: &Command) -> Command {
+    let own = iter::once(command.get_program()).chain(command.get_args());
+    let mut words = prefix.iter().map(AsRef::as_ref).chain(own);
+    let mut wrapped = Command::new(words.next().unwrap_or_default());
+    wrapped.args(words);
     for (name, value) in command.get_envs() {
         match value {
-            Some(value) => background.env(name, value),
-            None => background.env_remove(name),
+            Some(value) => wrapped.env(name, value),
+            None => wrapped.env_remove(name),
         };
     }
     if let Some(folder) = command.get_current_dir() {
-        background.current_dir(folder);
+        wrapped.current_dir(folder);
     }
-    background
+    wrapped
+}
+
+/// The variable that gives property tests the same cases on each run, so that the result depends only on the code.
+/// `None`: the caller has set it.
+pub(super) fn fixed_cases() -> Option<(&'static str, &'static str)> {
+    env::var_os(CASES_SEED)
+        .is_none()
+        .then_some((CASES_SEED, "1"))
 }
 
 fn finished(build: &OnceLock<Built>) -> Result<&Built, XtaskError> {

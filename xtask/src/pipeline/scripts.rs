@@ -18,10 +18,10 @@ const EXEMPT: &[&str] = &[
     "crates/dhlrs-bag-lines/tests/oracle/bag_oracle.py",
     "bench/bag/genro.py",
     "bench/rules/peer.py",
-    "xtask/topics/fold.py",
-    "xtask/topics/reading.py",
-    "xtask/topics/send.py",
-    "xtask/topics/size.py",
+    "crates/dhlrs-cli/tests/proofs/topics/scripts/fold.py",
+    "crates/dhlrs-cli/tests/proofs/topics/scripts/reading.py",
+    "crates/dhlrs-cli/tests/proofs/topics/scripts/send.py",
+    "crates/dhlrs-cli/tests/proofs/topics/scripts/size.py",
 ];
 
 /// The tools, and any library whose types the checked files import.

@@ -8,7 +8,7 @@ use std::{
 
 use dhlrs_broker_testkit::find_program;
 
-use super::tally::Tally;
+use super::{runner::namespace_prefix, tally::Tally};
 use crate::{XtaskError, dist::debian, install, report, workspace::output};
 
 /// A program or library that a machine may lack.
@@ -85,7 +85,7 @@ pub(super) const FIREFOX: Need = Need {
 /// The tools for a network namespace, and the right to make one.
 pub(super) const NAMESPACES: Need = Need {
     packages: "iproute2 util-linux",
-    is_there: || succeeds("unshare", &["--map-root-user", "--net", "ip", "link"]),
+    is_there: || namespace_prefix().is_some(),
 };
 
 /// It is only unpacked, because its package starts a service.

@@ -37,7 +37,7 @@ pub(super) enum Suite {
 /// The steps of a lane run one after the other. All lanes run at the same time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
-    /// Steps that compile. Cargo lets only one of them use the target directory at a time.
+    /// Mostly steps that compile. Cargo lets only one of them use the target directory at a time.
     Cargo,
     /// Steps that compute, and never wait.
     Logic,

@@ -1,6 +1,6 @@
 //! The table of steps. A new check is one more entry.
 
-use std::{path::Path, process::Command};
+use std::process::Command;
 
 use dhlrs_broker_testkit::Kind as Broker;
 
@@ -8,9 +8,12 @@ use super::{
     Run,
     build::{self, AS_WITH_TESTS, SHARED_FEATURES, plain_target},
     clients, configurations, genro,
-    group::{Group, MANY_HISTORIES, WITH_A_RELEASE},
-    installed, platforms, projects, released,
+    group::{Group, MANY_HISTORIES},
+    installed, platforms, projects,
+    proofs::topics,
+    released,
     run::in_background,
+    runner::{self, Job},
     scripts,
     setup::{
         ARM_TOOLS, CHROMIUM, CLIPPY, DEBIAN_TOOLS, FAKETIME, FIREFOX, KAFKA_TOOLS, MINGW,
@@ -20,7 +23,7 @@ use super::{
     tally::Tally,
     tests::{self, RELEASED_DATA},
 };
-use crate::{Workspace, XtaskError, bench, brokers, dist, install, smoke, tidy, topics, web};
+use crate::{Workspace, XtaskError, bench, brokers, dist, install, tidy, web};
 
 /// The step that starts the brokers. They end with the run.
 pub(super) const BROKERS: &str = "brokers";
@@ -49,7 +52,7 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("readme", Lane::Processes, "the shell examples of the README print the results that it shows",
         |run| tests::of_group(run, Group::Readme)).after(&[PROGRAM]).basic(),
     Step::new("smoke", Lane::Processes, "the ordinary day of a store, with real processes",
-        |run| smoke::one_day(&run.built()?.program).map(Tally::of)).after(&[PROGRAM]).basic(),
+        |run| tests::of_group(run, Group::Smoke)).after(&[PROGRAM]).basic(),
     Step::new("cluster", Lane::Processes, "three processes apply each write once, while their leader is killed or stopped",
         |run| tests::of_group(run, Group::Cluster)).after(&[PROGRAM]).basic(),
 
@@ -60,9 +63,7 @@ pub(super) const STEPS: &[Step] = &[
         |run| brokers::before_tests(run.workspace).map(Tally::of)).needs(&[PROCPS]),
     Step::new(MESHLOGD, Lane::Processes, "meshlogd and rnsd are installed, for the tests of the radio", meshlogd).needs(&[PYTHON]),
     Step::new(BUILD, Lane::Cargo, "the other tests, the examples and the program with brokers compile", build::all),
-    Step::new("web", Lane::Logic, "the module for browsers builds", |run| web::build(run.workspace).map(|()| Tally::of(true))).needs(&[NODE]),
-    Step::new("simulated", Lane::Logic, "Raft, clusters and the radio go through faults, on a simulated clock",
-        |run| tests::of_group(run, Group::Simulated)).after(&[BUILD]),
+    Step::new("web", Lane::Logic, "the module for browsers builds", web).needs(&[NODE]),
     Step::new("edge", Lane::Processes, "tests of files, nodes, the program and the manual",
         |run| tests::of_group(run, Group::Edge)).after(&[BUILD, BROKERS, MESHLOGD]),
     Step::new("transports", Lane::Brokers, "tests of the transports",
@@ -70,9 +71,6 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("genro", Lane::Logic, "the line protocol answers random requests as genro-bag does", genro::compare)
         .after(&[BUILD]).needs(&[PYTHON]),
     Step::new("doctests", Lane::Cargo, "the code in the documentation and the README runs", doctests),
-    Step::new("examples", Lane::Processes, "every example runs and asserts what it shows", examples).after(&[BUILD, BROKERS]),
-    Step::new("clients", Lane::Processes, "the clients for Python and JavaScript lose no update and no type", clients::clients)
-        .after(&[BUILD]).needs(&[PYTHON, NODE]),
     Step::new("inspector", Lane::Processes, "the live page follows a store through a crash, in Chromium", clients::inspector)
         .after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
     Step::new("react", Lane::Processes, "with the React hook of the manual, an input loses no letter and ten tabs write", clients::react)
@@ -87,20 +85,28 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON]),
     Step::new("archives", Lane::Brokers, "the archive and the Debian package hold a program that serves",
         |run| installed::packages(run, &run.built()?.program, false)).after(&[BUILD]).installs(&[DEBIAN_TOOLS]).needs(&[DEBIAN_TOOLS]),
+    Step::new("examples", Lane::Brokers, "every example runs and asserts what it shows", examples).after(&[BUILD, BROKERS]),
+    Step::new("clients", Lane::Brokers, "the clients for Python and JavaScript lose no update and no type",
+        |run| clients::clients(run, false)).after(&[BUILD]).needs(&[PYTHON, NODE]),
     Step::new("configurations", Lane::Logic, "systemd-analyze, nginx, promtool and actionlint accept their files, and each alert fires",
         configurations::check).installs(&[SYSTEMD]),
-    Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy).needs(&[CLIPPY]),
-    Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc),
-    Step::new(PACKAGE, Lane::Cargo, "every crate can be packed for the registry", package),
+    Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests", clippy).needs(&[CLIPPY]),
+    // Last, because it would take the processor from the tests with real time.
+    Step::new("simulated", Lane::Cargo, "Raft, clusters and the radio go through faults, on a simulated clock",
+        |run| tests::of_group(run, Group::Simulated)).after(&[BUILD]),
 
+    Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc).long(),
+    Step::new(PACKAGE, Lane::Cargo, "every crate can be packed for the registry", package).long(),
+    Step::new("plain-clippy", Lane::Cargo, "no lint complains, with the default features", plain_clippy).needs(&[CLIPPY]).long(),
+    Step::new("benches", Lane::Cargo, "the benchmarks compile, and no lint complains", benches).needs(&[CLIPPY, KAFKA_TOOLS]).long(),
     Step::new(OPTIMISED, Lane::Cargo, "the tests and the program compile with optimisation", build::optimised).long(),
-    Step::new("ignored", Lane::Logic, "the tests without real time that are too long for every run",
+    Step::new("ignored", Lane::Logic, "the long forms of the tests without real time",
         |run| tests::long_forms(run, false)).after(&[OPTIMISED]).long(),
-    Step::new("endurance", Lane::Processes, "the other tests that are too long for every run",
+    Step::new("endurance", Lane::Processes, "the long forms of the other tests",
         |run| tests::long_forms(run, true))
         .after(&[OPTIMISED, BROKERS, MESHLOGD]).installs(&[SPREADSHEET]).long(),
     Step::new("production", Lane::Brokers, "topics work on clusters whose servers are killed, and behind a slow line",
-        |run| topics::in_production(run.workspace, &run.optimised()?.program).map(Tally::of))
+        topics::in_production)
         .after(&[OPTIMISED, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).long(),
     Step::new("phones", Lane::Processes, "copies in Chromium go through 20 kills and 200 loads", |run| clients::browser(run, true))
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
@@ -108,6 +114,8 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD, "web"]).installs(&[FIREFOX]).needs(&[NODE, FIREFOX, NAMESPACES]).long(),
     Step::new("mixed-holders", Lane::Processes, "a released client shares that lock, through 24 faults",
         |run| clients::holders(run, true)).after(&[BUILD]).needs(&[PYTHON, NODE, FAKETIME]).long(),
+    Step::new("contended", Lane::Processes, "the tests of the clients pass, with 1,600 contended updates", |run| clients::clients(run, true))
+        .after(&[BUILD]).needs(&[PYTHON, NODE]).long(),
     Step::new("contract", Lane::Processes, "schemathesis and promtool accept the HTTP API and the metrics", clients::contract)
         .after(&[BUILD]).needs(&[PYTHON, PROMTOOL]).long(),
     Step::new("random", Lane::Cargo,
@@ -141,6 +149,10 @@ fn fmt(run: &Run<'_>) -> Result<Tally, XtaskError> {
     compile(run, run.workspace.cargo().args(["fmt", "--all", "--check"]))
 }
 
+fn web(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    web::build(run.workspace, run.module).map(|()| Tally::of(true))
+}
+
 fn meshlogd(run: &Run<'_>) -> Result<Tally, XtaskError> {
     for version in ["0.1.0", "0.5.0"] {
         let requirements = ["rns==1.5.7", &format!("meshlogd=={version}")];
@@ -150,24 +162,26 @@ fn meshlogd(run: &Run<'_>) -> Result<Tally, XtaskError> {
 }
 
 fn doctests(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    // Not in the background: some of them have timeouts.
     let mut cargo = build::cargo(run, "test");
-    run.command("doctests", cargo.args(["--doc", "--no-fail-fast"]))
+    cargo.args(["--doc", "--no-fail-fast"]);
+    Ok(runner::run(run, [Job::new("doctests", cargo).slow()], 1))
 }
 
 fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let examples = run.built()?.examples.iter();
-    examples
-        .filter(|path| path.file_stem().is_none_or(|name| name != SERVER))
-        .map(|path| {
-            let name = path.file_stem().unwrap_or_default().to_string_lossy();
-            let mut example = Command::new(path);
-            if name == WITH_BROKERS {
-                example.args(broker_urls(run)?);
-            }
-            run.part(&name, example.current_dir(run.workspace.root()))
-        })
-        .sum()
+    let mut jobs = Vec::new();
+    for path in &run.built()?.examples {
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        let mut example = Command::new(path);
+        example.current_dir(run.workspace.root());
+        let job = |example| Job::new(format!("example {name}"), example);
+        if name == WITH_BROKERS {
+            example.args(broker_urls(run)?);
+            jobs.push(job(example).without_namespace());
+        } else if name != SERVER {
+            jobs.push(job(example));
+        }
+    }
+    Ok(runner::run(run, jobs, runner::cores()))
 }
 
 /// The URLs of the running brokers whose clients are compiled.
@@ -206,26 +220,29 @@ fn features(run: &Run<'_>) -> Result<Tally, XtaskError> {
 }
 
 fn topics(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let home = brokers::home(run.workspace);
-    let with = |broker: Broker| {
-        let is_built = broker != Broker::Kafka || run.has_kafka;
-        if !is_built || !brokers::is_installed(&home, broker) {
-            let reason = "its server or its client is not installed";
-            return Ok(Tally::skip(&format!("topics of {broker}"), reason));
-        }
-        topics::short(run.workspace, &run.built()?.program, broker).map(Tally::of)
-    };
-    Broker::ALL.into_iter().map(with).sum()
+    topics::install_clients(run.workspace)?;
+    tests::of_group(run, Group::Topics)
 }
 
 fn clippy(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    const DENY: [&str; 3] = ["--", "-D", "warnings"];
-    let mut all = build::cargo(run, "clippy");
-    let mut tally = compile(run, all.arg("--all-targets").args(DENY))?;
-    // The program as users get it.
-    let mut plain = run.workspace.cargo();
-    tally += compile(run, plain.args(["clippy", "--locked"]).args(DENY))?;
-    Ok(tally)
+    // `--all-targets` would lint each library once more, as a benchmark.
+    let targets = ["--lib", "--bins", "--tests", "--examples"];
+    lint(run, build::cargo(run, "clippy").args(targets))
+}
+
+/// Lints the program as users get it.
+fn plain_clippy(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    lint(run, run.workspace.cargo().args(["clippy", "--locked"]))
+}
+
+fn benches(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut cargo = run.workspace.cargo();
+    cargo.args(["clippy", "--locked", "--benches", "--all-features"]);
+    lint(run, cargo.args(["--package", bench::PACKAGE]))
+}
+
+fn lint(run: &Run<'_>, clippy: &mut Command) -> Result<Tally, XtaskError> {
+    compile(run, clippy.args(["--", "-D", "warnings"]))
 }
 
 fn doc(run: &Run<'_>) -> Result<Tally, XtaskError> {
@@ -280,28 +297,13 @@ fn plain(run: &Run<'_>) -> Result<Tally, XtaskError> {
     filtered(run, in_background(&cargo), &names)
 }
 
-/// Runs a test of `dhlrs-cli` that needs the program of a release. `true` if it has passed.
-pub(crate) fn with_release(
-    workspace: &Workspace,
-    program: &Path,
-    test: &str,
-) -> Result<bool, XtaskError> {
-    let run = Run::new(workspace, false);
-    let mut cargo = build::cargo(&run, "test");
-    cargo
-        .args(["--test", "it"])
-        .env("DHLRS_EARLIER_PROGRAM", program);
-    let tally = filtered(&run, cargo, &[&format!("{WITH_A_RELEASE}{test}")])?;
-    Ok(tally.failed == 0)
-}
-
 /// Prints the costs of the radio in memory. `true` if each step has ended.
 ///
 /// # Errors
 ///
 /// When Cargo cannot be started.
 pub fn radio(workspace: &Workspace) -> Result<bool, XtaskError> {
-    let run = Run::new(workspace, false);
+    let run = Run::new(workspace);
     let mut cargo = build::cargo(&run, "test");
     cargo.args([
         "--quiet",

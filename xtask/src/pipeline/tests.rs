@@ -1,15 +1,19 @@
 //! The compiled test binaries, and their tests.
 
 use std::{
-    fmt,
     path::{Path, PathBuf},
     process::Command,
 };
 
 use cargo_metadata::Target;
-use dhlrs_process_testkit::LONG_VARIABLE;
 
-use super::{Run, build::core_packages, group::Group, pool, run::in_background, tally::Tally};
+use super::{
+    Run,
+    build::{Built, core_packages},
+    group::Group,
+    runner::{self, Job},
+    tally::Tally,
+};
 use crate::{XtaskError, workspace::output};
 
 /// The tests of `dhlrs-cli` that open the data of releases.
@@ -37,150 +41,141 @@ const FEATURE_TESTS: &[(&str, &str)] = &[
 ];
 
 /// A compiled test target.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug)]
 pub(super) struct Binary {
     /// `PACKAGE/TARGET`, such as `dhlrs-cli/it` or `dhlrs-cli/lib`.
     pub(super) name: String,
     package: String,
     folder: PathBuf,
     executable: PathBuf,
+    tests: Vec<Test>,
 }
 
 /// One test of a binary.
 #[derive(Debug)]
-pub(super) struct Test<'a> {
-    pub(super) binary: &'a Binary,
+struct Test {
     name: String,
-    group: Group,
-    /// Whether it runs in its long form. A test with `#[ignore]` has no other.
-    is_long: bool,
+    /// Whether it is marked `#[ignore]`, and so has no short form.
+    is_ignored: bool,
 }
 
-/// Runs the tests of one group.
+/// Runs the short forms of the tests of one group.
 pub(super) fn of_group(run: &Run<'_>, group: Group) -> Result<Tally, XtaskError> {
     let built = if group == Group::Logic {
         run.core()?
     } else {
         run.built()?
     };
-    let tests = select(run, &built.tests, |test| {
-        test.group == group && !test.is_long
-    })?;
-    // Tests of the edge wait for much of their time. More at once would cause timeouts in the other lanes.
-    let per_core = if group == Group::Edge { 2 } else { 1 };
-    Ok(pool::run(run, &tests, per_core))
+    let jobs = select(run, built, |test, own| own == group && !test.is_ignored)?;
+    Ok(runner::run(run, jobs, group.workers()))
 }
 
-/// Runs the tests that are marked `#[ignore]` for their length: those with real time, or those without. The tests of the
-/// core crates run again, with all their seeds.
+/// Runs the long forms of the tests with real time, or of those without.
 pub(super) fn long_forms(run: &Run<'_>, has_real_time: bool) -> Result<Tally, XtaskError> {
-    let mut tests = select(run, &run.optimised()?.tests, |test| {
-        (test.is_long || test.group == Group::Logic)
-            && test.group != Group::Elsewhere
-            && test.group.has_real_time() == has_real_time
+    let jobs = select(run, run.optimised()?, |_, group| {
+        !matches!(group, Group::Elsewhere | Group::Topics) && group.has_real_time() == has_real_time
     })?;
-    for test in &mut tests {
-        test.is_long = true;
-    }
-    Ok(pool::run(run, &tests, 1))
+    Ok(runner::run(
+        run,
+        jobs.into_iter().map(Job::long),
+        runner::cores(),
+    ))
 }
 
 /// Fails if no test is chosen, as after the renaming of a test.
-fn select<'a>(
+fn select(
     run: &Run<'_>,
-    binaries: &'a [Binary],
-    is_chosen: impl Fn(&Test<'_>) -> bool,
-) -> Result<Vec<Test<'a>>, XtaskError> {
-    let mut tests = Vec::new();
-    for binary in binaries {
+    built: &Built,
+    is_chosen: impl Fn(&Test, Group) -> bool,
+) -> Result<Vec<Job>, XtaskError> {
+    let mut jobs = Vec::new();
+    for binary in &built.tests {
         let is_core = core_packages(run.workspace).any(|package| package == binary.package);
-        let ignored = binary.list(&["--ignored"])?;
-        tests.extend(binary.list(&[])?.into_iter().map(|name| Test {
-            binary,
-            group: Group::of(&binary.name, &name, is_core),
-            is_long: ignored.contains(&name),
-            name,
-        }));
-    }
-    tests.retain(is_chosen);
-    if tests.is_empty() {
-        return Err(XtaskError::new("no test belongs to this step"));
-    }
-    Ok(tests)
-}
-
-/// The tests of [`FEATURE_TESTS`] that were not compiled.
-pub(super) fn absent(binaries: &[Binary]) -> Result<Vec<String>, XtaskError> {
-    let mut absent = Vec::new();
-    for (binary, test) in FEATURE_TESTS {
-        if !named(binaries, binary)?
-            .list(&[])?
-            .iter()
-            .any(|name| name == test)
-        {
-            absent.push(format!("{binary} {test}"));
+        for test in &binary.tests {
+            let group = Group::of(&binary.name, &test.name, is_core);
+            if is_chosen(test, group) {
+                let job = binary.job(test);
+                jobs.push(if is_core {
+                    job.without_namespace()
+                } else {
+                    job
+                });
+            }
         }
     }
-    Ok(absent)
+    if jobs.is_empty() {
+        return Err(XtaskError::new("no test belongs to this step"));
+    }
+    Ok(jobs)
 }
 
-pub(super) fn named<'a>(binaries: &'a [Binary], name: &str) -> Result<&'a Binary, XtaskError> {
-    let found = binaries.iter().find(|binary| binary.name == name);
-    found.ok_or_else(|| XtaskError::new(format!("there is no test binary {name}")))
+/// Fails if a test of [`FEATURE_TESTS`] was not compiled.
+pub(super) fn require_features(built: &Built) -> Result<(), XtaskError> {
+    for (binary, test) in FEATURE_TESTS {
+        built.binary(binary)?.jobs(test)?;
+    }
+    Ok(())
 }
 
 impl Binary {
-    /// `folder` is that of the package, and has the package's name.
-    pub(super) fn new(folder: &Path, target: &Target, executable: PathBuf) -> Self {
+    /// Asks the binary for its tests. `folder` is that of the package, and has the package's name.
+    pub(super) fn new(
+        folder: &Path,
+        target: &Target,
+        executable: PathBuf,
+    ) -> Result<Self, XtaskError> {
         let package = folder.file_name().unwrap_or_default().display().to_string();
         let target = match (target.is_test(), target.is_bin()) {
             (true, _) => &target.name,
             (_, true) => "bin",
             _ => "lib",
         };
-        Self {
+        let ignored = list(&executable, &["--ignored"])?;
+        let tests = list(&executable, &[])?.into_iter().map(|name| Test {
+            is_ignored: ignored.contains(&name),
+            name,
+        });
+        Ok(Self {
             name: format!("{package}/{target}"),
             package,
             folder: folder.to_owned(),
             executable,
-        }
+            tests: tests.collect(),
+        })
     }
 
-    /// The binary in the directory of its package, and with the variables of Cargo that tests read.
-    pub(super) fn command(&self) -> Command {
+    /// The tests whose names begin with `prefix`, also the ignored ones. Fails if there is none.
+    pub(super) fn jobs(&self, prefix: &str) -> Result<Vec<Job>, XtaskError> {
+        let tests = self
+            .tests
+            .iter()
+            .filter(|test| test.name.starts_with(prefix));
+        let jobs = Vec::from_iter(tests.map(|test| self.job(test)));
+        if jobs.is_empty() {
+            return Err(XtaskError::new(format!(
+                "{} has no test {prefix}",
+                self.name
+            )));
+        }
+        Ok(jobs)
+    }
+
+    /// The test in the directory of its package, and with the variables of Cargo that tests read.
+    fn job(&self, test: &Test) -> Job {
         let mut command = Command::new(&self.executable);
+        // Captured output would be lost if the test is killed.
         command
+            .args(["--include-ignored", "--nocapture", "--exact", &test.name])
             .current_dir(&self.folder)
             .env("CARGO_MANIFEST_DIR", &self.folder)
             .env("CARGO_PKG_NAME", &self.package);
-        command
-    }
-
-    /// The names of the tests that these arguments select.
-    fn list(&self, arguments: &[&str]) -> Result<Vec<String>, XtaskError> {
-        let list = output(self.command().arg("--list").args(arguments))?;
-        let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
-        Ok(names.map(str::to_owned).collect())
+        Job::new(format!("{} {}", self.name, test.name), command)
     }
 }
 
-impl Test<'_> {
-    /// The command that runs only this test.
-    pub(super) fn command(&self) -> Command {
-        let mut command = self.binary.command();
-        command.args(["--include-ignored", "--exact", &self.name]);
-        command.envs(self.is_long.then_some((LONG_VARIABLE, "1")));
-        // The basic suite keeps its priority. Otherwise it would take hours beside the busy programs of a desktop.
-        if self.group.has_real_time() || (self.group == Group::Logic && !self.is_long) {
-            command
-        } else {
-            in_background(&command)
-        }
-    }
-}
-
-impl fmt::Display for Test<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.binary.name, self.name)
-    }
+/// The names of the tests that these arguments select.
+fn list(executable: &Path, arguments: &[&str]) -> Result<Vec<String>, XtaskError> {
+    let list = output(Command::new(executable).arg("--list").args(arguments))?;
+    let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
+    Ok(names.map(str::to_owned).collect())
 }
