@@ -30,7 +30,7 @@ mod transcript;
 #[doc(hidden)]
 pub use self::{
     child::{ChildProcess, output_with_input},
-    logs::{LOGS_VARIABLE, share_log},
+    logs::LOGS_VARIABLE,
     node::TestNode,
     poll::{PATIENCE, eventually, poll, poll_async, until, until_async},
     random::Random,

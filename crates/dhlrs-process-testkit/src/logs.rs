@@ -13,7 +13,7 @@ pub(crate) fn create(process_id: u32) -> Option<File> {
 }
 
 /// Shows the runner a file into which a process logs.
-pub fn share_log(process_id: u32, file: &Path) {
+pub(crate) fn share(process_id: u32, file: &Path) {
     // The link outlives the test's directory. Without it, a failure is only harder to explain.
     let _ = path(process_id).map(|link| fs::hard_link(file, link));
 }

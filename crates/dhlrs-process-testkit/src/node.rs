@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use crate::{ChildProcess, PATIENCE, ReadyLine, Transcript, poll, share_log};
+use crate::{ChildProcess, PATIENCE, ReadyLine, Transcript, logs, poll};
 
 /// Lines of the log that an error quotes.
 const QUOTED_LINES_MAX: usize = 20;
@@ -103,7 +103,7 @@ impl TestNode {
         };
         let mut process = spawn(command.stdout(Stdio::piped()).stderr(log))?;
         if let Some(file) = log_file {
-            share_log(process.id(), file);
+            logs::share(process.id(), file);
         }
         Ok(Self {
             output: process.record_output(),
