@@ -10,6 +10,10 @@ pub struct Deadline {
     /// The expiry time, according to the wall clock of the process that validated the write.
     pub wall_ms: u64,
     pub ttl: Ttl,
+    /// Whether the deadline is known to have replaced no other one, so that nobody renews it. Records do not store this: it
+    /// follows from their order. An image stores it in the order of its parts.
+    #[serde(skip)]
+    pub is_first: bool,
 }
 
 impl Deadline {
@@ -34,7 +38,14 @@ pub(crate) const fn correction_header(wall_ms: u64) -> [DeadlineChange; 2] {
         is_held: false,
     };
     [
-        (NodeId::ROOT, Some(Deadline { wall_ms, ttl })),
+        (
+            NodeId::ROOT,
+            Some(Deadline {
+                wall_ms,
+                ttl,
+                is_first: false,
+            }),
+        ),
         (NodeId::ROOT, None),
     ]
 }

@@ -45,6 +45,14 @@ impl Store {
         (judges && self.is_open() && !self.state.tickets.is_full()).then_some(due_ms)
     }
 
+    /// Removes the bag nodes that expired before the start, as far as the first commit group has room.
+    pub(super) fn remove_overdue(&mut self, now: Time, out: &mut Outputs) {
+        let deadlines = self.state.head.deadlines.ids().len();
+        for _ in 0..deadlines.div_ceil(TICK_REMOVALS_MAX) {
+            self.remove_expired(now, out);
+        }
+    }
+
     pub(super) fn remove_expired(&mut self, now: Time, out: &mut Outputs) {
         if self
             .next_expiry_ms()

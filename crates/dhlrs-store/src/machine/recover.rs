@@ -172,6 +172,9 @@ impl Store {
         if is_new {
             self.opened_for_the_first_time();
         }
+        if self.state.config.restored || self.state.follows_power_cut {
+            self.state.head.deadlines.doubt_renewals();
+        }
         if self.state.config.restored {
             self.begin_after_backup(now, is_new, out);
         } else if self.state.follows_power_cut {
@@ -208,6 +211,7 @@ impl Store {
         self.with_kind(|kind, cx| kind.opened(cx, now, out));
         self.forwarding().begin_forwards(now, first_time, out);
         self.show(Vec::new(), out);
+        self.remove_overdue(now, out);
         Ok(())
     }
 

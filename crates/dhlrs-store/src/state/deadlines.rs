@@ -15,7 +15,7 @@ use crate::durable::deadline::{Deadline, DeadlineChange, correction_header, spli
 use crate::state::schedule::Schedule;
 
 /// Grace period in ms after a start or a change of leader. No pre-existing deadline expires during it, so that holders
-/// can renew.
+/// can renew. The exception is a deadline that nobody holds or renews, and that passed before the start.
 const GRACE_MS: u64 = 10_000;
 /// Minimum shift in ms between the wall clock and the monotonic clock that is treated as a jump.
 const JUMP_MS_MIN: u64 = 2_000;
@@ -54,6 +54,8 @@ pub(crate) struct Deadlines {
     pub(crate) was_used: bool,
     /// The time at which this process began to validate writes.
     judges_since: Time,
+    /// The monotonic time in ms at which the last stored deadline was read. `None`: all deadlines get the grace period.
+    loaded_at_ms: Option<u64>,
     /// The entries that pending commit groups have replaced, oldest first. Each is paired with the sequence number of
     /// its commit group.
     replaced: VecDeque<(u64, NodeId, Option<Entry>)>,
@@ -86,7 +88,21 @@ impl Deadlines {
     /// Applies a record from commit group `ticket`. `ticket` is 0 if the record is already durable.
     pub(crate) fn apply(&mut self, tree: &Tree, record: Vec<DeadlineChange>, ticket: u64) {
         let (corrected_at_ms, changes) = split_header(&record);
-        for &(id, deadline) in changes {
+        // A rewrite clears the deadline and sets it again, so look at the old deadlines first.
+        let changes = changes.iter().map(|&(id, deadline)| {
+            let is_first = match self.get(id) {
+                Some((_, known)) => known.is_first && corrected_at_ms.is_some(),
+                None => corrected_at_ms.is_none(),
+            };
+            (
+                id,
+                deadline.map(|deadline| Deadline {
+                    is_first,
+                    ..deadline
+                }),
+            )
+        });
+        for (id, deadline) in Vec::from_iter(changes) {
             match corrected_at_ms.zip(deadline) {
                 Some((wall_ms, deadline)) if self.counting == Counting::TimeToLive => {
                     let due_ms = self.now.plus_ms(deadline.left_ms(wall_ms)).monotonic_ms;
@@ -102,6 +118,9 @@ impl Deadlines {
     }
 
     pub(crate) fn set(&mut self, id: NodeId, deadline: Option<Deadline>, ticket: u64) {
+        if self.counting != Counting::TimeToLive {
+            self.loaded_at_ms = Some(self.now.monotonic_ms);
+        }
         self.put(id, deadline.map(|deadline| self.entry_of(deadline)), ticket);
     }
 
@@ -110,7 +129,9 @@ impl Deadlines {
     pub(crate) fn continue_from(&mut self, former: &Self) {
         self.counting = former.counting;
         for (id, deadline) in Vec::from_iter(self.schedule.iter()) {
-            let known = former.get(id).filter(|(_, known)| *known == deadline);
+            let known = former.get(id).filter(|(_, known)| {
+                (known.wall_ms, known.ttl) == (deadline.wall_ms, deadline.ttl)
+            });
             self.put(id, known.or(Some(self.entry_of(deadline))), 0);
         }
     }
@@ -136,6 +157,11 @@ impl Deadlines {
         self.judges_since = now;
         self.counting = Counting::TimeToLive;
         self.unreported_jump_ms = None;
+    }
+
+    /// Gives all deadlines the grace period, because the lost end of the log may have renewed them.
+    pub(crate) const fn doubt_renewals(&mut self) {
+        self.loaded_at_ms = None;
     }
 
     pub(crate) const fn begin_date_check(&mut self) {
@@ -176,7 +202,10 @@ impl Deadlines {
         due.retain(|id| match self.get(*id) {
             Some((due_ms, deadline))
                 if now_ms < since_ms + GRACE_MS
-                    && due_ms <= since_ms.saturating_add(deadline.ttl.ms) =>
+                    && due_ms <= since_ms.saturating_add(deadline.ttl.ms)
+                    && (deadline.ttl.is_held
+                        || !deadline.is_first
+                        || Some(due_ms) > self.loaded_at_ms) =>
             {
                 self.schedule
                     .set(*id, Some((since_ms + GRACE_MS, deadline)));

@@ -102,6 +102,7 @@ impl<'a> Expiring<'a> {
             let deadline = ttl.map(|ttl| Deadline {
                 wall_ms: self.present.now.plus_ms(ttl.ms).wall_ms,
                 ttl,
+                is_first: false,
             });
             self.record.push((node.id(), deadline));
         }

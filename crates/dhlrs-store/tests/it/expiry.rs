@@ -81,15 +81,18 @@ fn a_start_after_a_jump_of_the_clock_keeps_the_remaining_time() {
 }
 
 #[test]
-fn a_start_gives_holders_ten_seconds_and_keeps_later_deadlines() {
+fn a_start_gives_only_renewed_entries_ten_seconds_and_keeps_later_deadlines() {
     for has_checkpoint in [false, true] {
-        let mut bench = with(&[("a", 1_000), ("b", 1_000), ("c", 90_000)]);
+        let mut bench = with(&[("a", 1_000), ("b", 1_000), ("c", 90_000), ("once", 1_000)]);
+        write(&mut bench, Vec::new(), ttl("a", 1_000)).unwrap();
+        write(&mut bench, vec![set("b", 2)], ttl("b", 1_000)).unwrap();
         if has_checkpoint {
             bench.request_of(local(), Request::Checkpoint);
         }
         assert_eq!(bench.image.is_some(), has_checkpoint);
         bench.now.wall_ms += 60_000;
         bench.restart();
+        assert_eq!(bench.store.published().get("once"), None);
         assert_eq!(after(&mut bench, 9_999), "abc");
         write(&mut bench, Vec::new(), ttl("b", 500)).unwrap();
         assert_eq!(
