@@ -139,6 +139,7 @@ impl Serving {
     pub(crate) fn tick(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
         self.reads.expire(now);
         self.locks.tick(now.monotonic_ms, out);
+        self.searches.live.tick(now.monotonic_ms, out);
         self.resolving(state).resolver_tick(now, out);
         self.resolving(state).waiting_tick(now, out);
     }
@@ -152,6 +153,7 @@ impl Serving {
             self.reads.next_deadline_ms(),
             self.questions.next_deadline_ms(),
             self.locks.next_wake_ms(),
+            self.searches.live.next_wake_ms(),
             // While the log is read again, no cursor can be logged, even if it is due.
             self.forwards.next_wake_ms().filter(|_| state.is_open()),
         ]

@@ -171,3 +171,23 @@ fn a_token_serves_only_its_own_search_and_ends_with_its_stream() {
     }
     assert_eq!(store.status().watches, 0);
 }
+
+#[test]
+fn only_a_live_query_with_now_is_outdated_by_time() {
+    let (mut bench, mut asker) = birds(2, &[]);
+    let seen = dhlrs_bag::Timestamp::from_ns(bench.now.wall_ms as i64 * 1_000_000);
+    bench.set("birds.0.seen", dhlrs_bag::Value::Timestamp(seen));
+    asker.collect(&mut bench);
+    let [recent, ringed] = ["seen > now - 5s", "ring == 0"]
+        .map(|filter| asker.watch(&mut bench.store, search("birds.*", filter, None)));
+    for live in [&recent, &ringed] {
+        let id = asker.again(&mut bench.store, live);
+        assert!(!asker.result(&mut bench.store, id).page.rows.is_empty());
+    }
+    assert!(bench.store.next_wake_ms().unwrap() <= bench.now.monotonic_ms + 1_000);
+    bench.pass_ms(6_000);
+    asker.collect(&mut bench);
+    assert_eq!(asker.outdated, [recent.token].into());
+    let id = asker.again(&mut bench.store, &recent);
+    assert_eq!(asker.result(&mut bench.store, id).page.rows, []);
+}

@@ -4,7 +4,7 @@
 mod group;
 mod query;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Change, Changes, Label, Snapshot, Tree};
 use dhlrs_path::Pattern;
@@ -21,6 +21,8 @@ use crate::request::RequestId;
 /// The maximum number of formula steps for checking one commit group's changes: about 20 ms. Queries that remain
 /// unchecked search again.
 const TICKET_STEPS_MAX: u64 = 1 << 19;
+/// The time in ms between two searches of a query that uses `now`.
+const AGEING_MS: u64 = 1_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct LiveQueries {
@@ -31,6 +33,10 @@ pub(crate) struct LiveQueries {
     groups: BTreeMap<u64, Group>,
     /// The key of each pattern's group: the number of the request that created the group.
     group_keys: BTreeMap<String, u64>,
+    /// The tokens of the queries that use `now`.
+    ageing: BTreeSet<u64>,
+    /// The monotonic time in ms at which those queries are next outdated.
+    age_at_ms: u64,
 }
 
 impl LiveQueries {
@@ -60,6 +66,7 @@ impl LiveQueries {
             .entry(key)
             .or_insert_with(|| Group::new(pattern.clone()));
         group.insert(token, query.equality.clone());
+        self.ageing.extend(query.reads_clock.then_some(token));
         self.tokens.insert(id, token);
         self.by_token.insert(token, query);
         Ok(())
@@ -71,6 +78,7 @@ impl LiveQueries {
             && let Some(&key) = self.group_keys.get(query.search.pattern.as_str())
             && let Some(group) = self.groups.get_mut(&key)
         {
+            self.ageing.remove(&token);
             group.remove(token, query.equality);
             if group.all().next().is_none() {
                 self.groups.remove(&key);
@@ -110,6 +118,24 @@ impl LiveQueries {
             && query.end_search(id, outcome, tree)
         {
             out.push(notice(query));
+        }
+    }
+
+    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
+        (!self.ageing.is_empty()).then_some(self.age_at_ms)
+    }
+
+    pub(crate) fn tick(&mut self, now_ms: u64, out: &mut Outputs) {
+        if now_ms < self.age_at_ms {
+            return;
+        }
+        self.age_at_ms = now_ms + AGEING_MS;
+        for token in &self.ageing {
+            if let Some(query) = self.by_token.get_mut(token)
+                && query.age()
+            {
+                out.push(notice(query));
+            }
         }
     }
 

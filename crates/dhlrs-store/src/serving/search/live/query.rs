@@ -19,6 +19,9 @@ use crate::serving::search::touched::TreePair;
 const KEPT_RECORDS_MAX: usize = 1_024;
 /// The maximum number of regular expressions that the store compiles between two inputs.
 const REGEXES_MAX: usize = 4;
+/// The ticks for which a query with `now` rests, for each tick that its last refresh took.
+const REST_TICKS: u32 = 20;
+const REST_TICKS_MAX: u32 = 300;
 
 #[derive(Debug)]
 pub(super) struct LiveQuery {
@@ -29,6 +32,12 @@ pub(super) struct LiveQuery {
     criteria: Option<Criteria>,
     /// A field, and the value that all matches have in that field.
     pub(super) equality: Option<(String, Value)>,
+    /// Whether the result can change with time alone.
+    pub(super) reads_clock: bool,
+    /// Whether time has outdated the result, and the follower has not got a new one yet.
+    is_aged: bool,
+    /// The number of ticks that pass before time outdates the result again.
+    rest_ticks: u32,
     phase: Phase,
     /// The labels of all current matches, and of some former matches. `None`: the matches are not known.
     matches: Option<BTreeSet<Label>>,
@@ -58,7 +67,15 @@ impl LiveQuery {
         let criteria = is_predictable
             .then(|| Criteria::new(&search, Timestamp::from_ns(0)))
             .transpose()?;
-        let criteria = criteria.filter(|criteria| !criteria.formulas().any(Formula::reads_clock));
+        let reads_clock = match &criteria {
+            Some(criteria) => criteria.formulas().any(Formula::reads_clock),
+            None => search.filter.iter().chain(&search.sort).any(|formula| {
+                formula
+                    .split(|c: char| !c.is_alphanumeric() && c != '_')
+                    .any(|word| word == "now")
+            }),
+        };
+        let criteria = criteria.filter(|_| !reads_clock);
         let equality = criteria
             .iter()
             .flat_map(|criteria| criteria.field_tests(tree))
@@ -76,6 +93,9 @@ impl LiveQuery {
                 ..criteria
             }),
             equality: equality.map(|test| (test.field, test.constant[0].clone())),
+            reads_clock,
+            is_aged: false,
+            rest_ticks: 0,
             phase: Phase::Outdated,
             matches: None,
         })
@@ -112,6 +132,7 @@ impl LiveQuery {
                 return false;
             }
         };
+        self.is_aged = false;
         self.matches = None;
         let Some(outcome) = outcome else { return false };
         let search = &self.search;
@@ -136,6 +157,19 @@ impl LiveQuery {
             needs_notice |= self.touch(trees, path, trees.map(|tree| tree.node(path)));
         }
         needs_notice
+    }
+
+    /// Handles a tick of the timer. A slow search or a slow link makes the query rest, so that time alone occupies neither.
+    pub(super) fn age(&mut self) -> bool {
+        if self.is_aged {
+            self.rest_ticks = (self.rest_ticks + REST_TICKS).min(REST_TICKS_MAX);
+        } else if self.rest_ticks > 0 {
+            self.rest_ticks -= 1;
+        } else if matches!(self.phase, Phase::Current { .. }) {
+            self.is_aged = true;
+            return self.outdate();
+        }
+        false
     }
 
     /// Handles a change that may have affected any record.
