@@ -211,6 +211,10 @@ def write(call: Caller, store: str) -> None:
     call("PUT", f"{store}/orders?reason=test", ORDERS)
     call("PUT", f"{store}/orders/o1%3Fcolour", "red")
     call("POST", f"{store}/log", {"n": 1}, 201)
+    if "/v2/" in store:
+        for shape in ("list", "keyed"):
+            assert "notes" not in call("POST", f"{store}/{shape}?{shape}", 1, 201)
+            assert call("PUT", f"{store}/{shape}", 0)["replaced"] == [{"path": shape, "nodes": 1}]
     call("POST", f"{store}/count?add", 0.5, Idempotency_Key="the-only-key-of-this-test")
     call("PATCH", f"{store}/box", {"n": 1})
     call("DELETE", f"{store}/box?reason=test")

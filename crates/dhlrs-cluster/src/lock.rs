@@ -255,8 +255,7 @@ impl Place {
 
 /// Distinguishes a refused fence from a refusal of the other edits. The first `fences` edits of the transaction are fences.
 pub(crate) fn fenced_error(error: dhlrs_node::Error, fences: usize) -> ClusterError {
-    let is_of_fence =
-        dhlrs_wire::refused_edit(error.message()).is_some_and(|(index, _)| index < fences);
+    let is_of_fence = error.refused_edit().is_some_and(|index| index < fences);
     match ClusterError::from(error) {
         error if is_of_fence && error.kind() == ClusterErrorKind::Conflict => ClusterError::new(
             ClusterErrorKind::FenceLost,

@@ -1,6 +1,7 @@
 //! Exports a branch at one revision, page by page.
 
 pub(crate) mod attachments;
+mod notes;
 pub(crate) mod record;
 pub(crate) mod table;
 
@@ -16,7 +17,7 @@ use dhlrs_clock::Stamp;
 use dhlrs_node::{DEFAULT_TIMEOUT_MS, GetBuilder, IntoPath, ReadBuilder, RowStream, StoreHandle};
 use dhlrs_path::{Address, DEPTH_MAX, ParsePathError, Path, Step};
 use dhlrs_reducer::FieldRecords;
-use dhlrs_wire::{ReadRow, RefusalKind, Revision, View};
+use dhlrs_wire::{Note, ReadRow, RefusalKind, Revision, View};
 use tempfile::SpooledTempFile;
 
 use self::attachments::Attachments;
@@ -87,6 +88,8 @@ pub struct ExportReport {
     /// The number of field records omitted from the export of a whole replicated store. Field records are stored
     /// outside the tree. `Err`: the request for this number failed.
     pub records_left_out: Result<u64, dhlrs_node::Error>,
+    /// Notes on derived values, TTLs and conflicts that the export does not show.
+    pub notes: Vec<Note>,
 }
 
 /// An export whose branch has been found. Write the export soon: the store keeps the revision for a limited time.
@@ -95,6 +98,7 @@ pub struct ExportReport {
 pub struct OpenExport {
     store: StoreHandle,
     is_whole_store: bool,
+    is_of_past: bool,
     /// `None`: the default timeout.
     timeout: Option<Duration>,
     top: ReadRow,
@@ -231,6 +235,7 @@ impl Export {
         Ok(OpenExport {
             store,
             is_whole_store: address.path().is_root(),
+            is_of_past: options.at.is_some(),
             timeout: options.timeout,
             top,
             rows,
@@ -256,6 +261,25 @@ impl OpenExport {
             true => count_field_records(&self.store, self.timeout).await,
             false => Ok(0),
         };
+        let mut notes = self.rows.rows.notes().to_vec();
+        if !self.is_of_past {
+            let top = self.top.name.parse()?;
+            let timeout = self
+                .timeout
+                .unwrap_or(Duration::from_millis(DEFAULT_TIMEOUT_MS));
+            notes.extend(notes::conflicts(&self.store, &top, timeout).await);
+            // Only a typed export is expected to carry everything.
+            if matches!(
+                self.form,
+                Form::TypedJson
+                    | Form::Xml {
+                        form: XmlForm::Typed,
+                        ..
+                    }
+            ) {
+                notes.extend(notes::ttls(&self.store, &top, timeout).await);
+            }
+        }
         let attachments_missing = match self.rows.files {
             Some(files) => {
                 files
@@ -276,6 +300,7 @@ impl OpenExport {
             attachments: self.rows.attachments,
             attachments_missing,
             records_left_out,
+            notes,
         })
     }
 }

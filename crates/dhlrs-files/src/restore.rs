@@ -11,8 +11,8 @@ use std::time::Duration;
 use dhlrs_bag::{Edit, GuardedEdit, Label, Position, Precondition, Timestamp};
 use dhlrs_node::{BlobHash, BlobId, DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_store::{BranchChange, RESTORED_WITH_REACTIONS, RESTORED_WITHOUT_REACTIONS};
-use dhlrs_wire::{EXTRAS_MAX, RefusalKind, Revision, View};
+use dhlrs_store::{BranchChange, RESTORED_WITH_REACTIONS};
+use dhlrs_wire::{EXTRAS_MAX, RESTORED_WITHOUT_REACTIONS, RefusalKind, Revision, View};
 
 use self::earlier::Earlier;
 use self::rules::DependentRules;
@@ -408,6 +408,7 @@ impl Restoring<'_> {
                 .transaction(whole)
                 .reason(self.reason)
                 .timeout(self.timeout)
+                .outcome()
                 .await
             {
                 Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) => {}
@@ -431,9 +432,10 @@ impl Restoring<'_> {
                 .batch(part)
                 .reason(self.reason)
                 .timeout(self.timeout)
+                .outcome()
                 .await
                 .map_err(partly)?;
-            if let Some(refusal) = written.refusals().next() {
+            if let Some(refusal) = written.refusals.first() {
                 return Err(partly(refusal.clone().into()));
             }
             revision = written.revision;

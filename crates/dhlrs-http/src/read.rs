@@ -22,7 +22,7 @@ use dhlrs_json::{chosen, match_json, moment, query_value};
 use dhlrs_node::{ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{ReadRow, RefusalKind, Revision, Selection, View};
+use dhlrs_wire::{Note, ReadRow, RefusalKind, Revision, Selection, View};
 use tempfile::SpooledTempFile;
 
 use crate::access::check_whole_store;
@@ -30,6 +30,7 @@ use crate::read::items::ItemWriter;
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
 use crate::response::failure::Failure;
+use crate::response::notes::with_notes;
 use crate::response::spool::Spool;
 use crate::response::tags::Tag;
 use crate::response::{JSON, answer, with_etag};
@@ -71,6 +72,8 @@ pub(crate) struct Document {
     pub(crate) json: Spool,
     pub(crate) revision: Revision,
     pub(crate) is_there: bool,
+    /// The notes that `json` does not contain.
+    pub(crate) notes: Vec<Note>,
     /// The hash that a stream uses to detect a changed state. `None`: use the hash of `json`.
     pub(crate) state_hash: Option<String>,
 }
@@ -182,13 +185,6 @@ pub(crate) async fn get(
         }
         _ => None,
     };
-    let noted_answer = |json: Spool| {
-        let mut answer = answer(StatusCode::OK, JSON, json.into_body());
-        if let Some(note) = note.and_then(|note| note.try_into().ok()) {
-            answer.headers_mut().insert("dhlrs-note", note);
-        }
-        answer
-    };
     let mut found = document(
         api,
         target,
@@ -201,6 +197,9 @@ pub(crate) async fn get(
     if !found.is_there {
         return Err(missing(target));
     }
+    found.notes.extend(note);
+    let noted_answer =
+        |json: Spool| with_notes(answer(StatusCode::OK, JSON, json.into_body()), &found.notes);
     if !target.is_v2 {
         return Ok(with_etag(noted_answer(found.json), found.revision));
     }
@@ -230,9 +229,12 @@ pub(crate) async fn document(
         if let Some(search) = &reader.search {
             return search::document(search.clone().ask().await?, reader, json);
         }
+        let mut notes = Vec::new();
         let (revision, is_there) = match &target.selection {
-            Selection::Path(path) => tree(&store, path, reader, &mut json).await?,
-            Selection::Pattern(pattern) => (matches(&store, pattern, &mut json).await?, true),
+            Selection::Path(path) => tree(&store, path, reader, &mut json, &mut notes).await?,
+            Selection::Pattern(pattern) => {
+                (matches(&store, pattern, &mut json, &mut notes).await?, true)
+            }
         };
         if !is_there {
             json.write_all(b"null")?;
@@ -240,6 +242,7 @@ pub(crate) async fn document(
         Ok(Document {
             json,
             revision,
+            notes,
             is_there,
             state_hash: None,
         })
@@ -259,6 +262,7 @@ async fn tree(
         ..
     }: &Reader,
     out: &mut Spool,
+    notes: &mut Vec<Note>,
 ) -> Result<(Revision, bool), Failure> {
     let read = at
         .into_iter()
@@ -270,6 +274,7 @@ async fn tree(
     }
     .await?;
     let revision = rows.revision();
+    notes.extend_from_slice(rows.notes());
     if shows_items {
         let writer = ItemWriter {
             rows,
@@ -375,8 +380,10 @@ async fn matches(
     store: &StoreHandle,
     pattern: &Pattern,
     out: &mut Spool,
+    notes: &mut Vec<Note>,
 ) -> Result<Revision, Failure> {
     let mut rows = store.query(pattern).await?;
+    notes.extend_from_slice(rows.notes());
     let mut comma = "";
     out.write_all(b"[")?;
     while let Some(row) = rows.next().await? {

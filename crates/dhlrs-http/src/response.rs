@@ -2,6 +2,7 @@
 
 pub(crate) mod event;
 pub(crate) mod failure;
+pub(crate) mod notes;
 pub(crate) mod revocable;
 pub(crate) mod spool;
 pub(crate) mod tags;
@@ -9,7 +10,7 @@ pub(crate) mod tags;
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
-use dhlrs_wire::Revision;
+use dhlrs_wire::{Revision, WriteOutcome};
 
 pub(crate) const JSON: &str = "application/json";
 
@@ -42,11 +43,9 @@ pub(crate) fn with_etag(answer: Response, revision: Revision) -> Response {
 }
 
 /// Builds the response to a write. `more` contains any additional JSON fields, each preceded by a comma.
-pub(crate) fn written(status: StatusCode, revision: Revision, more: &str) -> Response {
-    let Revision {
-        incarnation,
-        number,
-    } = revision;
-    let json = format!(r#"{{"revision":{number},"incarnation":"{incarnation}"{more}}}"#);
-    with_etag(json_answer(status, json), revision)
+pub(crate) fn written(status: StatusCode, outcome: &WriteOutcome, more: &str) -> Response {
+    with_etag(
+        json_answer(status, dhlrs_json::outcome_json(outcome, more)),
+        outcome.revision,
+    )
 }

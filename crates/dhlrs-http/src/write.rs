@@ -12,16 +12,16 @@ use std::sync::Arc;
 
 use axum::extract::OriginalUri;
 use axum::http::request::Parts;
-use axum::http::{StatusCode, header};
+use axum::http::{Method, StatusCode, header};
 use axum::response::Response;
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition};
-use dhlrs_json::document::Action;
+use dhlrs_json::document::{Action, PlanError};
 use dhlrs_json::{Transaction, amount_from_json};
 use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
-use dhlrs_wire::{EDITS_MAX, Once, Receipt, RefusalKind, Revision, RevisionFrom, Written};
+use dhlrs_wire::{EDITS_MAX, Note, Once, Receipt, RefusalKind, RevisionFrom, WriteOutcome};
 use serde_json::value::RawValue;
 
 use crate::access::{check_edit, check_place};
@@ -29,6 +29,7 @@ use crate::request::body;
 use crate::request::parameters::Parameters;
 use crate::request::target::{Target, with_encoded_slashes};
 use crate::response::failure::Failure;
+use crate::response::notes::with_notes;
 use crate::response::{with_header, written};
 use crate::write::documents::DocumentWriter;
 use crate::write::expiry::ttl_of;
@@ -111,14 +112,10 @@ impl Writer<'_> {
                 Err(failure) if failure.is(RefusalKind::ThroughScalar) => {
                     edits = patch.edits_over_values(&self.store).await?;
                 }
-                result => return Ok(written(StatusCode::OK, result?, "")),
+                result => return Ok(self.written(StatusCode::OK, &result?, "")),
             }
         }
-        Ok(written(
-            StatusCode::OK,
-            self.write(of_edits(edits)).await?,
-            "",
-        ))
+        Ok(self.written(StatusCode::OK, &self.write(of_edits(edits)).await?, ""))
     }
 
     pub(crate) async fn append(&self) -> Result<Response, Failure> {
@@ -131,7 +128,8 @@ impl Writer<'_> {
         let (path, answer) = self.append_content(bag).await?;
         // A retry plans a different label than the first attempt.
         let path = answer
-            .receipt()
+            .receipt
+            .as_deref()
             .map_or(Ok(path), |label| bag.child(label))?;
         let label = path.last().map(|step| step.to_string()).unwrap_or_default();
         let more = format!(
@@ -140,7 +138,7 @@ impl Writer<'_> {
             text_to_json(path.as_str())
         );
         Ok(with_header(
-            written(StatusCode::CREATED, answer.revision, &more),
+            self.written(StatusCode::CREATED, &answer, &more),
             header::LOCATION,
             self.location(&label),
         ))
@@ -149,7 +147,7 @@ impl Writer<'_> {
     async fn append_content(
         &self,
         bag: &Path<'static>,
-    ) -> Result<(Path<'static>, Written), Failure> {
+    ) -> Result<(Path<'static>, WriteOutcome), Failure> {
         let (content, attributes) = body::content(&self.body, self.parameters.flag("typed")?)?;
         let path = self
             .store
@@ -197,7 +195,7 @@ impl Writer<'_> {
         }
         let mut transaction = Transaction::default();
         transaction.adds.push((path.clone(), amount));
-        Ok(written(StatusCode::OK, self.write(transaction).await?, ""))
+        Ok(self.written(StatusCode::OK, &self.write(transaction).await?, ""))
     }
 
     pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
@@ -231,12 +229,33 @@ impl Writer<'_> {
             .send(&mut transaction, Some(Receipt::Nothing))
             .await
             .map_err(|mut failure| {
-                if let Some((number, why)) = transaction.refused_step(&failure.message) {
-                    failure.message = format!("step {number}: {why}");
+                if let Some(number) = failure
+                    .take_edit()
+                    .and_then(|edit| transaction.step_of(edit))
+                {
+                    failure.message.insert_str(0, &format!("step {number}: "));
                 }
                 failure
             })?;
-        Ok(written(StatusCode::OK, answer.revision, ""))
+        Ok(self.written(StatusCode::OK, &answer, ""))
+    }
+
+    /// Formats the answer. A retry lacks the details, and must get the same body as the first attempt. So a request with an
+    /// idempotency key gets them only if it asks for them.
+    fn written(&self, status: StatusCode, outcome: &WriteOutcome, more: &str) -> Response {
+        let headers = &self.request.headers;
+        let accepted = headers
+            .get(header::ACCEPT)
+            .and_then(|value| value.to_str().ok());
+        if !headers.contains_key("idempotency-key")
+            || accepted.is_some_and(|types| types.contains("details=true"))
+        {
+            return written(status, outcome, more);
+        }
+        with_notes(
+            written(status, &WriteOutcome::at(outcome.revision), more),
+            &outcome.notes,
+        )
     }
 
     /// Fails if the request has a precondition. Used for requests that cannot honour preconditions.
@@ -254,18 +273,11 @@ impl Writer<'_> {
 
     async fn edit(&self, edits: Vec<Edit>) -> Result<Response, Failure> {
         let edits = edits.into_iter().map(GuardedEdit::from).collect();
-        Ok(written(
-            StatusCode::OK,
-            self.write(of_edits(edits)).await?,
-            "",
-        ))
+        Ok(self.written(StatusCode::OK, &self.write(of_edits(edits)).await?, ""))
     }
 
-    pub(crate) async fn write(&self, transaction: Transaction) -> Result<Revision, Failure> {
-        Ok(self
-            .write_with(transaction, Some(Receipt::Nothing))
-            .await?
-            .revision)
+    pub(crate) async fn write(&self, transaction: Transaction) -> Result<WriteOutcome, Failure> {
+        self.write_with(transaction, Some(Receipt::Nothing)).await
     }
 
     /// Sends a write with the preconditions in the request's headers, which apply to the URL's bag node. If `receipt` is
@@ -274,7 +286,7 @@ impl Writer<'_> {
         &self,
         mut transaction: Transaction,
         receipt: Option<Receipt>,
-    ) -> Result<Written, Failure> {
+    ) -> Result<WriteOutcome, Failure> {
         let path = self.target.path()?;
         let (precondition, since) = self.conditions()?;
         transaction.edits.splice(
@@ -284,15 +296,18 @@ impl Writer<'_> {
         transaction
             .guards
             .extend(since.map(|since| (path.without_query().into_owned(), since)));
-        self.send(&mut transaction, receipt)
+        let mut outcome = self
+            .send(&mut transaction, receipt)
             .await
             .map_err(|mut failure| {
                 // The store's edit numbers mean nothing to the caller.
-                if let Some((_, why)) = dhlrs_wire::refused_edit(&failure.message) {
-                    failure.message = why.to_owned();
-                }
+                failure.take_edit();
                 failure
-            })
+            })?;
+        if self.request.method != Method::DELETE {
+            Note::merge(&mut outcome.notes, dhlrs_json::dots_note(path));
+        }
+        Ok(outcome)
     }
 
     /// Returns the precondition in the headers, and the revision since which the bag node must be unchanged.
@@ -327,7 +342,7 @@ impl Writer<'_> {
         &self,
         transaction: &mut Transaction,
         receipt: Option<Receipt>,
-    ) -> Result<Written, Failure> {
+    ) -> Result<WriteOutcome, Failure> {
         for edit in &transaction.edits {
             check_edit(self.principal, self.target, &self.store, &edit.edit).await?;
         }
@@ -360,7 +375,7 @@ impl Writer<'_> {
         mut write: WriteBuilder,
         subject: &Path<'static>,
         receipt: Option<Receipt>,
-    ) -> Result<Written, Failure> {
+    ) -> Result<WriteOutcome, Failure> {
         if let Some(ttl) = ttl_of(self.parameters)? {
             write = write.with_ttl(subject, ttl);
         }
@@ -377,7 +392,12 @@ impl Writer<'_> {
             }
             None => None,
         };
-        Ok(write.once(once).await?)
+        let mut outcome = write.once(once).outcome().await?;
+        // A note can be about a sibling or an ancestor of the written path.
+        outcome.notes.retain(|note| {
+            check_place(self.principal, Right::Read, self.target, &note.path).is_ok()
+        });
+        Ok(outcome)
     }
 }
 

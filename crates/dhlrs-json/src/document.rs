@@ -20,7 +20,7 @@ pub use crate::transaction::{parse_step, parse_steps, position_at, position_of};
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, JsonToken, JsonTokens, number_from_json};
 use dhlrs_bag::{BagNode, Label, List, Text, Value, marks};
 use dhlrs_path::DEPTH_MAX;
-pub use driver::{DocumentDriver, PlannedWrite, StepError, WriteOutcome, WriteTarget};
+pub use driver::{DocumentDriver, DocumentOutcome, PlannedWrite, StepError, WriteTarget};
 pub use matching::sources;
 pub use old::{Old, OldContent, Pending, PlanError};
 pub use planning::{by_places, check_items};

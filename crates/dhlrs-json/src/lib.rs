@@ -12,10 +12,12 @@ mod conflicts;
 pub mod difference;
 #[doc(hidden)]
 pub mod document;
+mod dots;
 mod duration;
 mod error;
 mod listing;
 mod names;
+mod outcome;
 #[doc(hidden)]
 pub mod query;
 mod replicas;
@@ -39,7 +41,11 @@ pub use transaction::{Transaction, TransactionError, amount_from_json, check_edi
 
 // For the other crates of this workspace.
 #[doc(hidden)]
+pub use dots::dots_note;
+#[doc(hidden)]
 pub use duration::duration;
+#[doc(hidden)]
+pub use outcome::{note_value, notes_member, outcome_json};
 #[doc(hidden)]
 pub use replicas::{attributed_event_json, moment};
 #[doc(hidden)]

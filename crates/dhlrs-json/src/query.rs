@@ -1,6 +1,6 @@
 //! The parts of a query's response that follow its rows.
 
-use dhlrs_wire::{Search, Searched};
+use dhlrs_wire::{Note, Search, Searched};
 use serde_json::json;
 
 /// The default limit of a query.
@@ -21,18 +21,19 @@ pub fn ask_for_more(search: &mut Search) -> impl FnOnce(&mut Searched) -> bool +
     }
 }
 
-/// Returns the members `"count","after","notes","more"`, without braces.
+/// Returns the members `"count","after","notes","more"` and any `"note_details"`, without braces.
 #[must_use]
 pub fn summary_members(
     count: Option<u64>,
     after: Option<&str>,
-    notes: &[String],
+    notes: &[Note],
     more: bool,
 ) -> String {
     format!(
-        r#""count":{},"after":{},"notes":{},"more":{more}"#,
+        r#""count":{},"after":{},"notes":{},"more":{more}{}"#,
         json!(count),
         json!(after),
-        json!(notes)
+        json!(Note::messages(notes)),
+        crate::notes_member("note_details", notes)
     )
 }

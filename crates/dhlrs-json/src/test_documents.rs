@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 use dhlrs_bag::{Bag, BagNode, Value, marks};
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_reducer::TestReplica;
-use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Revision, Written};
+use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Revision, WriteOutcome};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
@@ -232,18 +232,14 @@ impl OldContent<Refused> for ReplicaStore<'_> {
 }
 
 impl WriteTarget<Refused> for ReplicaStore<'_> {
-    fn send(&self, write: PlannedWrite) -> Pending<'_, Written, Refused> {
+    fn send(&self, write: PlannedWrite) -> Pending<'_, WriteOutcome, Refused> {
         let mut replica = self.replica();
-        let written = replica
-            .write_edits(&write.edits, self.is_update)
-            .map(|()| Written {
-                revision: Revision {
-                    incarnation: Incarnation(0),
-                    number: replica.bag().revision(),
-                },
-                skipped: 0,
-                first_skipped: Vec::new(),
-            });
+        let written = replica.write_edits(&write.edits, self.is_update).map(|()| {
+            WriteOutcome::at(Revision {
+                incarnation: Incarnation(0),
+                number: replica.bag().revision(),
+            })
+        });
         Box::pin(ready(written.map_err(|error| Refused(error.to_string()))))
     }
 }

@@ -109,7 +109,13 @@ impl Transaction {
     #[must_use]
     pub fn refused_step<'m>(&self, message: &'m str) -> Option<(usize, &'m str)> {
         let (edit, why) = dhlrs_wire::refused_edit(message)?;
-        Some((*self.steps_of_edits.get(edit)?, why))
+        Some((self.step_of(edit)?, why))
+    }
+
+    /// Returns the position, counted from 1, of the step that has become the edit with this index.
+    #[must_use]
+    pub fn step_of(&self, edit: usize) -> Option<usize> {
+        self.steps_of_edits.get(edit).copied()
     }
 }
 

@@ -19,6 +19,8 @@ pub struct Error {
     kind: ErrorKind,
     message: String,
     outcome_unknown: bool,
+    /// The refusal, if it names a cause or an edit.
+    details: Option<Box<Refusal>>,
     source: Option<Cause>,
 }
 
@@ -74,6 +76,7 @@ impl Error {
             kind,
             message: message.into(),
             outcome_unknown: false,
+            details: None,
             source: None,
         }
     }
@@ -86,6 +89,7 @@ impl Error {
             kind,
             message: source.to_string(),
             outcome_unknown: false,
+            details: None,
             source: Some(Arc::new(source)),
         }
     }
@@ -123,7 +127,13 @@ impl Error {
     #[doc(hidden)]
     #[must_use]
     pub fn refusal_cause(&self) -> Option<RefusalCause> {
-        RefusalCause::of(self.refusal()?, self.message())
+        self.details.as_ref()?.specific_cause()
+    }
+
+    /// The index of the refused edit of a transaction, counted from 0. `None`: the error concerns the whole call.
+    #[must_use]
+    pub fn refused_edit(&self) -> Option<usize> {
+        self.details.as_ref()?.edit()
     }
 
     /// Whether the error is temporary, so that a retry of the read may succeed.
@@ -159,6 +169,13 @@ impl dhlrs_json::document::PlanError for Error {
         &mut self.message
     }
 
+    fn take_edit(&mut self) -> Option<usize> {
+        let refusal = self.details.as_deref()?;
+        let edit = refusal.edit()?;
+        *self = refusal.without_edit().into();
+        Some(edit)
+    }
+
     fn wrong_type(message: String) -> Self {
         Self::new(ErrorKind::WrongType, message)
     }
@@ -170,6 +187,8 @@ impl From<Refusal> for Error {
             kind: ErrorKind::Refused(refusal.kind()),
             message: refusal.message().to_owned(),
             outcome_unknown: refusal.outcome_unknown(),
+            details: (refusal.edit().is_some() || refusal.specific_cause().is_some())
+                .then(|| Box::new(refusal)),
             source: None,
         }
     }

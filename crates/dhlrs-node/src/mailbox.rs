@@ -2,6 +2,7 @@
 
 pub(crate) mod command;
 pub(crate) mod neighbours;
+pub(crate) mod note_log;
 pub(crate) mod principals;
 pub(crate) mod shared;
 pub(crate) mod signals;

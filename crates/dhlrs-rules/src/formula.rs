@@ -39,6 +39,16 @@ pub struct Formula {
     steps: Cell<u64>,
 }
 
+/// A likely mistake in a formula.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum FormulaNote<'a> {
+    /// The name of a field that no record has.
+    UnknownField(&'a str),
+    /// The description of a value that does not fit its use.
+    Mismatch(&'a str),
+}
+
 /// A field, with observations from the records seen so far.
 #[derive(Debug)]
 struct Named {
@@ -146,17 +156,14 @@ impl Formula {
 
     /// Returns notes on likely mistakes found in the records so far. A field that no record has is reported only if
     /// `has_seen_all` is set.
-    pub fn notes(&self, has_seen_all: bool) -> impl Iterator<Item = String> {
+    pub fn notes(&self, has_seen_all: bool) -> impl Iterator<Item = FormulaNote<'_>> {
         let of_fields = self.fields.iter().filter_map(move |field| {
-            match has_seen_all && self.steps() > 0 && !field.is_seen {
-                true => Some(format!(
-                    "no record has the field `{}` (a string needs double quotes)",
-                    field.name
-                )),
-                false => field.note.get().cloned(),
+            if has_seen_all && self.steps() > 0 && !field.is_seen {
+                return Some(FormulaNote::UnknownField(&field.name));
             }
+            Some(FormulaNote::Mismatch(field.note.get()?))
         });
-        of_fields.chain(self.note.get().cloned())
+        of_fields.chain(self.note.get().map(|note| FormulaNote::Mismatch(note)))
     }
 
     /// Keeps the first mismatch of each field.

@@ -90,7 +90,7 @@ pub use error::{Mistake, MistakeKind, RulesError};
 pub use explanation::{FailedTest, Obstacle, Passed, REASONS_MAX, Reason, WhyNot, Witness};
 pub use fact_type::{FactField, FactType, FieldKind, Origin, Source};
 #[doc(hidden)]
-pub use formula::{FieldTest, Formula, RecordField, SortOrder, value_order};
+pub use formula::{FieldTest, Formula, FormulaNote, RecordField, SortOrder, value_order};
 pub use function_options::FunctionOptions;
 pub use functions::Functions;
 pub use key::{Key, ParseKeyError};

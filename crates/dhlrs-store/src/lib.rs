@@ -97,7 +97,7 @@ pub use kinds::ruled::allowed::{check_writes, rules_read};
 pub use kinds::ruled::evaluation::EVALUATION_BYTES_MAX;
 pub use kinds::ruled::facts::rules_facts;
 #[doc(hidden)]
-pub use kinds::ruled::restores::{RESTORED_WITH_REACTIONS, RESTORED_WITHOUT_REACTIONS};
+pub use kinds::ruled::restores::RESTORED_WITH_REACTIONS;
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
 #[doc(hidden)]

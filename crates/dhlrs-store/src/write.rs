@@ -5,6 +5,7 @@ pub(crate) mod commit;
 pub(crate) mod expiry;
 pub(crate) mod guard;
 pub(crate) mod intent;
+mod notes;
 pub(crate) mod once;
 pub(crate) mod order;
 pub(crate) mod room;

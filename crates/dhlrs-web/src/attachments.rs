@@ -3,7 +3,7 @@
 use dhlrs_bag::{Attributes, Edit, Name, Value};
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, RefusalKind, Written};
+use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, RefusalKind, WriteOutcome};
 use serde_json::json;
 
 use crate::blob_disk::{BlobDisk, check_size};
@@ -52,7 +52,11 @@ pub(crate) async fn settle_file(writer: Writer<'_>) -> Result<Instruction> {
     Ok(answer(&written, ""))
 }
 
-async fn write_attributes(writer: Writer<'_>, path: &Path<'static>, id: BlobId) -> Result<Written> {
+async fn write_attributes(
+    writer: Writer<'_>,
+    path: &Path<'static>,
+    id: BlobId,
+) -> Result<WriteOutcome> {
     let call = writer.call;
     let mime = if call.mime.is_empty() {
         "application/octet-stream"

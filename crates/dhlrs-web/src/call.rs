@@ -30,6 +30,10 @@ pub(crate) struct Call {
     pub(crate) update: bool,
     pub(crate) parts: bool,
     pub(crate) confirm: bool,
+    /// Whether an append needs a list.
+    pub(crate) list: bool,
+    /// Whether an append is meant to create an object.
+    pub(crate) keyed: bool,
     pub(crate) files: bool,
     /// Whether all records are treated as unsent.
     whole: bool,

@@ -12,6 +12,8 @@ pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
 pub(crate) struct Failure {
     pub(crate) kind: &'static str,
     pub(crate) message: String,
+    /// The index of the refused edit, and the message without it.
+    edit: Option<Box<(usize, String)>>,
 }
 
 impl Failure {
@@ -19,6 +21,7 @@ impl Failure {
         Self {
             kind,
             message: message.to_string(),
+            edit: None,
         }
     }
 
@@ -65,18 +68,27 @@ impl dhlrs_json::document::PlanError for Failure {
     fn message_mut(&mut self) -> &mut String {
         &mut self.message
     }
+
+    fn take_edit(&mut self) -> Option<usize> {
+        let (edit, reason) = *self.edit.take()?;
+        self.message = reason;
+        Some(edit)
+    }
 }
 
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
-        Self::new(
-            if refusal.outcome_unknown() {
-                "outcome_unknown"
-            } else {
-                refusal.kind().name()
-            },
-            refusal.message(),
-        )
+        let kind = if refusal.outcome_unknown() {
+            "outcome_unknown"
+        } else {
+            refusal.kind().name()
+        };
+        Self {
+            edit: refusal
+                .edit()
+                .map(|edit| Box::new((edit, refusal.without_edit().to_string()))),
+            ..Self::new(kind, refusal)
+        }
     }
 }
 

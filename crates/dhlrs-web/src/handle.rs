@@ -11,7 +11,7 @@ use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_store::Recovered;
 use dhlrs_wire::{
-    AnyReply, AnyRequest, Extra, Page, Read, ReadRow, ReadTree, Selection, View, Written,
+    AnyReply, AnyRequest, Extra, Page, Read, ReadRow, ReadTree, Selection, View, WriteOutcome,
 };
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
@@ -224,7 +224,7 @@ impl Handle {
             .await
     }
 
-    pub(crate) async fn write(&self, write: Write, extras: Vec<Extra>) -> Result<Written> {
+    pub(crate) async fn write(&self, write: Write, extras: Vec<Extra>) -> Result<WriteOutcome> {
         let call = self.shared.begin(|call| Input::Write {
             call,
             target: self.address.clone(),
@@ -247,7 +247,7 @@ impl Handle {
 
     pub(crate) async fn read(&self, read: Read) -> Result<Page> {
         match self.ask(AnyRequest::Read(Box::new(read))).await? {
-            AnyReply::Page(first) => self.completed(*first).await,
+            AnyReply::Page(first) | AnyReply::NotedPage(first, _) => self.completed(*first).await,
             _ => Err(Failure::unexpected()),
         }
     }

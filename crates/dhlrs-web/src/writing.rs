@@ -9,7 +9,7 @@ use dhlrs_json::document::{
 use dhlrs_json::{amount_from_json, check_edit};
 use dhlrs_path::Path;
 use dhlrs_wire::{
-    AnyReply, AnyRequest, Drafts, DraftsRequest, Extra, Once, RefusalKind, Revision, Written,
+    AnyReply, AnyRequest, Drafts, DraftsRequest, Extra, Once, RefusalKind, WriteOutcome,
 };
 use serde_json::value::RawValue;
 
@@ -58,7 +58,8 @@ impl Writer<'_> {
         let bag = self.call.bag_node(self.store).await?;
         self.write(
             bag,
-            Action::insert(Document::parse(&self.call.body)?, self.position()?),
+            Action::insert(Document::parse(&self.call.body)?, self.position()?)
+                .into_shape(self.call.list, self.call.keyed),
         )
         .await
     }
@@ -106,7 +107,7 @@ impl Writer<'_> {
         self,
         path: &Path<'static>,
         edits: Vec<GuardedEdit>,
-    ) -> Result<Written> {
+    ) -> Result<WriteOutcome> {
         if !self.is_drafted(path.parent().unwrap_or_default().as_str()) {
             check_items(self.store, path).await?;
         }
@@ -229,7 +230,7 @@ impl Writer<'_> {
 }
 
 impl WriteTarget<Failure> for Writer<'_> {
-    fn send(&self, mut planned: PlannedWrite) -> Pending<'_, Written, Failure> {
+    fn send(&self, mut planned: PlannedWrite) -> Pending<'_, WriteOutcome, Failure> {
         let mut key = [0; 16];
         blake3::Hasher::new()
             .update(self.call.key.as_bytes())
@@ -279,12 +280,6 @@ fn has_null(patch: &serde_json::Value) -> bool {
 }
 
 /// Builds the response to a write. `more` contains additional JSON members, each preceded by a comma.
-pub(crate) fn answer(written: &Written, more: &str) -> Instruction {
-    let Revision {
-        incarnation,
-        number,
-    } = written.revision;
-    Instruction::answer(format!(
-        r#"{{"revision":{number},"incarnation":"{incarnation}"{more}}}"#
-    ))
+pub(crate) fn answer(written: &WriteOutcome, more: &str) -> Instruction {
+    Instruction::answer(dhlrs_json::outcome_json(written, more))
 }

@@ -23,6 +23,8 @@ use crate::history::{HISTORY_ROWS_MAX, HistoryCursor, HistoryPage, HistoryReques
 use crate::intent::{Intent, Written};
 use crate::lock::LockRequest;
 use crate::mirror::{ChangesAnswer, ChangesPage, MIRRORS_MAX};
+use crate::note::{NOTES_MAX, Note};
+use crate::outcome::WriteOutcome;
 use crate::read::{Page, PageCursor, Read, ReadTree};
 use crate::refusal::Refusal;
 use crate::report::NodeReport;
@@ -116,6 +118,8 @@ pub enum AnyRequest {
     Lock(Box<LockRequest>),
     /// Asks a process for the roster of one of its stores.
     Roster(#[serde(with = "text")] dhlrs_path::StoreName),
+    /// Asks a store whether it is replicated.
+    IsReplica,
     // Add new request types here, before the variants that serde skips.
     #[serde(skip)]
     OpenSession,
@@ -180,14 +184,15 @@ pub enum AnyReply {
         #[serde(deserialize_with = "bounded_vec::<_, _, MIRRORS_MAX>")]
         mirrors: Vec<String>,
     },
-    /// The outcome of each write of an [`AnyRequest::Writes`], in request order.
-    Outcomes(
+    /// [`Outcomes`](Self::Outcomes) without details. It exists only on the wire.
+    PlainOutcomes(
         #[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")]
         Vec<Result<Written, Refusal>>,
     ),
     Report(Box<NodeReport>),
     IsResolved(bool),
-    Searched(Box<Searched>),
+    /// [`Searched`](Self::Searched) without details. It exists only on the wire.
+    PlainSearched(Box<Searched<String>>),
     Admin(Box<AdminReply>),
     /// The remaining TTL in ms. `None`: the bag node does not expire.
     TimeToLive(Option<u64>),
@@ -201,13 +206,24 @@ pub enum AnyReply {
         #[serde(deserialize_with = "bounded_vec::<_, _, HISTORY_ROWS_MAX>")] Vec<Attribution>,
     ),
     Roster(#[serde(deserialize_with = "bounded_vec::<_, _, ROSTER_ROWS_MAX>")] Vec<KnownReplica>),
+    Written(WriteOutcome),
+    /// The outcome of each write of an [`AnyRequest::Writes`], in request order.
+    Outcomes(
+        #[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")]
+        Vec<Result<WriteOutcome, Refusal>>,
+    ),
+    Searched(Box<Searched>),
+    /// The first page of a read that has notes.
+    NotedPage(
+        Box<Page>,
+        #[serde(deserialize_with = "bounded_vec::<_, _, NOTES_MAX>")] Vec<Note>,
+    ),
+    IsReplica(bool),
     // Add new reply types here, before the variants that serde skips.
     #[serde(skip)]
     Session {
         session: [u8; 16],
     },
-    #[serde(skip)]
-    Written(Written),
     #[serde(skip)]
     Page(Box<Page>),
     #[serde(skip)]
@@ -317,6 +333,7 @@ impl AnyRequest {
             Self::NextPage(_) | Self::EndRead { .. } => (Store, 1, Reads, NoPath),
             Self::NextChanges(_) => (Store, 4, Reads, NoPath),
 
+            Self::IsReplica => (Store, 7, Reads, NoPath),
             Self::Feeds { .. } => (Store, 1, Reads, NoPath),
             Self::Checkpoint => (Store, 1, Reads, WholeStore),
             Self::MarkCheckpoint { .. } | Self::Drafts(DraftsRequest::List { .. }) => {

@@ -1,6 +1,7 @@
 //! Converts the request and reply types of earlier releases to and from [`AnyRequest`] and [`AnyReply`].
 
 use crate::any::{AnyReply, AnyRequest};
+use crate::details::converted;
 use crate::extended::{ExtendedReply, ExtendedRequest};
 use crate::reply::Reply;
 use crate::request::Request;
@@ -65,16 +66,19 @@ both_ways! {
 both_ways! {
     Reply, AnyReply,
     [
-        Session { session }, Written(written), Page(page), Watching { from, node }, Status(status), Done {}, Feeds(feeds),
+        Session { session }, Page(page), Watching { from, node }, Status(status), Done {}, Feeds(feeds),
         Drafts(drafts), History(page), Blob(reply), Control(status), Topics(topics),
     ],
-    from {},
-    into {}
+    from { Reply::Written(written) => Self::Written(written.into()) },
+    into {
+        AnyReply::Written(outcome) => Ok(Self::Written(outcome.into())),
+        AnyReply::NotedPage(page, _) => Ok(Self::Page(page)),
+    }
 }
 
 both_ways! {
     ExtendedReply, AnyReply,
     [PrunedBlobs(pruned), Names(names), Changes(answer), ChangesPage(page), NoChangesYet { why, is_behind, mirrors }],
-    from { ExtendedReply::Written(outcomes) => Self::Outcomes(outcomes) },
-    into { AnyReply::Outcomes(outcomes) => Ok(Self::Written(outcomes)), }
+    from { ExtendedReply::Written(outcomes) => Self::Outcomes(converted(outcomes)) },
+    into { AnyReply::Outcomes(outcomes) => Ok(Self::Written(converted(outcomes))), }
 }

@@ -71,7 +71,7 @@ impl Intent {
     }
 }
 
-/// The result of an accepted intent.
+/// The result of an accepted intent, as every release knows it. [`WriteOutcome`](crate::WriteOutcome) says more.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Written {
     /// The revision that the intent created, or the current revision if the intent had no effect.
@@ -95,29 +95,6 @@ impl Written {
     /// Drops the items of [`replaced`](Self::replaced), which a build at protocol level 1 would mistake for refusals.
     pub fn drop_replaced(&mut self) {
         self.first_skipped.retain(|told| !is_replaced(told));
-    }
-
-    /// Builds the answer to a write with [`Extra::Once`](crate::Extra::Once). Such a write is atomic and skips nothing,
-    /// so the receipt is stored in `first_skipped`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_receipt(revision: Revision, receipt: &str) -> Self {
-        let first_skipped = vec![Refusal::new(
-            RefusalKind::AlreadyApplied { revision },
-            receipt,
-        )];
-        Self {
-            revision,
-            skipped: 0,
-            first_skipped,
-        }
-    }
-
-    #[doc(hidden)]
-    #[must_use]
-    pub fn receipt(&self) -> Option<&str> {
-        let first = self.first_skipped.first()?;
-        matches!(first.kind(), RefusalKind::AlreadyApplied { .. }).then(|| first.message())
     }
 
     /// Returns the first few refusals, which explain why nodes of a batch were skipped.

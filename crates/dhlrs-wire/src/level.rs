@@ -4,7 +4,7 @@ use crate::request::Request;
 
 /// The protocol level of this build, advertised to each peer. `docs/reference/wire.md` lists the additions of each
 /// level.
-pub const LEVEL: u16 = 6;
+pub const LEVEL: u16 = 7;
 
 /// The lowest protocol level at which a process relays unknown messages, as [`Opaque`](crate::Opaque).
 pub const RELAY_LEVEL: u16 = 2;
@@ -15,6 +15,9 @@ pub const REPLACED_LEVEL: u16 = 2;
 /// The first protocol level that supports slow links. From this level on, a process answers every request while the
 /// link is up. It also accepts blob pieces split into slices, and batched gossip.
 pub const THIN_LEVEL: u16 = 5;
+
+/// The first level at which a request can ask for details: the outcome of a write, and typed notes.
+pub const DETAILS_LEVEL: u16 = 7;
 
 impl Request {
     /// Returns the lowest protocol level that can decode this request.

@@ -31,6 +31,7 @@ mod blob;
 mod cluster_report;
 mod compat;
 mod control;
+mod details;
 mod drafts;
 mod envelope;
 mod error;
@@ -44,8 +45,10 @@ mod level;
 mod lock;
 mod message;
 mod mirror;
+mod note;
 mod opaque;
 mod other_event;
+mod outcome;
 mod problem;
 mod read;
 mod refusal;
@@ -91,7 +94,9 @@ pub use message::{
     GOSSIP_BYTES_MAX, HOPS_MAX, MESSAGE_BYTES_MAX, Message, ROUTES_MAX, RequestMessage, Route,
 };
 pub use mirror::{ChangedRow, ChangesAnswer, ChangesPage, MIRRORS_MAX};
+pub use note::{NOTES_MAX, Note, NoteKind};
 pub use other_event::{OtherEvent, OtherEventError, RESERVED_KIND};
+pub use outcome::{ReplacedBag, WriteOutcome};
 pub use read::{PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, ReadTree, Selection, View};
 pub use refusal::{REFUSAL_BYTES_MAX, Refusal, RefusalKind};
 pub use reply::Reply;
@@ -119,15 +124,21 @@ pub use extended::{Once, Receipt, Ttl};
 #[doc(hidden)]
 pub use facts::{RequestEffect, RequestFacts, RequestTarget};
 #[doc(hidden)]
-pub use level::{RELAY_LEVEL, REPLACED_LEVEL, THIN_LEVEL};
+pub use level::{DETAILS_LEVEL, RELAY_LEVEL, REPLACED_LEVEL, THIN_LEVEL};
 #[doc(hidden)]
 pub use lock::LockRequest;
+#[doc(hidden)]
+pub use note::Interface;
 #[doc(hidden)]
 pub use opaque::Opaque;
 #[doc(hidden)]
 pub use problem::{Problem, ProblemKind, Problems};
 #[doc(hidden)]
 pub use released_words::refusals::{RefusalCause, refused_edit};
+#[doc(hidden)]
+pub use released_words::writes::{
+    RESTORED_WITHOUT_REACTIONS, WriteOrigin, WritePurpose, source_of_reason,
+};
 #[doc(hidden)]
 pub use report::{AirtimeReport, LineReport, NodeReport, PartPhase, StoreReport};
 #[doc(hidden)]

@@ -99,6 +99,15 @@ pub struct ReadRow {
     pub children: u64,
 }
 
+impl Read {
+    /// Whether the result can have more than one bag node.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_several_rows(&self) -> bool {
+        self.depth > 0 || matches!(self.selection, Selection::Pattern(_))
+    }
+}
+
 impl ReadRow {
     /// An estimate of the row's encoded size in bytes, erring on the high side.
     #[must_use]

@@ -3,9 +3,9 @@
 use std::error::Error;
 use std::fmt;
 
-use dhlrs_codec::bounded_string;
 use serde::{Deserialize, Serialize};
 
+use crate::released_words::refusals::RefusalCause;
 use crate::revision::Revision;
 
 /// The maximum length of a refusal's message, in bytes. Longer messages are truncated.
@@ -132,12 +132,16 @@ impl RefusalKind {
 }
 
 /// Why a request was refused. A refusal from another process carries no underlying source error.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Eq, Serialize)]
 pub struct Refusal {
     kind: RefusalKind,
-    #[serde(deserialize_with = "bounded_string::<_, REFUSAL_BYTES_MAX>")]
     message: String,
     outcome_unknown: bool,
+    // The message states the cause and the edit too, because only the message is encoded.
+    #[serde(skip)]
+    pub(crate) cause: Option<RefusalCause>,
+    #[serde(skip)]
+    pub(crate) edit: Option<u16>,
 }
 
 impl Refusal {
@@ -153,6 +157,8 @@ impl Refusal {
             kind,
             message,
             outcome_unknown: false,
+            cause: None,
+            edit: None,
         }
     }
 
@@ -175,10 +181,30 @@ impl Refusal {
         &self.message
     }
 
+    /// The index of the refused edit of a transaction, counted from 0. `None`: the refusal concerns the whole request.
+    #[must_use]
+    pub fn edit(&self) -> Option<usize> {
+        self.edit.map(usize::from)
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn specific_cause(&self) -> Option<RefusalCause> {
+        self.cause
+    }
+
     /// Whether the write may have been applied despite the refusal.
     #[must_use]
     pub fn outcome_unknown(&self) -> bool {
         self.outcome_unknown
+    }
+}
+
+impl PartialEq for Refusal {
+    fn eq(&self, other: &Self) -> bool {
+        self.kind == other.kind
+            && self.message == other.message
+            && self.outcome_unknown == other.outcome_unknown
     }
 }
 

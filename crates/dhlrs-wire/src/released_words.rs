@@ -5,3 +5,4 @@
 
 pub(crate) mod refusals;
 pub mod status;
+pub(crate) mod writes;

@@ -76,6 +76,7 @@ impl LastContact {
         let release = match self.level {
             ..5 => "0.1.0",
             5 => "0.1.1",
+            6 => "0.1.2",
             crate::LEVEL => env!("CARGO_PKG_VERSION"),
             _ => "unknown",
         };

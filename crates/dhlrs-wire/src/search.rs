@@ -5,7 +5,7 @@ use dhlrs_codec::bounded_vec;
 use dhlrs_path::Pattern;
 use serde::{Deserialize, Serialize};
 
-use crate::{Delivery, Page, text};
+use crate::{Delivery, Note, Page, text};
 
 /// The maximum number of records in the result of a search.
 pub const SEARCH_RECORDS_MAX: usize = 10_000;
@@ -36,7 +36,8 @@ pub struct Search {
 
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Searched {
+#[serde(bound(deserialize = "N: Deserialize<'de>"))]
+pub struct Searched<N = Note> {
     /// The first page of results. Each record is a row at depth 0 with the record's path, followed by rows for its
     /// descendants. Fetch further pages as for a read.
     pub page: Page,
@@ -44,7 +45,18 @@ pub struct Searched {
     /// The cursor for continuing the search. `None`: no further record matches.
     pub after: Option<String>,
     #[serde(deserialize_with = "bounded_vec::<_, _, SEARCH_FIELDS_MAX>")]
-    pub notes: Vec<String>,
+    pub notes: Vec<N>,
+}
+
+impl<N> Searched<N> {
+    pub(crate) fn map_notes<M>(self, convert: impl FnMut(N) -> M) -> Searched<M> {
+        Searched {
+            page: self.page,
+            count: self.count,
+            after: self.after,
+            notes: self.notes.into_iter().map(convert).collect(),
+        }
+    }
 }
 
 /// A live search, whose caller is notified when the result may have changed.

@@ -97,8 +97,9 @@ pub use dhlrs_reducer::{ConflictKind, TestReplica};
 pub use dhlrs_resolver::{Call, ResolveError, ResolveErrorKind, ResolverOptions};
 pub use dhlrs_trigger::{Event, Flow, Reactions, Subscription, Target};
 pub use dhlrs_wire::{
-    BacklogReport, Incarnation, ReadRow, Refusal, RefusalKind, Revision, RevisionFrom, Selection,
-    Status, Token, View, WatchedChange, WatchedChanges, Written,
+    BacklogReport, Incarnation, Note, NoteKind, ReadRow, Refusal, RefusalKind, ReplacedBag,
+    Revision, RevisionFrom, Selection, Status, Token, View, WatchedChange, WatchedChanges,
+    WriteOutcome, Written,
 };
 
 pub mod builders;

@@ -21,6 +21,9 @@ pub struct AddArgs {
     /// The amount to add: an integer or a decimal, e.g. 1, -3, 1.5
     #[arg(value_name = "NUMBER", allow_negative_numbers = true, value_parser = parse_amount)]
     pub amount: Value,
+    /// Prints the sum instead of the revision
+    #[arg(long)]
+    pub sum: bool,
     /// Records a reason with the change; `dhlrs watch --json` shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
@@ -47,6 +50,15 @@ pub struct AppendArgs {
     /// Stores the value as this type
     #[arg(long = "type", value_name = "TYPE", value_enum)]
     pub value_type: Option<ValueType>,
+    /// Keeps the last line break of a VALUE from stdin
+    #[arg(long)]
+    pub keep_newline: bool,
+    /// Creates a missing bag as a list, not as an object; refuses a bag that is no list
+    #[arg(long)]
+    pub list: bool,
+    /// Creates a missing bag as an object with generated keys, without a note
+    #[arg(long, conflicts_with_all = ["list", "position"])]
+    pub keyed: bool,
     /// Inserts into a list at this position: first, last, at:N, before:LABEL, after:LABEL
     #[arg(long, value_name = "P", value_parser = parse_position)]
     pub position: Option<dhlrs_bag::Position>,

@@ -57,6 +57,9 @@ pub struct SetArgs {
     /// If an ancestor of ADDRESS holds a value, replaces that value with a bag instead of refusing the write
     #[arg(long)]
     pub overwrite: bool,
+    /// Keeps the last line break of a VALUE from stdin
+    #[arg(long, conflicts_with = "stdin")]
+    pub keep_newline: bool,
     /// In a replicated store: writes the value even if the replica already has the same value
     ///
     /// The value gets a new timestamp, and so wins over older writes from other replicas that have not arrived yet.

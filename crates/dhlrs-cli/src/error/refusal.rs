@@ -30,7 +30,7 @@ impl From<Refusal> for Failure {
             Self::new(FailureKind::OutcomeUnknown, refusal.message()).hint(OUTCOME_UNKNOWN_HINT)
         } else {
             let failure = Self::new(FailureKind::Refused(refusal.kind()), refusal.message());
-            match hint(refusal.kind(), refusal.message()) {
+            match hint(refusal.kind(), refusal.specific_cause()) {
                 Some(hint) => failure.hint(hint),
                 None => failure,
             }
@@ -48,7 +48,7 @@ impl From<Error> for Failure {
             }
             ErrorKind::Refused(kind) => {
                 let failure = Self::new(FailureKind::Refused(kind), message);
-                match hint(kind, error.message()) {
+                match hint(kind, error.refusal_cause()) {
                     Some(hint) => failure.hint(hint),
                     None => failure,
                 }
@@ -189,9 +189,11 @@ pub(crate) const fn exit(kind: RefusalKind) -> Exit {
     }
 }
 
-fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
-    let cause = RefusalCause::of(kind, message);
+fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> {
     Some(match kind {
+        _ if cause == Some(RefusalCause::NotReplicated) => {
+            "`dhlrs serve --store NAME=replicated` creates a replicated store"
+        }
         RefusalKind::NoRoute => {
             "check that the node is running and connected; `dhlrs status` lists the reachable nodes"
         }
@@ -199,7 +201,7 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
             "`dhlrs store add NAME` or `dhlrs serve --store NAME` creates a store"
         }
         RefusalKind::Timeout | RefusalKind::Unavailable
-            if message.contains("`dhlrs control adopt") =>
+            if cause == Some(RefusalCause::AwaitsAdoption) =>
         {
             "waiting does not help: let the replicas connect, then run `dhlrs control adopt '//STORE'`"
         }

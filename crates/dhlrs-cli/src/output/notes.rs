@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use dhlrs_wire::{Interface, Note};
 use serde_json::json;
 
 use crate::error::{Failure, FailureKind};
@@ -33,4 +34,22 @@ pub(crate) fn remark(kind: &str, message: &str, hint: &str, json: bool) {
         true => json!({ "note": { "kind": kind, "message": message, "hint": hint } }).to_string(),
         false => format!("note: {message}; {hint}"),
     });
+}
+
+/// Prints notes of the library. As JSON, they also have a `path`.
+pub(crate) fn remark_all(notes: &[Note], json: bool) {
+    for own in notes {
+        if json {
+            note(
+                &json!({ "note": dhlrs_json::note_value(own, Interface::CommandLine) }).to_string(),
+            );
+        } else {
+            remark(
+                own.kind.name(),
+                &own.message,
+                own.remedy_for(Interface::CommandLine),
+                false,
+            );
+        }
+    }
 }

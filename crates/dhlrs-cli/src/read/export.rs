@@ -10,7 +10,7 @@ use dhlrs_path::StoreAddress;
 use crate::client::Client;
 use crate::command::{ExportArgs, ExportFormat};
 use crate::error::{Exit, Failure, FailureKind};
-use crate::output::notes::{note, remark};
+use crate::output::notes::{note, remark, remark_all};
 use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
 use crate::render::counted;
 
@@ -76,6 +76,7 @@ pub(crate) async fn export(
         note(&line);
     }
     remark_table(&report.table, json);
+    remark_all(&report.notes, json);
     remark_name(&args, json);
     if args.typed && report.attachments > 0 {
         remark(

@@ -12,6 +12,7 @@ use crate::client::Client;
 use crate::command::{GetArgs, ListArgs, QueryArgs, ReadArgs, ViewArgs};
 use crate::error::refusal::{OTHER_VERSION_HINT, history_failure};
 use crate::error::{Exit, Failure, FailureKind};
+use crate::output::notes::remark_all;
 use crate::output::{Output, stdout_failure};
 use crate::read::reports::remark_reports;
 use crate::read::search::remark_notes;
@@ -69,7 +70,7 @@ async fn print(
     let address = client.address(&args.target);
     let asks_attributes = address.path().query().is_some();
     let depth = if asks_attributes { 0 } else { DEPTH_MAX };
-    let (top, mut rows) = read(client, &args.view, &address, depth).await?;
+    let (top, mut rows) = read(client, &args.view, &address, depth, json).await?;
     let view = NodeView {
         address: &address,
         value: top.value.as_ref(),
@@ -115,7 +116,7 @@ pub(crate) async fn ls(
         return stores(client, json, out).await;
     };
     let address = client.address(target);
-    let (_, mut rows) = read(client, &args.view, &address, 1).await?;
+    let (_, mut rows) = read(client, &args.view, &address, 1, json).await?;
     while let Some(row) = rows.next().await? {
         if json {
             out.line(&row_json("label", &row, rows.revision()))?;
@@ -133,7 +134,7 @@ pub(crate) async fn tree(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let address = client.address(&args.target);
-    let (mut top, mut rows) = read(client, &args.view, &address, DEPTH_MAX).await?;
+    let (mut top, mut rows) = read(client, &args.view, &address, DEPTH_MAX, json).await?;
     top.name = address.to_string();
     let mut drawing = TreeDrawing::default();
     let mut next = Some(top);
@@ -155,7 +156,7 @@ pub(crate) async fn attrs(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let address = client.address(&args.target);
-    let (top, _) = read(client, &args.view, &address, 0).await?;
+    let (top, _) = read(client, &args.view, &address, 0, json).await?;
     let attributes = chosen(&top.attributes, address.path().query());
     if json {
         out.line(&attributes_to_json(&attributes))?;
@@ -191,6 +192,7 @@ pub(crate) async fn query(
         }
     }
     out.flush()?;
+    remark_all(rows.notes(), json);
     remark_notes(store.shard_note(pattern).await.as_slice(), json);
     remark_reports(client, store.address(), json).await;
     Ok(Exit::Done)
@@ -202,6 +204,7 @@ async fn read(
     args: &ViewArgs,
     address: &Address,
     depth: usize,
+    json: bool,
 ) -> Result<(ReadRow, RowStream), Failure> {
     let view = if args.stored {
         View::Stored
@@ -221,6 +224,10 @@ async fn read(
         Some(_) => history_failure(error),
         None => error.into(),
     })?;
+    // With --static, the user has asked to leave values out.
+    if !args.stored {
+        remark_all(rows.notes(), json);
+    }
     match rows.next().await? {
         Some(top) => Ok((top, rows)),
         None => Err(match why_unresolved(client, args, address).await {

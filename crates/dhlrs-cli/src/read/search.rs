@@ -2,14 +2,15 @@
 
 use dhlrs::builders::SearchBuilder;
 use dhlrs::{Hit, Hits};
-use dhlrs_wire::SEARCH_RECORDS_MAX;
+use dhlrs_path::Path;
+use dhlrs_wire::{Interface, Note, NoteKind, SEARCH_RECORDS_MAX};
 use serde_json::json;
 
 use crate::client::Client;
 use crate::command::{ChoiceArgs, QueryArgs};
 use crate::error::{Exit, Failure};
 use crate::output::Output;
-use crate::output::notes::remark;
+use crate::output::notes::{note, remark};
 use crate::read::reports::remark_reports;
 use crate::values::target::PatternTarget;
 
@@ -33,9 +34,9 @@ pub(crate) async fn query(
         return follow(search, json, out).await;
     }
     if args.count {
-        let hits = search.await.map_err(refused)?;
+        let hits = search.ask().await.map_err(refused)?;
         out.line(&result_line(&hits, json))?;
-        remark_notes(&hits.notes, json);
+        remark_notes(&hits.note_details, json);
     } else {
         print_page(search, json, out).await?;
     }
@@ -106,7 +107,7 @@ pub(crate) async fn print_all(
     while let Some(hit) = hits.next().await.map_err(refused)? {
         out.line(&line(&hit))?;
     }
-    remark_notes(hits.notes(), json);
+    remark_notes(hits.note_details(), json);
     Ok(hits.after().map(str::to_owned))
 }
 
@@ -127,9 +128,13 @@ async fn follow(search: SearchBuilder, json: bool, out: &mut Output) -> Result<E
                     remark("more", "further records match", &hint, json);
                 }
                 was_cut = is_cut;
-                hits.notes
+                hits.note_details
             }
-            Err(error) => vec![format!("trying again: {error}")],
+            Err(error) => vec![Note::new(
+                NoteKind::Other,
+                &Path::ROOT,
+                format!("trying again: {error}"),
+            )],
         };
         if told != notes {
             remark_notes(&notes, json);
@@ -150,10 +155,21 @@ fn result_line(hits: &Hits, json: bool) -> String {
     }
 }
 
-pub(crate) fn remark_notes(notes: &[String], json: bool) {
-    notes
-        .iter()
-        .for_each(|note| remark("query", note, HINT, json));
+/// Prints the notes of a query. Released scripts know their kind as `query`, so the exact kind is in `detail`.
+pub(crate) fn remark_notes(notes: &[Note], json: bool) {
+    for own in notes {
+        let hint = if own.kind == NoteKind::UnsortedFirst {
+            own.remedy_for(Interface::CommandLine)
+        } else {
+            HINT
+        };
+        if json {
+            let fields = json!({ "kind": "query", "message": own.message, "hint": hint, "path": own.path.as_str(), "detail": own.kind.name() });
+            note(&json!({ "note": fields }).to_string());
+        } else {
+            remark("query", &own.message, hint, false);
+        }
+    }
 }
 
 pub(crate) fn refused(error: dhlrs::Error) -> Failure {

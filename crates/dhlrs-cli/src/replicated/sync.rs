@@ -13,7 +13,7 @@ use crate::client::Client;
 use crate::command::SyncArgs;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
-use crate::output::notes::remark;
+use crate::output::notes::{remark, remark_all};
 use crate::output::progress::count_bar;
 use crate::render::counted;
 
@@ -43,6 +43,9 @@ pub(crate) async fn sync(
         let hint =
             format!("`dhlrs sync '{address}' --attachments` waits until the peer has the files");
         remark("peer_lacks_attachments", &message, &hint, json);
+    }
+    if synced.lacking_attachments.is_empty() {
+        remark_all(&synced.notes, json);
     }
     let peers: Vec<&str> = synced.peers.iter().map(NodeName::as_str).collect();
     out.line(&match json {

@@ -1,17 +1,17 @@
 //! `add` and `append`.
 
 use dhlrs::{Error, RefusalKind};
-use dhlrs_bag::formats::ReadLimits;
-use dhlrs_bag::{Bag, Content};
+use dhlrs_bag::formats::{ReadLimits, value_to_json};
+use dhlrs_bag::{Bag, Content, Value};
 use dhlrs_wire::RefusalCause;
 
 use crate::client::Client;
 use crate::command::{AddArgs, AppendArgs};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
-use crate::render::written;
+use crate::output::notes::remark_all;
 use crate::values::literal::{self, ValueType};
-use crate::write::set;
+use crate::write::{outcome, set};
 
 pub(crate) async fn add(
     client: &Client,
@@ -30,10 +30,28 @@ pub(crate) async fn add(
     if let Some(holder) = &args.locked.if_locked {
         add = add.if_locked(holder);
     }
-    let done = add.timeout(client.timeout()).await.map_err(not_added)?;
+    let add = add.timeout(client.timeout());
     let address = client.address(&args.target).to_string();
-    out.line(&written(&address, done.revision, json))?;
-    set::remark_dots(&args.target.path, json);
+    if !args.sum {
+        return outcome::print(
+            &address,
+            &add.outcome().await.map_err(not_added)?,
+            json,
+            out,
+        );
+    }
+    let (sum, done) = add.sum_and_outcome().await.map_err(not_added)?;
+    out.line(&match sum {
+        sum if json => outcome::line(
+            &address,
+            &done,
+            &format!(r#","value":{}"#, value_to_json(&sum)),
+            json,
+        ),
+        Value::Decimal(sum) => sum.to_string(),
+        sum => value_to_json(&sum),
+    })?;
+    remark_all(&done.notes, json);
     Ok(Exit::Done)
 }
 
@@ -95,7 +113,7 @@ pub(crate) async fn append(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let text = match args.value.as_str() {
-        "-" => set::stdin().await?,
+        "-" => set::stdin(args.value_type, args.keep_newline, json).await?,
         _ => args.value.clone(),
     };
     let store = client.store(&args.target.store);
@@ -103,6 +121,12 @@ pub(crate) async fn append(
         Some(ValueType::Json) => store.append_document(args.target.path, literal::document(&text)?),
         other => store.append(args.target.path, content(&text, other)?),
     };
+    if args.keyed {
+        append = append.keyed();
+    }
+    if args.list {
+        append = append.to_list();
+    }
     if let Some(position) = args.position {
         append = append.position(position);
     }
@@ -116,20 +140,26 @@ pub(crate) async fn append(
         append = append.if_locked(holder);
     }
     let address = store.address().clone().at(append.path().clone());
-    let done = append.timeout(client.timeout()).await.map_err(|cause| {
-        let hint = match cause.refusal() {
-            _ if cause.outcome_unknown() => {
-                format!("the child may have been created: dhlrs get '{address}'")
-            }
-            Some(RefusalKind::ThroughScalar) => "ADDRESS must be a bag, or missing".to_owned(),
-            _ => return Failure::from(cause),
-        };
-        Failure::from(cause).hint(hint)
+    let done = append
+        .timeout(client.timeout())
+        .outcome()
+        .await
+        .map_err(|cause| {
+            let hint = match cause.refusal() {
+                _ if cause.outcome_unknown() => {
+                    format!("the child may have been created: dhlrs get '{address}'")
+                }
+                Some(RefusalKind::ThroughScalar) => "ADDRESS must be a bag, or missing".to_owned(),
+                _ => return Failure::from(cause),
+            };
+            Failure::from(cause).hint(hint)
+        })?;
+    out.line(&if json {
+        outcome::line(&address.to_string(), &done, "", json)
+    } else {
+        address.path().to_string()
     })?;
-    out.line(&match json {
-        true => written(&address.to_string(), done.revision, json),
-        false => done.path.to_string(),
-    })?;
+    remark_all(&done.notes, json);
     if args.value_type.is_none() {
         set::remark_spelling(&text, json);
     }

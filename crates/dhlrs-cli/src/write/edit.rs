@@ -10,9 +10,8 @@ use crate::command::{MoveArgs, RemoveArgs, RenameArgs};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::remark;
-use crate::render::written;
 use crate::values::target::{PathTarget, WatchTarget};
-use crate::write::remove_where;
+use crate::write::{outcome, remove_where};
 
 pub(crate) async fn rm(
     client: &Client,
@@ -40,9 +39,8 @@ pub(crate) async fn rm(
     if let Some(holder) = &args.locked.if_locked {
         remove = remove.if_locked(holder);
     }
-    let done = remove.await?;
-    out.line(&written(&address.to_string(), done.revision, json))?;
-    Ok(Exit::Done)
+    let done = remove.outcome().await?;
+    outcome::print(&address.to_string(), &done, json, out)
 }
 
 pub(crate) async fn mv(
@@ -72,15 +70,14 @@ pub(crate) async fn mv(
     if let Some(revision) = args.unchanged.if_unchanged_since {
         moving = moving.if_unchanged_since(revision);
     }
-    let done = moving.await.map_err(|error| match error.kind() {
+    let done = moving.outcome().await.map_err(|error| match error.kind() {
         ErrorKind::Refused(RefusalKind::Missing) => Failure::from(error).hint(
             "the bag node and its new parent bag must exist: `dhlrs set '//STORE/BAG' null` creates the parent, \
              and `dhlrs ls` lists the existing bag nodes",
         ),
         _ => Failure::from(error),
     })?;
-    out.line(&written(&to.to_string(), done.revision, json))?;
-    Ok(Exit::Done)
+    outcome::print(&to.to_string(), &done, json, out)
 }
 
 pub(crate) async fn rename(
@@ -100,9 +97,9 @@ pub(crate) async fn rename(
     if let Some(revision) = args.unchanged.if_unchanged_since {
         rename = rename.if_unchanged_since(revision);
     }
-    let done = rename.await?;
+    let done = rename.outcome().await?;
     let now = renamed(&address, args.label.as_str());
-    out.line(&written(&now, done.revision, json))?;
+    outcome::print(&now, &done, json, out)?;
     let label = args.label.as_str();
     let is_address = label.parse::<PathTarget>().is_ok_and(|target| {
         label.starts_with("//") || target.store.at(client.via()) == *address.store()

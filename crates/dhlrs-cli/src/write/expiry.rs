@@ -15,6 +15,7 @@ use crate::output::notes::remark;
 use crate::process::signals::Stop;
 use crate::render::written;
 use crate::values::target::PathTarget;
+use crate::write::outcome;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
@@ -27,15 +28,14 @@ pub(crate) async fn expire(
     let (store, path) = (client.store(&args.target.store), &args.target.path);
     let address = client.address(&args.target).to_string();
     let line = match args.ttl {
-        Some(ttl) => written(
-            &address,
-            store
+        Some(ttl) => {
+            let done = store
                 .expire(path, ttl)
                 .timeout(client.timeout())
-                .await?
-                .revision,
-            json,
-        ),
+                .outcome()
+                .await?;
+            outcome::line(&address, &done, "", json)
+        }
         None => match store
             .time_to_live(path)
             .timeout(client.timeout())
@@ -111,9 +111,25 @@ impl<W: Fn() -> F, F: Future<Output = Result<Revision, Failure>>> KeptEntry<'_, 
 
     async fn renew_for_ever(&self, revision: &mut Revision) -> Failure {
         let (mut pause, mut was_renewed) = (self.ttl / 4, true);
+        let mut was_denied = false;
         loop {
             sleep(pause).await;
             let result = self.renew(revision).await;
+            was_denied &= result.is_err();
+            // A node refuses the link itself, so the renewal only finds no route.
+            if result.is_err()
+                && !was_denied
+                && let Err(cause) = self.client.node().connected(Duration::ZERO).await
+                && cause.kind() == dhlrs::NodeErrorKind::Denied
+            {
+                was_denied = true;
+                was_renewed = false;
+                let message = format!(
+                    "{} cannot be renewed, because access is denied: {cause}",
+                    self.target.path
+                );
+                remark("denied", &message, "this command keeps trying", self.json);
+            }
             pause = if result.is_ok() {
                 self.ttl / 4
             } else {

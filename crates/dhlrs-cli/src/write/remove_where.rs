@@ -66,7 +66,7 @@ pub(crate) async fn remove(
         true => json!({ "removed": removed.records, "changed": removed.changed }).to_string(),
         false => format!("removed {}", counted(removed.records, "record")),
     })?;
-    remark_notes(&removed.notes, json);
+    remark_notes(&removed.note_details, json);
     if removed.changed > 0 {
         remark(
             "changed",

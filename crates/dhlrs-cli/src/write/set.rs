@@ -4,20 +4,19 @@ use dhlrs::Error;
 use dhlrs::builders::SetBuilder;
 use dhlrs_bag::VALUE_BYTES_MAX;
 use dhlrs_json::document::{Action, WriteOptions};
-use dhlrs_path::Path;
-use dhlrs_wire::{RefusalCause, Revision};
+use dhlrs_wire::{RefusalCause, WriteOutcome};
 use tokio::io::AsyncReadExt;
 
 use crate::client::Client;
 use crate::command::{Condition, SetArgs};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
-use crate::output::notes::remark;
+use crate::output::notes::{remark, remark_all};
 use crate::process::signals::Stop;
-use crate::render::written;
 use crate::values::literal;
 use crate::values::target::PathTarget;
 use crate::write::expiry::KeptEntry;
+use crate::write::outcome;
 
 /// The maximum input size: enough for the largest value in its most verbose encoding.
 const SPELLED_BYTES_MAX: u64 = 8 * VALUE_BYTES_MAX as u64;
@@ -85,7 +84,7 @@ pub(crate) async fn set(
     };
     let text = match text.as_str() {
         "-" => tokio::select! {
-            text = stdin() => text?,
+            text = stdin(args.value_type, args.keep_newline, json) => text?,
             Ok(()) = tokio::signal::ctrl_c(), if args.keep_alive => return Ok(Exit::Interrupted),
         },
         _ => text,
@@ -101,19 +100,17 @@ pub(crate) async fn set(
             target,
             ttl,
             json,
-            write: || write(client, target, &text, &args, json),
+            write: || async { Ok(write(client, target, &text, &args, json).await?.revision) },
         };
         return kept.keep(stop, out).await;
     }
-    let revision = write(client, target, &text, &args, json).await?;
-    out.line(&written(
+    let done = write(client, target, &text, &args, json).await?;
+    out.line(&outcome::line(
         &client.address(target).to_string(),
-        revision,
+        &done,
+        "",
         json,
     ))?;
-    if args.value_type != Some(literal::ValueType::Json) {
-        remark_dots(&target.path, json);
-    }
     if args.value_type.is_none() {
         remark_spelling(&text, json);
     }
@@ -126,19 +123,20 @@ async fn write(
     text: &str,
     args: &SetArgs,
     json: bool,
-) -> Result<Revision, Failure> {
+) -> Result<WriteOutcome, Failure> {
     let is_document = args.value_type == Some(literal::ValueType::Json);
     let condition = args.condition();
     let set = request(client, target, text, args)?;
-    let done = set.await.map_err(|cause| match cause.refusal() {
+    let done = set.outcome().await.map_err(|cause| match cause.refusal() {
         Some(dhlrs::RefusalKind::TooLarge) if is_document && !args.parts => Failure::from(cause)
             .hint("--parts writes a large document in several transactions; one value is limited to 256 KiB"),
         _ => not_written(cause, condition),
     })?;
-    for bag in done.replaced().filter(|_| !is_document) {
-        remark_replaced(bag, json);
+    for bag in done.replaced.iter().filter(|_| !is_document) {
+        remark_replaced(&bag.to_string(), json);
     }
-    Ok(done.revision)
+    remark_all(&done.notes, json);
+    Ok(done)
 }
 
 /// Builds the write request for one VALUE, with all the command's options.
@@ -234,52 +232,12 @@ pub(crate) fn remark_replaced(bag: &str, json: bool) {
     );
 }
 
-/// Prints a note if the dots in an IP or email address have split it into several labels. Returns whether a note was printed.
-pub(crate) fn remark_dots(path: &Path<'_>, json: bool) -> bool {
-    let Some((parts, meant)) = one_label_meant(path) else {
-        return false;
-    };
-    let message = format!("each part of `{parts}` becomes a separate bag node");
-    let hint = format!("if you meant one label, write its dots as \\. : '{meant}'");
-    remark("dots", &message, &hint, json);
-    true
-}
-
-// Finds steps that were probably meant as one label: four consecutive numbers, or a step with an @ and the step after it. Returns
-// those steps, and the path with their dots escaped.
-fn one_label_meant(path: &Path<'_>) -> Option<(String, String)> {
-    const NUMBERS_MIN: usize = 4;
-    // Fast path, because `set --stdin` calls this for every line.
-    if path.depth() < NUMBERS_MIN && !path.as_str().contains('@') {
-        return None;
-    }
-    let steps: Vec<String> = path.step_texts().map(|text| text.to_string()).collect();
-    let is_number = |step: &String| step.bytes().all(|byte| byte.is_ascii_digit());
-    let numbers = steps.windows(NUMBERS_MIN);
-    let numbers = numbers
-        .enumerate()
-        .find(|(_, run)| run.iter().all(is_number));
-    let range = match numbers {
-        Some((begin, _)) => {
-            let more = steps.iter().skip(begin).take_while(|step| is_number(step));
-            begin..begin + more.count()
-        }
-        None => {
-            // Skip steps that contain an escaped dot: the user already knows the syntax.
-            let begin = steps
-                .iter()
-                .position(|step| step.contains('@') && !step.contains('\\'))?;
-            begin..begin + 2
-        }
-    };
-    let parts = steps.get(range.clone())?;
-    let mut meant = steps.clone();
-    meant.splice(range, [parts.join("\\.")]);
-    Some((parts.join("."), meant.join(".")))
-}
-
-// Reads all of standard input, without the trailing newline that `echo` adds.
-pub(crate) async fn stdin() -> Result<String, Failure> {
+/// Reads all of standard input. Unless `keeps_newline` is set, it drops the last line break, which `echo` adds.
+pub(crate) async fn stdin(
+    value_type: Option<literal::ValueType>,
+    keeps_newline: bool,
+    json: bool,
+) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     tokio::io::stdin()
         .take(SPELLED_BYTES_MAX + 1)
@@ -305,37 +263,24 @@ pub(crate) async fn stdin() -> Result<String, Failure> {
             .hint("store bytes as base64: base64 -w0 FILE | dhlrs set ADDRESS - --type bytes")
             .caused_by(cause)
     })?;
-    if text.ends_with('\n') {
+    if text.ends_with('\n') && !keeps_newline {
         text.pop();
         if text.ends_with('\r') {
             text.pop();
         }
-    }
-    Ok(text)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn addresses_with_dots_are_told_from_paths() {
-        for (path, wanted) in [
-            (
-                "hosts.10.0.0.7.up",
-                Some(("10.0.0.7", r"hosts.10\.0\.0\.7.up")),
-            ),
-            (
-                "users.ana@example.org",
-                Some(("ana@example.org", r"users.ana@example\.org")),
-            ),
-            (r"users.ana@example\.org.name", None),
-            ("users.ana@home", None),
-            ("grid.1.2.3", None),
-            ("a.1.b.2.c.3.d.4", None),
-        ] {
-            let wanted = wanted.map(|(parts, meant)| (parts.to_owned(), meant.to_owned()));
-            assert_eq!(one_label_meant(&path.parse().unwrap()), wanted, "{path}");
+        let is_text = value_type.map_or_else(
+            || !text.trim_start().starts_with(['[', '{']),
+            |given| given == literal::ValueType::Text,
+        );
+        // Several lines are a file, not the output of `echo`.
+        if is_text && text.contains('\n') {
+            remark(
+                "newline_dropped",
+                "the last line break of standard input is not stored",
+                "--keep-newline stores it",
+                json,
+            );
         }
     }
+    Ok(text)
 }

@@ -17,7 +17,7 @@ use std::{
 
 use dhlrs::Error;
 use dhlrs_path::StoreName;
-use dhlrs_wire::Written;
+use dhlrs_wire::WriteOutcome;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 
 use self::lines::Lines;
@@ -40,7 +40,7 @@ struct Outcome {
     /// The store with which this line's write opens a request session. `None` if the session was already open, or the
     /// store is not on the `--via` node.
     opens: Option<StoreName>,
-    result: Result<Written, Error>,
+    result: Result<WriteOutcome, Error>,
 }
 
 type Write<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
@@ -141,8 +141,8 @@ fn write<'a>(
     text: &str,
 ) -> Result<Write<'a>, Failure> {
     let (target, value) = lines::split(text)?;
-    let set = request(client, &target, value, args)?.into_future();
-    report.remark(&target.path, value);
+    let set = request(client, &target, value, args)?.outcome();
+    report.remark(value);
     let address = client.address(&target).to_string();
     sessions.is_opening =
         is_near(client, &target.store) && !sessions.open.contains(&target.store.store);
@@ -158,7 +158,7 @@ fn write<'a>(
             && let Ok(set) = request(client, target, value, args)
         {
             tokio::time::sleep(RETRY_PAUSE).await;
-            result = set.await;
+            result = set.outcome().await;
         }
         Outcome {
             line,
@@ -198,9 +198,10 @@ impl Flow {
         self.window.leave(bytes, sent_at.elapsed());
         match result {
             Ok(done) => {
-                for bag in done.replaced().filter(|_| !self.has_documents) {
+                for bag in done.replaced.iter().filter(|_| !self.has_documents) {
                     remark_replaced(&format!("line {line}: {bag}"), report.json);
                 }
+                report.remark_new(&done.notes);
                 report.acknowledged(&address, done.revision)?;
             }
             Err(cause) => report.failed(line, address, cause),

@@ -7,14 +7,14 @@ use dhlrs_bag::formats::Utf8Reader;
 use dhlrs_json::document::{
     DocumentDriver, Pending, PlannedWrite, WriteOptions, WriteTarget, parse_step,
 };
-use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX, Written};
+use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX, WriteOutcome};
 use tokio::task::spawn_blocking;
 
 use crate::client::Client;
 use crate::command::TransactionArgs;
 use crate::error::{Exit, Failure, FailureKind, broke_off};
 use crate::output::Output;
-use crate::render::written;
+use crate::write::outcome;
 
 /// The maximum input size: the largest message in its most verbose JSON encoding.
 const INPUT_BYTES_MAX: usize = 8 * MESSAGE_BYTES_MAX;
@@ -72,8 +72,7 @@ pub(crate) async fn transaction(
         .map_err(|(step, cause)| refused(cause, step.and_then(|step| lines.get(step))))?
         .written;
     let address = client.address(&args.target).to_string();
-    out.line(&written(&address, done.revision, json))?;
-    Ok(Exit::Done)
+    outcome::print(&address, &done, json, out)
 }
 
 struct Sender<'a> {
@@ -82,7 +81,7 @@ struct Sender<'a> {
 }
 
 impl WriteTarget<Error> for Sender<'_> {
-    fn send(&self, write: PlannedWrite) -> Pending<'_, Written, Error> {
+    fn send(&self, write: PlannedWrite) -> Pending<'_, WriteOutcome, Error> {
         let mut write = self
             .client
             .store(&self.args.target.store)
@@ -93,7 +92,7 @@ impl WriteTarget<Error> for Sender<'_> {
         if let Some(holder) = &self.args.locked.if_locked {
             write = write.if_locked(holder);
         }
-        write.timeout(self.client.timeout()).into_future()
+        write.timeout(self.client.timeout()).outcome()
     }
 }
 

@@ -70,7 +70,7 @@ fn json_tells_address_type_and_revision() {
     let incarnation = set["incarnation"].as_str().unwrap().to_owned();
     assert_eq!(
         set,
-        json!({"address": "m/p/main/a.b", "revision": 1, "incarnation": incarnation})
+        json!({"address": "m/p/main/a.b", "revision": 1, "incarnation": incarnation, "changed": true})
     );
     let got: Json =
         serde_json::from_str(&ok(&world, &server, &["get", "//main/a.b", "--json"])).unwrap();

@@ -55,6 +55,7 @@ mod merging;
 mod mirrors;
 mod mistakes;
 mod moving;
+mod notes;
 mod odd_commands;
 mod outposts;
 mod radio;

@@ -24,7 +24,11 @@ fn the_loser_of_a_label_arrives_under_a_free_one() {
     let tree = hill.dhlrs(&world, &["get", "//field"]).ok();
     assert!(tree.contains("axe~"));
     let export = ["export", "//field", "--typed", "--output", "all.json"];
-    assert_eq!(hill.dhlrs(&world, &export).err, "");
+    let noted = hill.dhlrs(&world, &export).err;
+    assert!(
+        noted.lines().count() == 1 && noted.contains("open conflicts (1)"),
+        "{noted}"
+    );
 
     let new = world.serve(&["--store", "field=replicated", "--store", "plain"]);
     for _ in 0..2 {

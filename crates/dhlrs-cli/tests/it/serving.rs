@@ -36,6 +36,7 @@ fn a_directory_keeps_stores_key_and_incarnation() {
     let again = server
         .dhlrs(&world, &["set", "//orders/a", "1", "--json"])
         .ok();
+    let set = set.replace(r#""changed":true"#, r#""changed":false"#);
     assert_eq!(again, set, "the same revision of the same incarnation");
     drop(server);
 

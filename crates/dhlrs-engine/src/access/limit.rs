@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, Path, StoreName};
-use dhlrs_store::{RESTORED_WITH_REACTIONS, RESTORED_WITHOUT_REACTIONS};
+use dhlrs_store::RESTORED_WITH_REACTIONS;
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{
     AnyRequest, BlobRequest, ControlRequest, ReadTree, Refusal, RefusalKind, RequestEffect,
-    RequestTarget, views,
+    RequestTarget, WriteOrigin, WritePurpose, views,
 };
 
 /// The maximum number of bytes of a process name that are kept before the hash in [`Limit::source`].
@@ -90,7 +90,9 @@ impl Limit {
         };
         let mut skipping = intents
             .iter_mut()
-            .filter(|intent| intent.reason.as_deref() == Some(RESTORED_WITHOUT_REACTIONS))
+            .filter(|intent| {
+                WritePurpose::of(intent.reason.as_deref()) == WritePurpose::QuietRestore
+            })
             .peekable();
         let scope = self.principal.scope(Right::Write, ends_here);
         if skipping.peek().is_none() || scope.has_all_stores() {
@@ -105,10 +107,10 @@ impl Limit {
         for intent in skipping {
             // Do not refuse a write that has a cause. Such a write comes from a forward, and a refusal would stop the
             // forward permanently.
-            if may_meet_rules && intent.cause.is_empty() {
+            if may_meet_rules && intent.origin() == WriteOrigin::Caller {
                 return Err(
                     "keep rules from reacting: that needs the right to write the whole store and all rule stores. \
-                     `restore --react` lets them react",
+                     A restore with the option `react` lets them react",
                 );
             }
             intent.reason = Some(RESTORED_WITH_REACTIONS.to_owned());

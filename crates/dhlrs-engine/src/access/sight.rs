@@ -9,7 +9,7 @@ use dhlrs_path::{Path, StoreName};
 use dhlrs_wire::access::{AccessScope, Right};
 use dhlrs_wire::{
     AnyAnswer, AnyReply, Delivery, NodeReport, Problems, Refusal, RefusalKind, Status,
-    WatchedChange,
+    WatchedChange, WriteOutcome,
 };
 
 use super::Limit;
@@ -74,6 +74,12 @@ impl Sight {
                     "the source is not ready: its node's status has the reason".clone_into(why);
                 }
             }
+            AnyReply::Written(outcome) => self.outcome(outcome),
+            AnyReply::Outcomes(outcomes) => {
+                for outcome in outcomes.iter_mut().flatten() {
+                    self.outcome(outcome);
+                }
+            }
             // These replies contain only the paths that were requested.
             AnyReply::Admin(_)
             | AnyReply::Attributions(_)
@@ -84,16 +90,26 @@ impl Sight {
             | AnyReply::Drafts(_)
             | AnyReply::History(_)
             | AnyReply::IsResolved(_)
-            | AnyReply::Outcomes(_)
+            | AnyReply::IsReplica(_)
+            | AnyReply::NotedPage(..)
+            | AnyReply::PlainOutcomes(_)
+            | AnyReply::PlainSearched(_)
             | AnyReply::Page(_)
             | AnyReply::PrunedBlobs(_)
             | AnyReply::Searched(_)
             | AnyReply::TimeToLive(_)
             | AnyReply::ExpiringPaths(_)
             | AnyReply::Session { .. }
-            | AnyReply::Watching { .. }
-            | AnyReply::Written(_) => {}
+            | AnyReply::Watching { .. } => {}
         }
+    }
+
+    /// A note of a write can be about a sibling or an ancestor of the written path.
+    fn outcome(&self, outcome: &mut WriteOutcome) {
+        let store = self.store.as_ref();
+        outcome
+            .notes
+            .retain(|note| store.is_some_and(|store| self.scope().covers(store, &note.path)));
     }
 
     fn status(&self, peer: &Peer, status: &mut Status) {

@@ -85,9 +85,9 @@ struct Session {
     /// Monotonic time in ms of the next retry. `None`: no retry is pending.
     retry_at_ms: Option<u64>,
     retry_delay: RetryDelay,
-    /// The message of the last refusal that left the session's writes unapplied. It may come from the store or a relay.
+    /// The last refusal that left the session's writes unapplied. It may come from the store or a relay.
     /// `None`: no such refusal since the store's last answer.
-    last_refusal: Option<String>,
+    last_refusal: Option<Refusal>,
     /// Time in ms, counted from the call, after which a write without a caller is abandoned.
     orphan_ms_max: u64,
     /// Whether several writes may share one request. `false` once a batched request has failed as a whole.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use dhlrs_link::Peer;
-use dhlrs_wire::{Envelope, Message, Opaque, Route};
+use dhlrs_wire::{AnyRequest, Envelope, Message, Opaque, Route};
 
 use crate::engine::step::Step;
 use crate::peers::LinkEvent;
@@ -59,7 +59,7 @@ impl Step<'_> {
         match message {
             Message::Announce(routes) => self.announcement(peer, routes),
             Message::Request(request) => {
-                router.request_from(peer, request.map(|plain| Body::Known(plain.into())))
+                router.request_from(peer, request.map(|plain| Body::Known(plain.into())), false)
             }
             Message::Reply { id, .. } | Message::Deliver { id, .. }
                 if !router.was_sent_to(peer, id) => {}
@@ -89,7 +89,10 @@ impl Step<'_> {
         let router = &mut self.router;
         match message {
             Opaque::Request { head, body } => {
-                router.request_from(peer, head.map(|()| Body::decode(body)))
+                let detailed = AnyRequest::decode_detailed(&body);
+                let wants_details = detailed.is_some();
+                let body = detailed.map_or_else(|| Body::decode(body), Body::Known);
+                router.request_from(peer, head.map(|()| body), wants_details);
             }
             Opaque::Reply { id, .. } | Opaque::Deliver { id, .. }
                 if !router.was_sent_to(peer, id) => {}

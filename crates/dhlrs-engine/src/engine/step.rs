@@ -280,6 +280,7 @@ impl Step<'_> {
             | AnyRequest::History(_)
             | AnyRequest::Attributions(_)
             | AnyRequest::Checkpoint
+            | AnyRequest::IsReplica
             | AnyRequest::IsResolved { .. }
             | AnyRequest::Search(_)
             | AnyRequest::WatchSearch(_)

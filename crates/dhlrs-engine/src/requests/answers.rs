@@ -47,16 +47,28 @@ impl Router<'_> {
     }
 
     /// Passes an answer to the origin of its request.
-    pub(crate) fn answer(&mut self, origin: Origin, mut result: AnyAnswer) {
+    pub(crate) fn answer(&mut self, origin: Origin, result: AnyAnswer) {
+        let mut result = result.map(|reply| match reply {
+            AnyReply::NotedPage(page, _) if !origin.wants_details() => AnyReply::Page(page),
+            reply => reply,
+        });
         match origin {
-            Origin::Link { peer, id, sight } => {
+            Origin::Link {
+                peer,
+                id,
+                sight,
+                wants_details,
+            } => {
                 if let Some(sight) = sight {
                     sight.answer(&peer, &mut result);
+                }
+                if wants_details {
+                    return self.send(&peer, Envelope::detailed_answer(id, result));
                 }
                 if let Ok(AnyReply::Written(written)) = &mut result
                     && self.peers.links().level(&peer) < Some(REPLACED_LEVEL)
                 {
-                    written.drop_replaced();
+                    written.replaced.clear();
                 }
                 self.send(&peer, Envelope::answer(id, result));
             }
@@ -87,7 +99,9 @@ impl Router<'_> {
             table.remove(id);
         }
         match origin {
-            Origin::Link { peer, id, sight } => {
+            Origin::Link {
+                peer, id, sight, ..
+            } => {
                 let mut delivery = Box::new(delivery);
                 if let Some(sight) = sight {
                     sight.delivery(&mut delivery);

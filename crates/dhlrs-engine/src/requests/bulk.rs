@@ -7,14 +7,14 @@ use dhlrs_path::StoreName;
 use dhlrs_store::port::Input;
 use dhlrs_store::{Caller, RequestId};
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Intent, Refusal, RefusalKind, Written};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Intent, Refusal, RefusalKind, WriteOutcome};
 
 use crate::requests::Router;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Outcomes {
     /// The outcome of each write. `None`: the store has not answered this write yet.
-    each: Vec<Option<Result<Written, Refusal>>>,
+    each: Vec<Option<Result<WriteOutcome, Refusal>>>,
     missing: usize,
 }
 

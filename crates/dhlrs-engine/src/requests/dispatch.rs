@@ -8,7 +8,8 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::port::Input as StoreInput;
 use dhlrs_store::{Caller, RequestId, Role};
 use dhlrs_wire::{
-    AnyRequest, Envelope, Opaque, Refusal, RefusalKind, RequestMessage, RequestTarget,
+    AnyRequest, DETAILS_LEVEL, Envelope, Opaque, Refusal, RefusalKind, RequestMessage,
+    RequestTarget,
 };
 
 use crate::port::CallId;
@@ -83,6 +84,9 @@ impl Router<'_> {
             );
         }
         let is_patient = !request.origin.has_deadline() || request.body.is_transfer();
+        let asks_for_details = request.origin.wants_details()
+            && request.body.known().is_some_and(AnyRequest::has_details)
+            && self.peers.links().level(peer) >= Some(DETAILS_LEVEL);
         let place = Place::Peer(peer.clone());
         let id = self.register(request.origin, place, facts.is_write(), request.timeout_ms);
         if let Binding::AnyMember(target) = &binding
@@ -104,6 +108,7 @@ impl Router<'_> {
             request: (),
         };
         let message = match request.body {
+            Body::Known(request) if asks_for_details => Envelope::detailed_request(head, request),
             Body::Known(request) => Envelope::request(head, request),
             Body::Unknown(body) => {
                 let head = Box::new(head);

@@ -13,7 +13,12 @@ use crate::requests::pending::Place;
 use crate::requests::{Body, NewRequest, Router};
 
 impl Router<'_> {
-    pub(crate) fn request_from(&mut self, peer: &Arc<Peer>, message: RequestMessage<Body>) {
+    pub(crate) fn request_from(
+        &mut self,
+        peer: &Arc<Peer>,
+        message: RequestMessage<Body>,
+        wants_details: bool,
+    ) {
         if self
             .requests
             .pending
@@ -37,6 +42,7 @@ impl Router<'_> {
                 peer: peer.clone(),
                 id: message.id,
                 sight,
+                wants_details,
             },
             principal: Some(trust.principal.clone()),
             is_of_neighbour,
@@ -137,6 +143,7 @@ impl Router<'_> {
                 peer,
                 id,
                 sight: None,
+                ..
             } if self.peers.accepts(peer, RELAY_LEVEL) => Ok((peer.clone(), *id)),
             Origin::Link {
                 peer, sight: None, ..

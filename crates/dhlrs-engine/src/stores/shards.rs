@@ -7,11 +7,11 @@ use dhlrs_path::{Pattern, StoreName};
 use dhlrs_store::cluster_layout::MAPS;
 use dhlrs_store::port::{Input, Output};
 use dhlrs_store::{RequestId, Store};
-use dhlrs_wire::{AnyReply, AnyRequest, SEARCH_FIELDS_MAX, Search};
+use dhlrs_wire::{AnyReply, AnyRequest, Note, NoteKind, SEARCH_FIELDS_MAX, Search};
 
 /// The notes of the searches that are not answered yet.
 #[derive(Debug, Default)]
-pub(super) struct ShardNotes(BTreeMap<RequestId, String>);
+pub(super) struct ShardNotes(BTreeMap<RequestId, Note>);
 
 impl ShardNotes {
     /// Inspects an input for the store `name`, and prepares a note if the input is a search that needs one.
@@ -51,7 +51,7 @@ impl ShardNotes {
     }
 }
 
-fn note(stores: &BTreeMap<StoreName, Store>, name: &StoreName, search: &Search) -> Option<String> {
+fn note(stores: &BTreeMap<StoreName, Store>, name: &StoreName, search: &Search) -> Option<Note> {
     // A removal starts with a counting search, and any note on that search would abort the removal. So only the
     // removal's later searches get the note.
     let begins_removal = search.is_shallow && search.counts && search.limit == 1;
@@ -63,7 +63,14 @@ fn note(stores: &BTreeMap<StoreName, Store>, name: &StoreName, search: &Search) 
     });
     let others = Vec::from_iter(others.map(|(other, _)| other.as_str())).join(", ");
     (!others.is_empty()).then(|| {
-        format!("the store {name} is one shard, and further keys are in {others}: query each shard")
+        let message = format!(
+            "the store {name} is one shard, and further keys are in {others}: query each shard"
+        );
+        Note::new(
+            NoteKind::OtherShards,
+            &search.pattern.literal_prefix(),
+            message,
+        )
     })
 }
 

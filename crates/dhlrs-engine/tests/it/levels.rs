@@ -13,8 +13,9 @@ use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 use dhlrs_link::{LinkId, LinkInput, LinkOutput, Links, Side};
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
-    Delivery, ExtendedReply, ExtendedRequest, Extra, HOPS_MAX, Incarnation, LEVEL, Message, Opaque,
-    Refusal, RefusalKind, Reply, Request, RequestMessage, Revision, Route, Written,
+    DETAILS_LEVEL, Delivery, ExtendedReply, ExtendedRequest, Extra, HOPS_MAX, Incarnation, LEVEL,
+    Message, Opaque, Refusal, RefusalKind, Reply, Request, RequestMessage, Revision, Route,
+    Written,
 };
 use proptest::prelude::*;
 
@@ -376,7 +377,11 @@ fn a_neighbour_of_level_1_gets_no_answer_that_it_cannot_decode() {
 #[test]
 fn a_neighbour_of_level_1_is_not_told_which_bags_gave_way() {
     let skipped = Refusal::new(RefusalKind::Invalid, "a.b: no");
-    let gave_way = Refusal::new(RefusalKind::Invalid, "a: 2 nodes").with_unknown_outcome();
+    let gave_way = Refusal::new(
+        RefusalKind::Exists,
+        "a was a bag: the value replaced 2 nodes in it",
+    )
+    .with_unknown_outcome();
     let written = |first_skipped| {
         Reply::Written(Written {
             revision: Revision {
@@ -544,7 +549,7 @@ fn refusal(id: u64, kind: RefusalKind) -> Vec<u8> {
 
 #[test]
 fn each_write_of_a_bulk_gets_its_own_answer() {
-    let mut line = Line::new(&[None, Some(LEVEL)]);
+    let mut line = Line::new(&[None, Some(DETAILS_LEVEL - 1)]);
     let id = three_in_bulk(&mut line);
     let written = |number| Written {
         revision: Revision {
@@ -574,7 +579,7 @@ fn each_write_of_a_bulk_gets_its_own_answer() {
 
 #[test]
 fn a_bulk_that_a_forgotten_session_has_refused_is_sent_again_whole() {
-    let mut line = Line::new(&[None, Some(LEVEL)]);
+    let mut line = Line::new(&[None, Some(DETAILS_LEVEL - 1)]);
     let id = three_in_bulk(&mut line);
     line.send(1, refusal(id, RefusalKind::UnknownSession));
     let id = line.next_request(1);

@@ -1,7 +1,7 @@
 //! The report of an import.
 
 use dhlrs_bag::formats::{ReadNotes, TextEncoding};
-use dhlrs_wire::{FIRST_SKIPPED_MAX, Revision, Written};
+use dhlrs_wire::{FIRST_SKIPPED_MAX, Revision, WriteOutcome};
 
 use super::displaced::Relabelled;
 use crate::error::{FileError, FileErrorKind};
@@ -77,13 +77,13 @@ pub(super) struct Replaced {
 }
 
 impl Replaced {
-    pub(super) fn add(&mut self, written: &Written) {
-        for bag in written.replaced() {
+    pub(super) fn add(&mut self, written: &WriteOutcome) {
+        for bag in &written.replaced {
             match &self.first {
-                None => self.first = Some(bag.to_owned()),
+                None => self.first = Some(bag.to_string()),
                 Some(_) => self.others += 1,
             }
-            self.has_more |= written.first_skipped.len() == FIRST_SKIPPED_MAX;
+            self.has_more |= written.replaced.len() == FIRST_SKIPPED_MAX;
         }
     }
 }

@@ -222,9 +222,14 @@ impl Writer<'_> {
         }
         let written = write
             .timeout(self.options.timeout)
+            .outcome()
             .await
             .map_err(|cause| FileError::of(FileErrorKind::ImportWrite(cause.kind()), cause))?;
-        let reasons = written.refusals().map(Refusal::message).map(str::to_owned);
+        let reasons = written
+            .refusals
+            .iter()
+            .map(Refusal::message)
+            .map(str::to_owned);
         self.report.skipped.note(written.skipped, reasons);
         self.report.revision = Some(written.revision);
         self.findings.replaced.add(&written);

@@ -93,7 +93,7 @@ pub(crate) fn document(
     }
     let is_stream = reader.view != View::Resolve;
     let after = hits.after.filter(|_| !is_stream);
-    let summary = |more| summary_members(hits.count, after.as_deref(), &hits.notes, more);
+    let summary = |more| summary_members(hits.count, after.as_deref(), &hits.note_details, more);
     // Released clients rely on getting no event for a record beyond their own limit.
     let state_hash = match is_stream && reader.has_own_limit {
         true => Some(out.hash()? + &summary(false)),
@@ -104,6 +104,7 @@ pub(crate) fn document(
         json: out,
         revision: hits.revision,
         is_there: true,
+        notes: Vec::new(),
         state_hash,
     })
 }
@@ -120,8 +121,11 @@ pub(crate) async fn remove(
             .hint("`where=true` removes all matches"));
     }
     let removed = search.remove_with_reason(parameters.text("reason")).await?;
-    Ok(
-        json!({ "removed": removed.records, "changed": removed.changed, "notes": removed.notes })
-            .to_string(),
-    )
+    Ok(format!(
+        r#"{{"removed":{},"changed":{},"notes":{}{}}}"#,
+        removed.records,
+        removed.changed,
+        json!(removed.notes),
+        dhlrs_json::notes_member("note_details", &removed.note_details)
+    ))
 }

@@ -5,6 +5,7 @@ use std::{fmt, io};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::{FormatError, FormatErrorKind};
+use dhlrs_json::document::PlanError;
 use dhlrs_node::{Error, ErrorKind};
 use dhlrs_path::ParsePathError;
 use dhlrs_wire::RefusalKind;
@@ -18,6 +19,8 @@ pub(crate) struct Failure {
     kind: &'static str,
     pub(crate) message: String,
     hint: Option<String>,
+    /// The index of the refused edit, and the message without it.
+    edit: Option<Box<(usize, String)>>,
 }
 
 impl Failure {
@@ -27,6 +30,7 @@ impl Failure {
             kind,
             message: message.to_string(),
             hint: None,
+            edit: None,
         }
     }
 
@@ -105,13 +109,19 @@ const fn hint(kind: RefusalKind) -> Option<&'static str> {
     })
 }
 
-impl dhlrs_json::document::PlanError for Failure {
+impl PlanError for Failure {
     fn is_refusal(&self, kind: RefusalKind) -> bool {
         self.is(kind)
     }
 
     fn message_mut(&mut self) -> &mut String {
         &mut self.message
+    }
+
+    fn take_edit(&mut self) -> Option<usize> {
+        let (edit, reason) = *self.edit.take()?;
+        self.message = reason;
+        Some(edit)
     }
 }
 
@@ -122,14 +132,16 @@ impl From<dhlrs_wire::Refusal> for Failure {
 }
 
 impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
+    fn from(mut error: Error) -> Self {
         match error.kind() {
             _ if error.outcome_unknown() => Self::new(StatusCode::GATEWAY_TIMEOUT, "outcome_unknown", error)
                 .hint("the write may or may not have been applied: read the path before you repeat the write"),
-            ErrorKind::Refused(kind) => Self {
-                hint: hint(kind).map(str::to_owned),
-                ..Self::refused(kind, error)
-            },
+            ErrorKind::Refused(kind) => {
+                let mut failure = Self::refused(kind, &error);
+                failure.hint = hint(kind).map(str::to_owned);
+                failure.edit = error.take_edit().map(|edit| Box::new((edit, error.to_string())));
+                failure
+            }
             ErrorKind::BadPath => Self::new(StatusCode::BAD_REQUEST, "bad_address", error),
             ErrorKind::Closed | ErrorKind::Io => Self::refused(RefusalKind::Unavailable, error),
             kind => Self::new(StatusCode::INTERNAL_SERVER_ERROR, kind.name(), error),

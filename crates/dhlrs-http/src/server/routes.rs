@@ -12,9 +12,8 @@ use axum::routing::any;
 use dhlrs_json::document::by_places;
 use dhlrs_node::NodeHandle;
 use dhlrs_path::Path;
-use dhlrs_store::RESTORED_WITHOUT_REACTIONS;
-use dhlrs_wire::Selection;
 use dhlrs_wire::access::{Principal, Right};
+use dhlrs_wire::{Selection, WritePurpose};
 use tokio::time::Instant;
 
 use crate::access;
@@ -346,7 +345,7 @@ async fn write(
     if principal.scope(Right::Write, true).is_empty() {
         return Err(Failure::denied("the token is for reading only"));
     }
-    if parameters.text("reason") == Some(RESTORED_WITHOUT_REACTIONS) {
+    if WritePurpose::of(parameters.text("reason")) == WritePurpose::QuietRestore {
         let why = "this reason keeps rules from reacting, and is reserved for `dhlrs restore`";
         return Err(Failure::denied(why).hint("give another reason"));
     }
@@ -445,7 +444,7 @@ fn share_with(answer: &mut Response, origin: HeaderValue, route: Route) {
     set(answer, header::ACCESS_CONTROL_MAX_AGE, "600");
     let sent = "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Range, Last-Event-ID, Range, Traceparent, Tracestate";
     set(answer, header::ACCESS_CONTROL_ALLOW_HEADERS, sent);
-    let read = "Accept-Ranges, Content-Disposition, Content-Range, Dhlrs-Incomplete-Until, Dhlrs-Leader, Dhlrs-Note, ETag, Location, Retry-After";
+    let read = "Accept-Ranges, Content-Disposition, Content-Range, Dhlrs-Incomplete-Until, Dhlrs-Leader, Dhlrs-Note, Dhlrs-Notes, ETag, Location, Retry-After";
     set(answer, header::ACCESS_CONTROL_EXPOSE_HEADERS, read);
 }
 

@@ -11,7 +11,7 @@ use dhlrs_bag::Value;
 use dhlrs_blob::BLOB_BYTES_MAX;
 use dhlrs_node::{Error, Fetched, StoreHandle};
 use dhlrs_path::Path;
-use dhlrs_wire::{RefusalKind, View};
+use dhlrs_wire::{RefusalKind, View, WriteOutcome};
 use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use futures_util::{StreamExt, stream};
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt, DuplexStream};
@@ -80,7 +80,11 @@ pub(crate) async fn upload(
         r#","blob":"{}","size":{}"#,
         attached.blob.hash, attached.blob.size_bytes
     );
-    Ok(written(StatusCode::OK, attached.revision, &more))
+    Ok(written(
+        StatusCode::OK,
+        &WriteOutcome::at(attached.revision),
+        &more,
+    ))
 }
 
 pub(crate) async fn download(

@@ -6,18 +6,18 @@ use axum::http::{StatusCode, header};
 use axum::response::Response;
 use dhlrs_bag::Position;
 use dhlrs_json::document::{
-    Action, Document, DocumentDriver, Pending, PlannedWrite, WriteOptions, WriteOutcome, WriteStep,
-    WriteTarget, last_label, parse_steps, position_of,
+    Action, Document, DocumentDriver, DocumentOutcome, Pending, PlannedWrite, WriteOptions,
+    WriteStep, WriteTarget, last_label, parse_steps, position_of,
 };
 use dhlrs_node::{DEFAULT_TIMEOUT_MS, Documents, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::access::Right;
-use dhlrs_wire::{RefusalKind, Written};
+use dhlrs_wire::{RefusalKind, WriteOutcome};
 use serde_json::value::RawValue;
 
 use crate::access::{check_edit, check_place};
 use crate::response::failure::Failure;
-use crate::response::{with_header, written};
+use crate::response::with_header;
 use crate::write::Writer;
 
 pub(crate) const fn documents_of(store: &StoreHandle) -> Documents<'_> {
@@ -83,19 +83,22 @@ impl<'a> DocumentWriter<'a> {
 
     pub(crate) async fn insert(&self) -> Result<Response, Failure> {
         self.0.parameters.only(&[
-            "typed", "reason", "add", "ttl", "lock", "at", "before", "after",
+            "typed", "reason", "add", "ttl", "lock", "at", "before", "after", "list", "keyed",
         ])?;
         let bag = self.0.target.bag_node()?;
         let outcome = self
             .write(
                 bag,
-                Action::insert(Document::parse(&self.0.body)?, self.position()?),
+                Action::insert(Document::parse(&self.0.body)?, self.position()?).into_shape(
+                    self.0.parameters.flag("list")?,
+                    self.0.parameters.flag("keyed")?,
+                ),
             )
             .await?;
         let label = outcome.item.as_ref().map(last_label).unwrap_or_default();
-        let answer = written(
+        let answer = self.0.written(
             StatusCode::CREATED,
-            outcome.written.revision,
+            &outcome.written,
             &outcome.json_members(),
         );
         Ok(with_header(
@@ -131,7 +134,7 @@ impl<'a> DocumentWriter<'a> {
             .driver(&documents_of(&self.0.store))?
             .transaction(&steps)
             .await?;
-        Ok(written(StatusCode::OK, answer.revision, ""))
+        Ok(self.0.written(StatusCode::OK, &answer, ""))
     }
 
     pub(crate) async fn answer(
@@ -140,14 +143,16 @@ impl<'a> DocumentWriter<'a> {
         action: Action,
     ) -> Result<Response, Failure> {
         let outcome = self.write(path, action).await?;
-        Ok(written(
-            StatusCode::OK,
-            outcome.written.revision,
-            &outcome.json_members(),
-        ))
+        Ok(self
+            .0
+            .written(StatusCode::OK, &outcome.written, &outcome.json_members()))
     }
 
-    async fn write(&self, path: &Path<'static>, action: Action) -> Result<WriteOutcome, Failure> {
+    async fn write(
+        &self,
+        path: &Path<'static>,
+        action: Action,
+    ) -> Result<DocumentOutcome, Failure> {
         let (precondition, unchanged_since) = self.0.conditions()?;
         let step = WriteStep {
             path: path.clone(),
@@ -186,7 +191,7 @@ impl<'a> DocumentWriter<'a> {
 }
 
 impl WriteTarget<Failure> for DocumentWriter<'_> {
-    fn send(&self, mut write: PlannedWrite) -> Pending<'_, Written, Failure> {
+    fn send(&self, mut write: PlannedWrite) -> Pending<'_, WriteOutcome, Failure> {
         Box::pin(async move {
             let Writer {
                 principal, store, ..

@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
 use crate::response::failure::Failure;
-use crate::response::{json_answer, written};
+use crate::response::json_answer;
 use crate::state::Api;
 use crate::write::Writer;
 
@@ -42,9 +42,9 @@ pub(crate) async fn expire(writer: &Writer<'_>) -> Result<Response, Failure> {
                 .hint("`ttl` sets the TTL of the value that is written"),
         );
     }
-    Ok(written(
+    Ok(writer.written(
         StatusCode::OK,
-        writer.write(Transaction::default()).await?,
+        &writer.write(Transaction::default()).await?,
         "",
     ))
 }

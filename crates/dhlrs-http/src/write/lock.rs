@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::response::Response;
 use dhlrs_node::DEFAULT_TIMEOUT_MS;
-use dhlrs_wire::{LockRequest, RefusalKind};
+use dhlrs_wire::{LockRequest, RefusalKind, WriteOutcome};
 
 use crate::response::failure::Failure;
 use crate::response::written;
@@ -22,7 +22,7 @@ pub(crate) async fn acquire(api: &Api, writer: &Writer<'_>) -> Result<Response, 
     let timeout = Duration::from_millis(DEFAULT_TIMEOUT_MS);
     let granted = writer.store.ask_for_lock(request, timeout).await;
     match granted.map_err(Failure::from) {
-        Ok(revision) => Ok(written(StatusCode::OK, revision, "")),
+        Ok(revision) => Ok(written(StatusCode::OK, &WriteOutcome::at(revision), "")),
         Err(failure) if !failure.is(RefusalKind::PreconditionFailed) => Err(failure),
         Err(_) if lacks_room => Err(Failure::refused(
             RefusalKind::Overloaded,

@@ -3,7 +3,7 @@
 
 use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_path::Path;
-use dhlrs_wire::{EDITS_MAX, Extra, Receipt, Refusal, RefusalKind, Written, refused_edit};
+use dhlrs_wire::{EDITS_MAX, Extra, Note, NoteKind, Receipt, Refusal, RefusalKind, WriteOutcome};
 
 use super::old::{OldContent, Pending, PlanError};
 use super::plan::{OnFailure, Plan};
@@ -16,7 +16,7 @@ const PLANS_MAX: usize = 64;
 
 /// Sends writes with the options of one call, such as its reason and its idempotency key.
 pub trait WriteTarget<E>: Sync {
-    fn send(&self, write: PlannedWrite) -> Pending<'_, Written, E>;
+    fn send(&self, write: PlannedWrite) -> Pending<'_, WriteOutcome, E>;
 
     /// # Errors
     ///
@@ -46,8 +46,8 @@ pub struct PlannedWrite {
 }
 
 #[derive(Debug)]
-pub struct WriteOutcome {
-    pub written: Written,
+pub struct DocumentOutcome {
+    pub written: WriteOutcome,
     /// The inserted or moved item of a single write.
     pub item: Option<Path<'static>>,
     /// The attachments that a null in a patch has removed.
@@ -55,7 +55,7 @@ pub struct WriteOutcome {
     receipt: Receipt,
 }
 
-impl WriteOutcome {
+impl DocumentOutcome {
     /// Returns the JSON members of the response other than the revision, each preceded by a comma.
     #[must_use]
     pub fn json_members(&self) -> String {
@@ -69,7 +69,8 @@ impl WriteOutcome {
         }
         if let Some(sum) = self
             .written
-            .receipt()
+            .receipt
+            .as_deref()
             .filter(|sum| self.receipt == Receipt::Sum && !sum.is_empty())
         {
             return format!(r#","value":{sum}"#);
@@ -93,12 +94,12 @@ pub struct DocumentDriver<'a, E> {
 
 /// Each method fails if reading the old content, computing the edits or writing them fails.
 impl<E: PlanError> DocumentDriver<'_, E> {
-    pub async fn write(&self, step: WriteStep) -> Result<WriteOutcome, E> {
+    pub async fn write(&self, step: WriteStep) -> Result<DocumentOutcome, E> {
         self.run(&[step]).await.map_err(|(_, error)| error)
     }
 
     /// Executes the steps as one transaction. An error includes the number of the failed step, counted from 1.
-    pub async fn transaction(&self, steps: &[WriteStep]) -> Result<Written, E> {
+    pub async fn transaction(&self, steps: &[WriteStep]) -> Result<WriteOutcome, E> {
         let outcome = self.run(steps).await.map_err(|(step, mut error)| {
             if let Some(step) = step {
                 error
@@ -110,7 +111,7 @@ impl<E: PlanError> DocumentDriver<'_, E> {
         Ok(outcome?.written)
     }
 
-    pub async fn run(&self, steps: &[WriteStep]) -> Result<WriteOutcome, StepError<E>> {
+    pub async fn run(&self, steps: &[WriteStep]) -> Result<DocumentOutcome, StepError<E>> {
         for (index, step) in steps.iter().enumerate() {
             self.check_places(step)
                 .map_err(|error| (Some(index), error))?;
@@ -151,16 +152,20 @@ impl<E: PlanError> DocumentDriver<'_, E> {
                 ..write_of(&plan)
             };
             let mut error = match self.send(write, &plan, may_split).await {
-                Ok(written) => return Ok(outcome(written, receipt, plan)),
+                Ok(mut written) => {
+                    // The planner's own checks of revisions are no mistakes.
+                    let has_revision = |step: &WriteStep| {
+                        matches!(step.precondition, Some(Precondition::Revision(_)))
+                    };
+                    written.notes.retain(|note| {
+                        note.kind != NoteKind::FieldsUnchecked || steps.iter().any(has_revision)
+                    });
+                    return Ok(outcome(written, receipt, plan));
+                }
                 Err(error) => error,
             };
             // The store's edit numbers mean nothing to the caller.
-            let message = error.message_mut();
-            let mut refused = None;
-            if let Some((index, why)) = refused_edit(message) {
-                refused = plan.edits.get(index);
-                *message = why.to_owned();
-            }
+            let refused = error.take_edit().and_then(|index| plan.edits.get(index));
             let step = refused.map(|edit| edit.step);
             attempt += 1;
             match refused.map(|edit| &edit.on_failure) {
@@ -206,6 +211,7 @@ impl<E: PlanError> DocumentDriver<'_, E> {
             options: self.options,
             attempt,
             examined: Default::default(),
+            keys_examined: 0,
             plan: Plan {
                 is_lean,
                 ..Plan::default()
@@ -229,7 +235,7 @@ impl<E: PlanError> DocumentDriver<'_, E> {
         steps: &[WriteStep],
         receipt: Receipt,
         error: StepError<E>,
-    ) -> Result<WriteOutcome, StepError<E>> {
+    ) -> Result<DocumentOutcome, StepError<E>> {
         let kinds = [
             RefusalKind::Missing,
             RefusalKind::BadPosition,
@@ -270,7 +276,12 @@ impl<E: PlanError> DocumentDriver<'_, E> {
         }
     }
 
-    async fn send(&self, write: PlannedWrite, plan: &Plan, may_split: bool) -> Result<Written, E> {
+    async fn send(
+        &self,
+        write: PlannedWrite,
+        plan: &Plan,
+        may_split: bool,
+    ) -> Result<WriteOutcome, E> {
         match self.target.send(write).await {
             Err(error) if may_split && error.is_refusal(RefusalKind::TooLarge) => {}
             result => return result,
@@ -301,14 +312,16 @@ impl<E: PlanError> DocumentDriver<'_, E> {
                 is_batch: true,
                 ..PlannedWrite::default()
             };
-            written = self
+            let merged = self
                 .target
                 .send(part)
                 .await
                 .map_err(|mut error| incomplete(error.message_mut()))?;
-            if let Some(refusal) = written.refusals().next() {
+            if let Some(refusal) = merged.refusals.first() {
                 return Err(incomplete(refusal.message()));
             }
+            written.revision = merged.revision;
+            written.changed = merged.changed;
         }
         Ok(written)
     }
@@ -333,12 +346,14 @@ fn write_of(plan: &Plan) -> PlannedWrite {
     }
 }
 
-fn outcome(written: Written, receipt: Receipt, plan: Plan) -> WriteOutcome {
+fn outcome(mut written: WriteOutcome, receipt: Receipt, plan: Plan) -> DocumentOutcome {
+    Note::merge(&mut written.notes, plan.notes);
     // A retry plans a different label than the first attempt.
     let first = written
-        .receipt()
+        .receipt
+        .as_deref()
         .and_then(|label| plan.subject.parent()?.child(label).ok());
-    WriteOutcome {
+    DocumentOutcome {
         item: (receipt == Receipt::Label).then(|| first.unwrap_or(plan.subject)),
         written,
         removed_files: plan.removed_files,

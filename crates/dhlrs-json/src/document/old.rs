@@ -26,6 +26,11 @@ pub trait PlanError: From<Refusal> + From<ParsePathError> + Send {
     fn is_refusal(&self, kind: RefusalKind) -> bool;
     fn message_mut(&mut self) -> &mut String;
 
+    /// Returns the index of the refused edit, and removes it from the error and its message.
+    fn take_edit(&mut self) -> Option<usize> {
+        None
+    }
+
     /// Creates the error for stored content that does not match a Rust type.
     #[must_use]
     fn wrong_type(message: String) -> Self {

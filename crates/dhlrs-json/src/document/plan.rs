@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Bag, Edit, GuardedEdit, Precondition, Value, marks};
 use dhlrs_path::{Path, Step};
-use dhlrs_wire::{Refusal, RevisionFrom};
+use dhlrs_wire::{Note, Refusal, RevisionFrom};
 
 use super::old::{Old, OldContent, PlanError, copy_to};
 use super::updating::paths_of;
@@ -21,6 +21,7 @@ pub(super) struct Plan {
     /// The bag node that the last step writes: for an insertion or a move, the item.
     pub(super) subject: Path<'static>,
     pub(super) removed_files: Vec<Path<'static>>,
+    pub(super) notes: Vec<Note>,
     /// Whether the plan omits optional checks and marker attributes, to stay within the limit of edits.
     pub(super) is_lean: bool,
     /// The index of the transaction step that is being converted to edits.
@@ -46,6 +47,10 @@ pub(super) enum OnFailure {
 }
 
 impl Plan {
+    pub(super) fn note(&mut self, note: impl Into<Option<Note>>) {
+        Note::merge(&mut self.notes, note.into());
+    }
+
     pub(super) fn push(&mut self, edit: impl Into<GuardedEdit>) {
         self.edits.push(Planned {
             guarded: edit.into(),

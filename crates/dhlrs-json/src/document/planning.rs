@@ -26,6 +26,8 @@ pub(super) struct Planner<'a, E> {
     pub(super) attempt: usize,
     /// The parents of removed bag nodes, so that each is examined only once.
     pub(super) examined: BTreeSet<String>,
+    /// The number of keys of patches that have looked like paths.
+    pub(super) keys_examined: usize,
     pub(super) plan: Plan,
 }
 
@@ -44,6 +46,9 @@ impl<E: PlanError> Planner<'_, E> {
             .map(|since| (path.without_query().into_owned(), since));
         self.plan.guards.extend(guard);
         self.plan.subject = path.clone();
+        if step.action.may_create_path() {
+            self.plan.note(crate::dots_note(&step.path));
+        }
         match (&step.action, step.precondition) {
             (Action::Edit(edit), precondition) => self.plan.push(GuardedEdit {
                 edit: edit.clone(),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use dhlrs_bag::marks::Shape;
 use dhlrs_bag::{Attributes, Content, Edit, Position, Precondition, Value};
 use dhlrs_path::Path;
 use dhlrs_wire::RevisionFrom;
@@ -60,6 +61,26 @@ impl Action {
         Self::Set(document, Placement::default())
     }
 
+    /// Applies the options `list` and `keyed` of an append.
+    #[must_use]
+    pub fn into_shape(mut self, is_list: bool, is_keyed: bool) -> Self {
+        if let Self::Insert(_, _, placement) = &mut self {
+            placement.shape = is_list
+                .then_some(Shape::List)
+                .or(is_keyed.then_some(Shape::Object));
+        }
+        self
+    }
+
+    pub(super) const fn may_create_path(&self) -> bool {
+        match self {
+            Self::Set(..) | Self::Update(..) | Self::Patch(_) | Self::Insert(..) | Self::Add(_) => {
+                true
+            }
+            Self::Edit(_) | Self::Move(..) | Self::Remove | Self::Check => false,
+        }
+    }
+
     /// Creates an insertion. If `position` is `None`, the item is appended.
     #[must_use]
     pub fn insert(document: Document, position: Option<Position>) -> Self {
@@ -86,6 +107,8 @@ pub struct Placement {
     pub attributes: Option<Attributes>,
     pub position: Option<Position>,
     pub overwrite: bool,
+    /// The shape that an append gives to a missing bag. `None`: an object, with a note.
+    pub shape: Option<Shape>,
 }
 
 impl Placement {

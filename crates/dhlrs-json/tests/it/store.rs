@@ -13,7 +13,7 @@ use dhlrs_json::document::{
 };
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_reducer::TestReplica;
-use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Revision, Written};
+use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Revision, WriteOutcome};
 use serde_json::Value as Json;
 use uuid::Uuid;
 
@@ -149,13 +149,9 @@ impl OldContent<Failure> for Planning<'_> {
 }
 
 impl WriteTarget<Failure> for Planning<'_> {
-    fn send(&self, write: PlannedWrite) -> Pending<'_, Written, Failure> {
+    fn send(&self, write: PlannedWrite) -> Pending<'_, WriteOutcome, Failure> {
         *self.edits.lock().unwrap() = write.edits;
-        Box::pin(ready(Ok(Written {
-            revision: self.revision(),
-            skipped: 0,
-            first_skipped: Vec::new(),
-        })))
+        Box::pin(ready(Ok(WriteOutcome::at(self.revision()))))
     }
 }
 

@@ -216,18 +216,24 @@ impl IntoFuture for ReadBuilder {
                 .handle
                 .ask_within(AnyRequest::Read(Box::new(read)), self.timeout)
                 .await?;
-            Ok(RowStream::new(
+            let notes = match &reply {
+                AnyReply::NotedPage(_, notes) => notes.clone(),
+                _ => Vec::new(),
+            };
+            let mut rows = RowStream::new(
                 self.handle,
                 self.timeout.unwrap_or(DEFAULT_TIMEOUT),
                 page(reply)?,
-            ))
+            );
+            rows.notes = notes;
+            Ok(rows)
         })
     }
 }
 
 pub(crate) fn page(reply: AnyReply) -> Result<Page, Error> {
     match reply {
-        AnyReply::Page(page) => Ok(*page),
+        AnyReply::Page(page) | AnyReply::NotedPage(page, _) => Ok(*page),
         _ => Err(Error::unexpected()),
     }
 }

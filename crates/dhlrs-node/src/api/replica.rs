@@ -332,7 +332,7 @@ impl EmitBuilder {
         let events: Result<Vec<OtherEvent>, _> = self.events.into_iter().collect();
         self.envelope.write.emitted =
             events.map_err(|error| Error::caused_by(ErrorKind::BadEvent, error))?;
-        self.envelope.send(Vec::new(), true).await
+        Ok(self.envelope.send(Vec::new(), true).await?.into())
     }
 }
 

@@ -12,8 +12,8 @@ use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more};
 use dhlrs_path::Pattern;
 use dhlrs_store::cluster_layout::MAPS;
 use dhlrs_wire::{
-    AnyReply, AnyRequest, LiveSearch, Refusal, RefusalKind, SEARCH_FIELDS_MAX, Search, Searched,
-    Selection,
+    AnyReply, AnyRequest, LiveSearch, Note, NoteKind, Refusal, RefusalKind, SEARCH_FIELDS_MAX,
+    Search, Searched, Selection,
 };
 pub use following::FollowedSearch;
 use futures_util::future::BoxFuture;
@@ -62,10 +62,11 @@ impl StoreHandle {
     /// Returns the note that this store is only one shard, for a [`query`](Self::query) below `maps`. The answer to a
     /// query cannot carry that note. `None`: a search of the pattern has no note, or fails.
     #[doc(hidden)]
-    pub async fn shard_note(&self, pattern: &Pattern) -> Option<String> {
+    pub async fn shard_note(&self, pattern: &Pattern) -> Option<Note> {
         pattern.step_texts().next().filter(|bag| *bag == MAPS)?;
         let search = self.search(pattern.without_query()).shallow().limit(1);
-        search.ask().await.ok()?.notes.pop()
+        let note = search.ask().await.ok()?.note_details.pop();
+        note.filter(|note| matches!(note.kind, NoteKind::OtherShards | NoteKind::Other))
     }
 }
 
@@ -175,7 +176,8 @@ impl SearchBuilder {
             more,
             count,
             after,
-            notes,
+            notes: Note::messages(&notes),
+            note_details: notes,
             revision,
             limit: self.limit,
         })
@@ -226,7 +228,9 @@ impl IntoFuture for SearchBuilder {
             .as_ref()
             .is_ok_and(|search| search.after.is_none());
         Box::pin(async move {
+            let shared = self.handle.shared.clone();
             let hits = self.ask().await?;
+            shared.notes.log(&hits.note_details);
             if is_first_page && hits.is_cut_by_default() {
                 hits.warn_of_cut();
             }

@@ -457,6 +457,7 @@ impl StoreHandle {
             AnyRequest::Read(_)
             | AnyRequest::Search(_)
             | AnyRequest::SearchAgain(_)
+            | AnyRequest::IsReplica
             | AnyRequest::IsResolved { .. }
             | AnyRequest::TimeToLive { .. }
             | AnyRequest::ExpiringPaths { .. }

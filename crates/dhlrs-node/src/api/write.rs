@@ -2,6 +2,7 @@
 
 pub(crate) mod append;
 mod envelope;
+mod part;
 mod queued;
 
 use std::time::Duration;
@@ -10,11 +11,13 @@ use dhlrs_bag::{
     Attributes, Content, Edit, GuardedEdit, Position, Precondition, ResolverRef, SubscriberId,
     Value, marks,
 };
-use dhlrs_json::document::{Action, Document, PlannedWrite, WriteOptions, position_at};
+use dhlrs_json::document::{
+    Action, Document, Placement, PlanError, PlannedWrite, WriteOptions, position_at,
+};
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path, Step};
 use dhlrs_wire::{
-    Extra, Incarnation, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl, Written,
-    refused_edit,
+    Extra, Incarnation, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl, WriteOutcome,
+    Written,
 };
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -23,6 +26,7 @@ use crate::api::conversions::IntoPath;
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 pub(crate) use envelope::{Envelope, TYPED};
+pub(crate) use part::Part;
 
 macro_rules! write_builder {
     ($(#[$docs:meta])* $name:ident { $($field:ident: $type:ty),* $(,)? }) => {
@@ -53,6 +57,7 @@ macro_rules! write_builder {
             pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
                 let RevisionFrom { incarnation, number } = revision.into();
                 self.envelope.precondition = Some(Precondition::Revision(number));
+                self.envelope.has_revision = true;
                 self.envelope.write.incarnation = incarnation;
                 self
             }
@@ -82,6 +87,16 @@ macro_rules! write_builder {
                 self.envelope.timeout = timeout;
                 self
             }
+
+            /// Sends the write, and returns whether it changed anything, the bags that it replaced, and its notes. A plain
+            /// `await` returns less, and logs the notes.
+            ///
+            /// # Errors
+            ///
+            /// The errors of the write.
+            pub fn outcome(self) -> BoxFuture<'static, Result<WriteOutcome, Error>> {
+                Box::pin(self.write())
+            }
         }
 
         impl IntoFuture for $name {
@@ -89,7 +104,12 @@ macro_rules! write_builder {
             type IntoFuture = BoxFuture<'static, Self::Output>;
 
             fn into_future(self) -> Self::IntoFuture {
-                Box::pin(self.write())
+                let shared = self.envelope.handle.shared.clone();
+                Box::pin(async move {
+                    let outcome = self.write().await?;
+                    shared.notes.log(&outcome.notes);
+                    Ok(outcome.into())
+                })
             }
         }
     };
@@ -181,7 +201,7 @@ impl SetBuilder {
         self
     }
 
-    async fn write(self) -> Result<Written, Error> {
+    async fn write(self) -> Result<WriteOutcome, Error> {
         let Self {
             mut envelope,
             path,
@@ -197,21 +217,41 @@ impl SetBuilder {
             true => no_child(&path)?,
             false => None,
         };
-        envelope
-            .actions
-            .extend(action.map(|action| (usize::from(guard.is_some()), action)));
         let guarded = guard.map(|guard| (guard, path.clone()));
-        let edit = Edit::Set {
-            path,
-            content,
-            attributes,
-            position,
-            overwrite,
+        if action.is_none() {
+            envelope.dots = dhlrs_json::dots_note(&path).map(Box::new);
+        }
+        let part = match action {
+            None => Edit::Set {
+                path,
+                content,
+                attributes,
+                position,
+                overwrite,
+            }
+            .into(),
+            Some(mut action) => {
+                if let Action::Set(_, placement) | Action::Insert(_, _, placement) = &mut action {
+                    *placement = Placement {
+                        attributes,
+                        position,
+                        overwrite,
+                        ..*placement
+                    };
+                }
+                match action {
+                    // The builder has the path of the new child.
+                    Action::Insert(..) => {
+                        Part::step(path.parent().unwrap_or_default().into_owned(), action)
+                    }
+                    _ => Part::step(path, action),
+                }
+            }
         };
         let Some((guard, path)) = guarded else {
-            return envelope.send(vec![edit.into()], true).await;
+            return envelope.send(vec![part], true).await;
         };
-        let mut edits = vec![guard, edit.into()];
+        let mut edits = vec![Part::Edit(guard), part];
         envelope.condition(&mut edits[1..]);
         let written = envelope.send(edits, true).await;
         written.map_err(|error| without_guard(error, &path))
@@ -238,17 +278,11 @@ fn no_child(path: &Path<'static>) -> Result<Option<GuardedEdit>, ParsePathError>
 }
 
 /// Reports a refused write as if it had been sent alone, and translates a failure of the added precondition.
-fn without_guard(error: Error, path: &Path<'_>) -> Error {
-    let Some(kind) = error.refusal().filter(|_| !error.outcome_unknown()) else {
-        return error;
-    };
-    match refused_edit(error.message()) {
-        Some((0, _)) if kind == RefusalKind::PreconditionFailed => {
-            Refusal::bag_with_nodes(path).into()
-        }
-        Some((1, why)) => Refusal::new(kind, why).into(),
-        _ => error,
+fn without_guard(mut error: Error, path: &Path<'_>) -> Error {
+    if error.take_edit() == Some(0) && error.is_refusal(RefusalKind::PreconditionFailed) {
+        return Refusal::bag_with_nodes(path).into();
     }
+    error
 }
 
 write_builder! {
@@ -280,9 +314,9 @@ impl MoveBuilder {
         self
     }
 
-    async fn write(self) -> Result<Written, Error> {
+    async fn write(self) -> Result<WriteOutcome, Error> {
         let Self {
-            mut envelope,
+            envelope,
             path,
             to,
             position,
@@ -302,8 +336,8 @@ impl MoveBuilder {
                 (may_be_numbered(&path) || may_be_numbered(&to)).then(|| Action::Edit(edit.clone()))
             }
         };
-        envelope.actions.extend(action.map(|action| (0, action)));
-        envelope.send(vec![edit.into()], true).await
+        let part = action.map_or_else(|| edit.into(), |action| Part::step(path, action));
+        envelope.send(vec![part], true).await
     }
 }
 
@@ -360,7 +394,7 @@ impl ResolverBuilder {
         self
     }
 
-    async fn write(self) -> Result<Written, Error> {
+    async fn write(self) -> Result<WriteOutcome, Error> {
         let Self {
             envelope,
             path,
@@ -383,7 +417,7 @@ impl ResolverBuilder {
 write_builder! {
     /// A write that has no specialised builder. A precondition applies to each of its edits.
     WriteBuilder {
-        edits: Result<Vec<GuardedEdit>, Error>,
+        edits: Result<Vec<Part>, Error>,
         atomic: bool,
     }
 }
@@ -394,6 +428,7 @@ impl StoreHandle {
     pub fn write_planned(&self, write: PlannedWrite) -> WriteBuilder {
         let mut builder = WriteBuilder::new(self.clone(), Ok(write.edits), !write.is_batch);
         builder.envelope.extras = write.extras;
+
         builder
     }
 }
@@ -406,7 +441,7 @@ impl WriteBuilder {
     ) -> Self {
         Self {
             envelope: Envelope::new(handle),
-            edits,
+            edits: edits.map(|edits| edits.into_iter().map(Part::Edit).collect()),
             atomic,
         }
     }
@@ -429,18 +464,12 @@ impl WriteBuilder {
     pub fn set_from<T: Serialize + ?Sized>(mut self, path: impl IntoPath, value: &T) -> Self {
         self.edits = self.edits.and_then(|mut edits| {
             let path = path.into_path()?;
-            let edit = match self.atomic {
-                true => {
-                    let document =
-                        Document::from_type(value).map_err(|error| error.below(&path))?;
-                    self.envelope
-                        .actions
-                        .insert(edits.len(), Action::set(document));
-                    Edit::set(path, Value::Null)
-                }
-                false => Edit::set_from(path, value)?,
-            };
-            edits.push(edit.into());
+            edits.push(if self.atomic {
+                let document = Document::from_type(value).map_err(|error| error.below(&path))?;
+                Part::step(path, Action::set(document))
+            } else {
+                Edit::set_from(path, value)?.into()
+            });
             Ok(edits)
         });
         self
@@ -468,7 +497,15 @@ impl WriteBuilder {
     ///
     /// The errors of the write; `Invalid` for a batch, and for a write without an add; `Unsupported` from a store of version
     /// 0.1.0.
-    pub async fn sum(mut self) -> Result<Value, Error> {
+    pub async fn sum(self) -> Result<Value, Error> {
+        let shared = self.envelope.handle.shared.clone();
+        let (sum, outcome) = self.sum_and_outcome().await?;
+        shared.notes.log(&outcome.notes);
+        Ok(sum)
+    }
+
+    #[doc(hidden)]
+    pub async fn sum_and_outcome(mut self) -> Result<(Value, WriteOutcome), Error> {
         let edits = self.edits?;
         if !self.atomic || Extra::adds(&self.envelope.extras).next().is_none() {
             let message = "only an add, or a transaction with an add, has a sum";
@@ -483,9 +520,11 @@ impl WriteBuilder {
         }));
         let written = self.envelope.send(edits, true).await?;
         let sum = written
-            .receipt()
+            .receipt
+            .as_deref()
             .and_then(|json| dhlrs_json::amount_from_json(json).ok());
-        sum.ok_or_else(|| Error::unexpected().with_unknown_outcome())
+        let sum = sum.ok_or_else(|| Error::unexpected().with_unknown_outcome())?;
+        Ok((sum, written))
     }
 
     /// Sets the TTL of a bag node after the edits; see [`StoreHandle::expire`]. A batch refuses it.
@@ -516,17 +555,26 @@ impl WriteBuilder {
         self
     }
 
-    /// Marks the first edit to be planned as this action.
-    pub(crate) fn planned(mut self, action: Action) -> Self {
-        self.envelope.actions.insert(0, action);
+    /// Adds a step after the edits.
+    pub(crate) fn step(mut self, path: Path<'static>, action: Action) -> Self {
+        if let Ok(parts) = &mut self.edits {
+            parts.push(Part::step(path, action));
+        }
         self
     }
 
     /// Marks removals for planning if they could turn a list into an object.
     pub(crate) fn keeping_lists(mut self) -> Self {
-        for (index, guarded) in self.edits.iter().flatten().enumerate() {
-            if matches!(&guarded.edit, Edit::Remove { path } if may_be_numbered(path)) {
-                self.envelope.actions.insert(index, Action::Remove);
+        for part in self.edits.iter_mut().flatten() {
+            if let Part::Edit(GuardedEdit {
+                edit: Edit::Remove { path },
+                precondition,
+            }) = part
+                && may_be_numbered(path)
+            {
+                let precondition = *precondition;
+                *part = Part::step(path.clone(), Action::Remove);
+                part.require(precondition);
             }
         }
         self
@@ -552,7 +600,7 @@ impl WriteBuilder {
         self
     }
 
-    async fn write(self) -> Result<Written, Error> {
+    async fn write(self) -> Result<WriteOutcome, Error> {
         self.envelope.send(self.edits?, self.atomic).await
     }
 }

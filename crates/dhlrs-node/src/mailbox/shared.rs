@@ -18,6 +18,7 @@ use crate::disk::usage::DiskUsage;
 use crate::error::Error;
 use crate::mailbox::command::{Command, Waiter};
 use crate::mailbox::neighbours::Neighbours;
+use crate::mailbox::note_log::NoteLog;
 use crate::mailbox::principals::Principals;
 use crate::mailbox::signals::Signals;
 use crate::mailbox::turn_times::TurnTimes;
@@ -71,6 +72,7 @@ pub(crate) struct Shared {
     pub(crate) disk_usage: Option<Arc<DiskUsage>>,
     pub(crate) turns: Turns,
     pub(crate) updates: UpdateQueues,
+    pub(crate) notes: NoteLog,
     /// Runs the writes that outlive their futures.
     pub(crate) runtime: tokio::runtime::Handle,
     /// Tells the tasks that watch files to reload the files now.

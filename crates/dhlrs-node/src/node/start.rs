@@ -388,6 +388,7 @@ fn wire_driver(
             .map(|dir| Arc::new(DiskUsage::of(builder.member_dir.as_deref().unwrap_or(dir)))),
         turns: Default::default(),
         updates: Default::default(),
+        notes: Default::default(),
         runtime: tokio::runtime::Handle::current(),
         node: builder.name.clone(),
         any: plan.any.clone(),

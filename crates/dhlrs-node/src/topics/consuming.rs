@@ -3,15 +3,12 @@
 
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
 use dhlrs_path::{Path, StoreAddress};
-use dhlrs_store::{
-    Authority, CONSUMED_PREFIX, EchoFilter, RESTORED_WITH_REACTIONS, RESTORED_WITHOUT_REACTIONS,
-    Store,
-};
+use dhlrs_store::{Authority, CONSUMED_PREFIX, EchoFilter, RESTORED_WITH_REACTIONS, Store};
 use dhlrs_transport::{
     Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic, TransportError,
     TransportErrorKind,
 };
-use dhlrs_wire::{PartPhase, REASON_BYTES_MAX, RefusalKind};
+use dhlrs_wire::{PartPhase, REASON_BYTES_MAX, RefusalKind, WritePurpose};
 use tokio::time::{Duration, Instant, timeout_at};
 use tracing::warn;
 
@@ -388,7 +385,9 @@ impl<'a> Session<'a> {
         let write = match reason.as_str() {
             "" => write,
             // The sender of a command must not be able to suppress the reactions of rules.
-            RESTORED_WITHOUT_REACTIONS => write.reason(RESTORED_WITH_REACTIONS),
+            reason if WritePurpose::of(Some(reason)) == WritePurpose::QuietRestore => {
+                write.reason(RESTORED_WITH_REACTIONS)
+            }
             _ => write.reason(reason),
         };
         match with(write).await {

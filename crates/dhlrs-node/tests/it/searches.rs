@@ -180,7 +180,10 @@ async fn a_minus_sorts_each_type_downwards_across_pages() {
         let second = search.after(first.after.unwrap()).await.unwrap();
         let labels = first.records.iter().chain(&second.records).map(Hit::label);
         assert_eq!(String::from_iter(labels), "cba", "{key}");
-        assert!(first.notes.is_empty(), "{key}");
+        // The record `c` lacks these fields.
+        let kinds = Vec::from_iter(first.note_details.iter().map(|note| note.kind.name()));
+        let wanted = (key != "-lower(title)").then_some("unsorted_first");
+        assert_eq!(kinds, wanted.as_slice(), "{key}");
     }
     store.set("books.c.pages", "90").await.unwrap();
     let notes = store.search("books.*").sort("-pages").await.unwrap().notes;

@@ -116,6 +116,8 @@ impl Notes {
         (self.replacements.cleared_shares).extend(fresh.replacements.cleared_shares);
         let outranked = &mut self.replacements.outranked;
         *outranked = outranked.take().or(fresh.replacements.outranked);
+        let overruled = &mut self.replacements.overruled;
+        *overruled = overruled.take().or(fresh.replacements.overruled);
     }
 }
 

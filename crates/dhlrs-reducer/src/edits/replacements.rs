@@ -22,6 +22,8 @@ pub struct Replacements {
     pub cleared_shares: Vec<Path<'static>>,
     /// The first path at which a merge policy kept a value other than the one written.
     pub outranked: Option<Path<'static>>,
+    /// The first such path at which the writer has probably not expected it, and the kept value.
+    pub overruled: Option<(Path<'static>, Value)>,
 }
 
 impl Reducer {

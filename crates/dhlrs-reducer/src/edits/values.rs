@@ -180,6 +180,7 @@ impl Attempt<'_> {
             ..
         } = &mut self.sharing;
         let policy = path.as_ref().and_then(|path| bindings.policy_at(path));
+        let is_claim = policy.is_some_and(|policy| policy.as_str() == "first");
         // An add also writes Null to the bag nodes along its path.
         let write = match adding.as_ref().filter(|_| !value.is_null()) {
             Some(amount) => shares.add(amount, policy, writer).map(Some),
@@ -188,10 +189,17 @@ impl Attempt<'_> {
         let place = |attempt: &Self| path.clone().unwrap_or_else(|| attempt.path(id));
         let Some(write) = write.map_err(|error| IntentError::policy(place(self), error))? else {
             self.fresh.is_outranked = true;
-            if self.fresh.replacements.outranked.is_none()
-                && (shares.show(self.reducer.policies())).is_some_and(|kept| kept.value != *value)
+            if self.fresh.replacements.overruled.is_none()
+                && let Some(kept) = shares.show(self.reducer.policies())
+                && kept.value != *value
             {
-                self.fresh.replacements.outranked = Some(place(self));
+                let path = place(self);
+                let is_text = |value: &Value| matches!(value, Value::Text(_));
+                // Under `max` and `min`, most writes of numbers are expected to lose.
+                if is_claim || is_text(&kept.value) != is_text(value) {
+                    self.fresh.replacements.overruled = Some((path.clone(), kept.value.clone()));
+                }
+                self.fresh.replacements.outranked.get_or_insert(path);
             }
             return Ok(());
         };

@@ -321,7 +321,15 @@ fn answer_bytes(result: &AnyAnswer) -> usize {
     let refusal = |refusal: &Refusal| ANSWER_BYTES + refusal.message().len();
     match result {
         Ok(AnyReply::Written(written)) => {
-            ANSWER_BYTES + written.first_skipped.iter().map(refusal).sum::<usize>()
+            let replaced = written
+                .replaced
+                .iter()
+                .map(|bag| ANSWER_BYTES + bag.path.len());
+            let notes = written.notes.iter().map(|note| {
+                ANSWER_BYTES + note.path.as_str().len() + note.message.len() + note.remedy.len()
+            });
+            let refusals = written.refusals.iter().map(refusal);
+            ANSWER_BYTES + refusals.chain(replaced).chain(notes).sum::<usize>()
         }
         Ok(AnyReply::History(page)) => {
             let rows = page.rows.iter().map(EventRow::encoded_bytes);

@@ -1,7 +1,7 @@
 //! The owned store kind: one process validates every write against the tree itself.
 
-use dhlrs_bag::{Bag, Change, Edit, Op, Snapshot};
-use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalKind, views};
+use dhlrs_bag::{Bag, Change, Edit, NodeId, Op, Snapshot};
+use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalCause, RefusalKind, views};
 
 use crate::durable::lost::Lost;
 use crate::port::{Output, Outputs};
@@ -37,6 +37,10 @@ impl<'a> OwnedTree<'a> {
 impl Ground for OwnedTree<'_> {
     fn bag(&self) -> &Bag {
         self.bag
+    }
+
+    fn has_deadline(&self, id: NodeId) -> bool {
+        self.expiring.present.get(id).is_some()
     }
 
     fn prepare(&mut self, edit: &Edit, _: &[Op]) -> Result<(), Refusal> {
@@ -125,10 +129,10 @@ pub(crate) fn not_replicated(what: &str) -> Refusal {
     Refusal::new(
         RefusalKind::Unsupported,
         format!(
-            "the store is not replicated, so it has no {what}: export it into a store that was created with \
-             --store NAME=replicated"
+            "the store is not replicated, so it has no {what}: export it into a replicated store"
         ),
     )
+    .with_cause(RefusalCause::NotReplicated)
 }
 
 /// Returns the refusal of a request for the checkpoint of a compaction point that this process does not have.

@@ -3,6 +3,7 @@
 use dhlrs_clock::Time;
 use dhlrs_wire::{AnyReply, AnyRequest, LiveSearch, ReadTree, Refusal, RefusalKind};
 
+use crate::kinds::Kind;
 use crate::machine::Store;
 use crate::machine::expiry::{expiring_paths, time_to_live};
 use crate::port::strong::StrongOutput;
@@ -132,6 +133,10 @@ impl Store {
             }
             AnyRequest::Attributions(events) => {
                 ask_kind(self, KindRequest::Attributions(events), out)
+            }
+            AnyRequest::IsReplica => {
+                let is_replica = matches!(self.kind, Kind::Replicated(_));
+                out.push(answer(Ok(AnyReply::IsReplica(is_replica))));
             }
             AnyRequest::Checkpoint => state.ask_for_checkpoint(id, out),
             AnyRequest::Read(read) => ask_kind(self, KindRequest::Read(read), out),

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind, WriteOrigin};
 
 use crate::durable::record::Record;
 use crate::kinds::ruled::Ruled;
@@ -42,8 +42,7 @@ impl Store {
             // A forward skips a refused message if its counter was consumed. This refusal consumes no counter, so the
             // forward retries.
             Admission::Judge { .. }
-                if !intent.atomic
-                    && !intent.cause.is_empty()
+                if intent.origin() == WriteOrigin::Forward
                     && let Some(Err(full)) = self
                         .kind
                         .strong()
@@ -230,7 +229,7 @@ impl Store {
             let result = self.execute(now, &caller, &intent, &[], None);
             self.set_concluding(false);
             let refused = match result {
-                Ok(dhlrs_wire::AnyReply::Written(written)) => written.refusals().next().cloned(),
+                Ok(dhlrs_wire::AnyReply::Written(written)) => written.refusals.into_iter().next(),
                 Ok(_) => None,
                 Err(refusal) => Some(refusal),
             };

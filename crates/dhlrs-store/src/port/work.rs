@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Label, Value};
 use dhlrs_path::Path;
-use dhlrs_wire::{ReadRow, Refusal};
+use dhlrs_wire::{Note, ReadRow, Refusal};
 
 use crate::durable::mark_checkpoint::NextMark;
 use crate::port::long_read::{Computed, LongRead};
@@ -81,7 +81,7 @@ pub(crate) struct Outcome {
     pub(crate) pages: Vec<Vec<ReadRow>>,
     pub(crate) count: Option<u64>,
     pub(crate) after: Option<String>,
-    pub(crate) notes: Vec<String>,
+    pub(crate) notes: Vec<Note>,
     pub(crate) extent: Extent,
     /// A field whose index would have helped. `None`: there is no such field, or the search was fast.
     pub(crate) unindexed_field: Option<String>,

@@ -5,6 +5,7 @@
 
 pub(crate) mod bound;
 mod following;
+pub(crate) mod notes;
 mod overlays;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -151,7 +152,18 @@ impl Resolving<'_> {
                     return;
                 }
             }
-            Ok(Located::Here(source)) => Ok(self.reads.first_page(now, &caller, *read, *source)),
+            Ok(Located::Here(source)) => {
+                let examined = read.has_several_rows().then(|| read.clone());
+                Ok(match self.reads.first_page(now, &caller, *read, *source) {
+                    AnyReply::Page(page)
+                        if let Some(read) = &examined
+                            && let Some(note) = self.read_note(read, &page.rows) =>
+                    {
+                        AnyReply::NotedPage(page, vec![note])
+                    }
+                    reply => reply,
+                })
+            }
             Ok(Located::Missing) => Ok(AnyReply::Page(Box::new(dhlrs_wire::Page {
                 revision: self.state.revision(),
                 rows: Vec::new(),

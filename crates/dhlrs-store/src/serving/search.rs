@@ -6,6 +6,7 @@ mod cursor;
 pub(crate) mod index;
 pub(crate) mod indexes;
 mod live;
+mod notes;
 mod order;
 mod plan;
 mod records;

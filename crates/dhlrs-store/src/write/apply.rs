@@ -7,7 +7,8 @@ use dhlrs_bag::{Change, ChangeKind, Changes, Meta, MsgId, NodeId, Op, Shown};
 use dhlrs_feed::{Epoch, Run};
 use dhlrs_path::Path;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, Revision, Written,
+    AnyAnswer, AnyReply, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, ReplacedBag, Revision,
+    WriteOrigin, WriteOutcome,
 };
 
 use crate::durable::lost::Lost;
@@ -93,16 +94,12 @@ impl Judged {
             resets,
             skipped,
             deadlines,
-            mut first_skipped,
+            first_skipped,
+            notes,
+            is_drafted,
             parts,
             ..
         } = ordered;
-        // Forwards of older versions mistake these warnings for refusals. Their batches are recognised by having a
-        // cause, and get no warnings.
-        if intent.atomic || intent.cause.is_empty() {
-            let room = FIRST_SKIPPED_MAX.saturating_sub(first_skipped.len());
-            first_skipped.extend(replaced(&list, room));
-        }
         // Overlays exist in this process only, so an invalidation creates no revision and leaves no record.
         let is_stored = !list.iter().all(is_of_overlays);
         let revision = Revision {
@@ -114,14 +111,18 @@ impl Judged {
             },
         };
         let keyed = keyed.map(|keyed| keyed.applied(head, intent, revision));
-        let result = Ok(AnyReply::Written(match &keyed {
-            Some(keyed) => Written::with_receipt(revision, &keyed.receipt),
-            None => Written {
-                revision,
-                skipped,
-                first_skipped,
-            },
-        }));
+        let has_events = matches!(decided, Decided::Events { .. });
+        let mut outcome = WriteOutcome::at(revision);
+        outcome.changed = (!is_drafted).then_some(is_stored || has_events || !deadlines.is_empty());
+        outcome.receipt = keyed.as_ref().map(|keyed| keyed.receipt.to_string());
+        outcome.skipped = skipped;
+        outcome.refusals = first_skipped;
+        outcome.notes = notes;
+        // Forwards of earlier releases mistake replaced bags for refusals.
+        if intent.origin() != WriteOrigin::Forward {
+            outcome.replaced = replaced(&list);
+        }
+        let result = Ok(AnyReply::Written(outcome));
         let answer = kept(session, &result);
         let meta = || Meta {
             revision: revision.number,
@@ -208,20 +209,13 @@ pub(crate) fn is_of_overlays(change: &Change) -> bool {
     change.kind == ChangeKind::Resolve || change.invalidated
 }
 
-/// Returns a warning for each bag that was replaced by a value and thereby lost its content. Such a write is often a
-/// mistake.
-fn replaced(changes: &[Change], room: usize) -> Vec<Refusal> {
+/// Returns the first bags that have lost their content to a value.
+fn replaced(changes: &[Change]) -> Vec<ReplacedBag> {
     let bags = changes.iter().filter_map(|change| match change.old {
         Shown::Branch { nodes: nodes @ 1.. } if matches!(change.new, Shown::Scalar(_)) => {
-            let (path, nodes) = (
-                &change.path,
-                nodes.to_string() + if nodes == 1 { " node" } else { " nodes" },
-            );
-            let message = format!("{path} was a bag: the value replaced {nodes} in it");
-            // The unknown-outcome flag lets `Written` distinguish this warning from a refusal.
-            Some(Refusal::new(RefusalKind::Exists, message).with_unknown_outcome())
+            Some(ReplacedBag::new(change.path.to_string(), nodes))
         }
         _ => None,
     });
-    bags.take(room).collect()
+    bags.take(FIRST_SKIPPED_MAX).collect()
 }

@@ -26,7 +26,7 @@ pub(crate) fn obstacle(
 /// Gathers the deadlines of one write.
 #[derive(Debug)]
 pub(crate) struct Expiring<'a> {
-    present: &'a Deadlines,
+    pub(crate) present: &'a Deadlines,
     edits: Edits<'a>,
     record: Vec<(NodeId, Option<Deadline>)>,
 }

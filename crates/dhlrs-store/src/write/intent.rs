@@ -3,6 +3,7 @@
 use dhlrs_bag::{Edit, MsgId};
 use dhlrs_wire::{
     AnyAnswer, AnyReply, CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Reply, Revision,
+    WriteOrigin,
 };
 
 use crate::request::Caller;
@@ -38,7 +39,7 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Ext
     let MsgId { session, counter } = intent.msg_id;
     // After a power cut, only a forward is certain to have lost no session counter. Refuse the session of any other
     // writer, which could otherwise wait for ever for its next counter to be accepted.
-    if head.sessions.interrupted.contains(&session) && !is_forwarded(intent) {
+    if head.sessions.interrupted.contains(&session) && intent.origin() != WriteOrigin::Forward {
         return Admission::Refused(unknown_session());
     }
     match head.sessions.judge(&session, &caller.source, counter) {
@@ -64,11 +65,6 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Ext
     }
 }
 
-/// Whether a forward has sent the intent. Rules, triggers and the consumers of topics write atomically.
-fn is_forwarded(intent: &Intent) -> bool {
-    !intent.atomic && !intent.cause.is_empty()
-}
-
 /// Whether the answer waits for the sync even in a store that defers syncs. Forwards, rules and consumers never retry an
 /// acknowledged write, and a lock must not get a second holder.
 pub(crate) fn requires_sync(intent: &Intent, extras: &[Extra], result: &AnyAnswer) -> bool {
@@ -78,7 +74,7 @@ pub(crate) fn requires_sync(intent: &Intent, extras: &[Extra], result: &AnyAnswe
         Some(Edit::SetAttributes { path, attributes })
             if path.depth() == 0 && attributes.iter().any(|(name, _)| name.as_str().starts_with(CONSUMED_PREFIX))
     );
-    !intent.cause.is_empty() || is_consumed || is_held && result.is_ok()
+    intent.origin() != WriteOrigin::Caller || is_consumed || is_held && result.is_ok()
 }
 
 /// Returns the refusal for a session that was dropped, never existed, or belongs to another source. The refusal does
@@ -127,7 +123,7 @@ fn already_applied(head: &Head) -> Refusal {
 /// Encodes an answer for its session, in the stored form of a [`Reply`]. An answer that is too long loses its details.
 pub(crate) fn encode_answer(result: &AnyAnswer) -> Vec<u8> {
     let stored = result.as_ref().map(|reply| match reply {
-        AnyReply::Written(written) => Reply::Written(written.clone()),
+        AnyReply::Written(written) => Reply::Written(written.clone().into()),
         _ => Reply::Done,
     });
     if let Ok(bytes) = codec::encode(&stored, ANSWER_BYTES_MAX) {

@@ -4,7 +4,7 @@
 use dhlrs_bag::formats::value_to_json;
 use dhlrs_clock::Time;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, Extra, Intent, Once, Receipt, Refusal, RefusalKind, Revision, Written,
+    AnyAnswer, AnyReply, Extra, Intent, Once, Receipt, Refusal, RefusalKind, Revision, WriteOutcome,
 };
 
 use crate::durable::session::KeyedWrite;
@@ -54,16 +54,13 @@ impl<'a> Keyed<'a> {
     /// Returns the answer for a key that was used before, or `None` if the key is new.
     pub(crate) fn repeated(self, head: &Head) -> Option<AnyAnswer> {
         let first = head.keys.get(&self.once.key)?;
-        Some(match first.request == self.once.request {
-            true => Ok(AnyReply::Written(Written::with_receipt(
-                first.revision,
-                &first.receipt,
-            ))),
-            false => Err(Refusal::new(
-                RefusalKind::Invalid,
-                "the idempotency key was used for another request",
-            )),
-        })
+        if first.request != self.once.request {
+            let message = "the idempotency key was used for another request";
+            return Some(Err(Refusal::new(RefusalKind::Invalid, message)));
+        }
+        let mut outcome = WriteOutcome::at(first.revision);
+        outcome.receipt = Some(first.receipt.to_string());
+        Some(Ok(AnyReply::Written(outcome)))
     }
 
     /// Returns the record of the key. `head` already includes the changes of the intent.

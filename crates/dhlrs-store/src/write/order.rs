@@ -12,11 +12,14 @@ use dhlrs_bag::{
 };
 use dhlrs_path::Path;
 use dhlrs_resolver::Bindings;
-use dhlrs_wire::{Extra, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{
+    Extra, FIRST_SKIPPED_MAX, Intent, Note, Refusal, RefusalCause, RefusalKind, WriteOrigin,
+};
 
 use crate::durable::deadline::Deadline;
 use crate::durable::lost::{Lost, join};
 use crate::serving::resolve::bound::Bound;
+use crate::write::notes::EditReview;
 use crate::write::room::Room;
 
 /// The maximum number of bytes that one more id adds to an encoded list.
@@ -38,6 +41,9 @@ pub(crate) struct Ordered {
     pub(crate) deadlines: Vec<(NodeId, Option<Deadline>)>,
     pub(crate) skipped: u64,
     pub(crate) first_skipped: Vec<Refusal>,
+    pub(crate) notes: Vec<Note>,
+    /// Whether a replica has saved the write as a draft.
+    pub(crate) is_drafted: bool,
     /// The number of edits and counter additions of the intent.
     pub(crate) parts: usize,
 }
@@ -48,6 +54,7 @@ pub(crate) struct Edits<'a> {
     pub(crate) edits: &'a [GuardedEdit],
     pub(crate) extras: &'a [Extra],
     pub(crate) atomic: bool,
+    pub(crate) origin: WriteOrigin,
 }
 
 impl<'a> Edits<'a> {
@@ -56,6 +63,7 @@ impl<'a> Edits<'a> {
             edits: &intent.edits,
             extras,
             atomic: intent.atomic,
+            origin: intent.origin(),
         }
     }
 
@@ -109,8 +117,14 @@ impl<'a> Part<'a> {
         }
         let present = bag.stored_node(path).map(|node| node.stored_value());
         let present = present.map(|value| value.ok_or_else(|| refuse(&"it is a bag")));
-        let sum = dhlrs_policy::added(present.transpose()?, amount);
-        let sum = sum.map_err(|error| refuse(&error))?;
+        let present = present.transpose()?;
+        let sum = dhlrs_policy::added(present, amount).map_err(|error| {
+            refuse(&error).with_cause(match present {
+                Some(Value::Float(_)) => Some(RefusalCause::AddToFloat),
+                Some(Value::Text(_)) => Some(RefusalCause::AddToText),
+                _ => None,
+            })
+        })?;
         Ok(Cow::Owned(Edit::set(path.clone(), sum).into()))
     }
 }
@@ -217,6 +231,11 @@ pub(crate) trait Ground {
     /// Returns the tree after the edits so far.
     fn bag(&self) -> &Bag;
 
+    /// Whether the bag node has a TTL.
+    fn has_deadline(&self, _id: NodeId) -> bool {
+        false
+    }
+
     /// Announces the edit whose ops are applied next.
     fn prepare(&mut self, _edit: &Edit, _ops: &[Op]) -> Result<(), Refusal> {
         Ok(())
@@ -275,7 +294,17 @@ pub(crate) fn order(
                 Part::Edit(edit) => ground.prepare(&edit.edit, &ops)?,
                 Part::Add(_, amount) => stands.adds = Some(amount),
             }
+            let mut notes = Vec::new();
+            if edits.origin == WriteOrigin::Caller {
+                let review = EditReview {
+                    ground: &*ground,
+                    edits,
+                    guarded: &edit,
+                };
+                notes = review.notes(&ops);
+            }
             let changes = ground.take(&ops, stands, revision, &mut ordered.lost)?;
+            Note::merge(&mut ordered.notes, notes);
             Ok((ops, changes))
         });
         let taken = taken.map_err(|refusal| match parts {

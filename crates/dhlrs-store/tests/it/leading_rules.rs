@@ -3,10 +3,10 @@
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_rules::Outcome;
 use dhlrs_store::{
-    Config, ErrandId, ExtendedInput, ExtendedOutput, Input, Output, RESTORED_WITHOUT_REACTIONS,
-    Reacting, Role, Ruling, Source, Store,
+    Config, ErrandId, ExtendedInput, ExtendedOutput, Input, Output, Reacting, Role, Ruling, Source,
+    Store,
 };
-use dhlrs_wire::Extra;
+use dhlrs_wire::{Extra, RESTORED_WITHOUT_REACTIONS};
 
 use crate::bench::{Bench, intent, local, resolvers};
 

@@ -31,7 +31,7 @@ fn requests_about_feeds_are_unsupported() {
         let refused = bench.ask(local(), request).unwrap_err();
         assert_eq!(refused.kind(), RefusalKind::Unsupported);
         let message = refused.message();
-        assert!(message.contains("--store NAME=replicated"), "{message}");
+        assert!(message.contains("into a replicated store"), "{message}");
     }
 }
 
@@ -48,7 +48,7 @@ fn an_event_of_another_kind_is_refused_and_uses_its_counter() {
         .ask(remote(), Request::Write(Box::new(intent)))
         .unwrap_err();
     assert_eq!(refused.kind(), RefusalKind::Invalid);
-    assert!(refused.message().contains("--store NAME=replicated"));
+    assert!(refused.message().contains("into a replicated store"));
     assert_eq!(bench.shown("a"), None);
     let next = counted(session, 2, vec![set("a", 2)]);
     assert!(bench.ask(remote(), next).is_ok());

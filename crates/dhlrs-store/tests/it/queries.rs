@@ -63,10 +63,10 @@ fn an_index_answers_without_a_scan() {
 fn a_wrong_type_has_its_note_with_an_index_and_a_removal_sees_all_records() {
     let (mut bench, mut asker) = birds(9, &["ring"]);
     let found = asker.find(&mut bench.store, &search("birds.*", "ring == \"4\"", None));
-    assert!(found.notes[0].contains("int is compared with text"));
+    assert!(found.notes[0].message.contains("int is compared with text"));
     bench.set("birds.8.ring", "8");
     let mut search = search("birds.*", "ring == 4", None);
-    assert_eq!(asker.find(&mut bench.store, &search).notes.len(), 0);
+    assert_eq!(asker.find(&mut bench.store, &search).notes.len(), 1);
     search.is_shallow = true;
     assert_eq!(asker.find(&mut bench.store, &search).notes.len(), 1);
 }

@@ -75,21 +75,29 @@ fn the_words_that_released_programs_read_stay() {
         ),
     ] {
         assert!(refusal.message().starts_with(words), "{refusal}");
-        assert_eq!(
-            RefusalCause::of(refusal.kind(), refusal.message()),
-            Some(cause)
-        );
+        assert_eq!(refusal.specific_cause(), Some(cause));
+        assert_eq!(received(&refusal).specific_cause(), Some(cause));
     }
     let second = Refusal::new(RefusalKind::Exists, "a: taken").of_edit(1);
     assert_eq!(second.message(), "edit 1: a: taken");
     assert_eq!(refused_edit(second.message()), Some((1, "a: taken")));
+    assert_eq!(received(&second).edit(), Some(1));
+    assert_eq!(received(&second).without_edit().message(), "a: taken");
 }
 
 #[test]
 fn a_label_that_resembles_such_words_is_no_cause() {
     assert_eq!(refused_edit("edit mode: there is nothing"), None);
     assert_eq!(
-        RefusalCause::of(RefusalKind::Invalid, "policy.number is a bag"),
+        received(&Refusal::new(
+            RefusalKind::Invalid,
+            "policy.number is a bag"
+        ))
+        .specific_cause(),
         None
     );
+}
+
+fn received(refusal: &Refusal) -> Refusal {
+    dhlrs_codec::decode(&dhlrs_codec::encode(refusal, 2_000).unwrap(), 2_000).unwrap()
 }

@@ -10,7 +10,7 @@ use std::time::Instant;
 use dhlrs::Error;
 use dhlrs::builders::WriteBuilder;
 use dhlrs_bag::Edit;
-use dhlrs_wire::{FIRST_SKIPPED_MAX, RefusalKind, Written};
+use dhlrs_wire::{FIRST_SKIPPED_MAX, RefusalKind, WriteOutcome};
 use futures_util::FutureExt;
 
 use super::gathering::{Gathering, Line};
@@ -124,9 +124,10 @@ impl Batches<'_> {
         &mut self,
         store: &StoreTarget,
         lines: &[Line],
-        done: &Written,
+        done: &WriteOutcome,
     ) -> Result<(), Failure> {
-        for (index, bag) in done.replaced().enumerate() {
+        self.report.remark_new(&done.notes);
+        for (index, bag) in done.replaced.iter().enumerate() {
             let more = match index + 1 == FIRST_SKIPPED_MAX {
                 true => "; further bags of this revision are not listed",
                 false => "",
@@ -178,7 +179,9 @@ impl Batches<'_> {
     fn parse(&mut self, text: &str) -> Result<Line, Failure> {
         let (target, spelled) = lines::split(text)?;
         let value = literal::parse(spelled, self.args.value_type)?;
-        self.report.remark(&target.path, spelled);
+        self.report
+            .remark_new(dhlrs_json::dots_note(&target.path).as_slice());
+        self.report.remark(spelled);
         Ok(Line {
             number: self.input.number,
             bytes: text.len(),
@@ -221,10 +224,10 @@ async fn send(
     args: &SetArgs,
     store: &StoreTarget,
     lines: &[Line],
-) -> Result<Written, Error> {
+) -> Result<WriteOutcome, Error> {
     let began = Instant::now();
     loop {
-        match transaction(client, args, store, lines).await {
+        match transaction(client, args, store, lines).outcome().await {
             Err(cause)
                 if is_away(&cause)
                     && is_near(client, store)

@@ -3,16 +3,15 @@
 use std::fmt::Display;
 
 use dhlrs::Error;
-use dhlrs_path::Path;
-use dhlrs_wire::{RefusalKind, Revision};
+use dhlrs_wire::{Note, RefusalKind, Revision};
 
 use crate::client::Client;
 use crate::command::{Condition, SetArgs};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
-use crate::output::notes::tell;
+use crate::output::notes::{remark_all, tell};
 use crate::render::written;
-use crate::write::set::{not_written, remark_dots, remark_spelling};
+use crate::write::set::{not_written, remark_spelling};
 
 pub(super) struct Report<'a> {
     /// Standard output, or `None` once it is closed. The writes continue even then, because `| head` must not cut an
@@ -23,7 +22,8 @@ pub(super) struct Report<'a> {
     pub(super) worst: Exit,
     /// Whether a write has timed out. Sending pauses until the node is connected again.
     pub(super) was_cut_off: bool,
-    has_noted_dots: bool,
+    /// The notes that were printed, one of each kind.
+    notes: Vec<Note>,
     has_noted_spelling: bool,
 }
 
@@ -35,16 +35,22 @@ impl<'a> Report<'a> {
             condition: args.condition(),
             worst: Exit::Done,
             was_cut_off: false,
-            has_noted_dots: false,
+            notes: Vec::new(),
             has_noted_spelling: args.value_type.is_some(),
         }
     }
 
     /// Prints a note if a path or a value is probably not interpreted as the user intended. Each kind of note is
     /// printed once.
-    pub(super) fn remark(&mut self, path: &Path<'_>, value: &str) {
-        self.has_noted_dots = self.has_noted_dots || remark_dots(path, self.json);
+    pub(super) fn remark(&mut self, value: &str) {
         self.has_noted_spelling = self.has_noted_spelling || remark_spelling(value, self.json);
+    }
+
+    /// Prints the first note of each kind.
+    pub(super) fn remark_new(&mut self, notes: &[Note]) {
+        let known = self.notes.len();
+        Note::merge(&mut self.notes, notes.iter().cloned());
+        remark_all(&self.notes[known..], self.json);
     }
 
     pub(super) fn acknowledged(

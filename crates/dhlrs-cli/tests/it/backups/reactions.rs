@@ -122,7 +122,11 @@ fn only_a_key_that_may_write_the_rules_keeps_them_from_reacting() {
     let restore = format!("{RESTORE} --identity clerk");
     for grant in [ADMIT_CLERK, "dhlrs access add clerk write main"] {
         host.run(grant).ok();
-        says(&host.run(&restore), 3, &["may not keep rules", "--react"]);
+        says(
+            &host.run(&restore),
+            3,
+            &["may not keep rules", "the option `react`"],
+        );
     }
     host.run("dhlrs access add clerk write desk").ok();
     host.run(&restore).ok();

@@ -62,6 +62,9 @@ fn writes_and_requests_pass_through_the_other_version() {
         assert_eq!(last.ask(&["get", &address]).trim(), "7");
         let change = last.ask(&["watch", &address, "--from", "1", "--count", "1"]);
         assert_eq!(change.trim(), "1 insert asked - -> 7");
+        // Each way has a node of the release, so nobody knows whether a write changed anything.
+        let written = last.ask(&["set", &address, "8", "--json"]);
+        assert!(!written.contains("changed"), "{written}");
         nodes.iter_mut().for_each(Node::terminate);
     }
 }

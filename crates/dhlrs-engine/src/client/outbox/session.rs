@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use dhlrs_clock::{RetryDelay, Time};
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{AnyAnswer, AnyReply, Refusal, RefusalKind, Written};
+use dhlrs_wire::{AnyAnswer, AnyReply, Refusal, RefusalKind, WriteOutcome};
 
 use super::entry::{Entry, is_transient, leaves_counter_unused};
 use super::{Effect, ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN, Session, Setback, State};
@@ -99,11 +99,7 @@ impl Session {
                 return Some(Setback::Refused(refusal));
             }
             Err(refusal) if let RefusalKind::AlreadyApplied { revision } = refusal.kind() => {
-                Ok(AnyReply::Written(Written {
-                    revision,
-                    skipped: 0,
-                    first_skipped: Vec::new(),
-                }))
+                Ok(AnyReply::Written(WriteOutcome::at(revision)))
             }
             answer => answer,
         };
@@ -184,7 +180,7 @@ impl Session {
     }
 
     fn pause(&mut self, now: Time, refusal: &Refusal) {
-        self.last_refusal = Some(refusal.message().to_owned());
+        self.last_refusal = Some(refusal.clone());
         if self.retry_at_ms.is_none() {
             self.retry_at_ms = Some(now.monotonic_ms + self.retry_delay.advance_ms());
         }
@@ -200,9 +196,10 @@ impl Session {
                 let mut message = format!("no answer from {target} in {waited_ms} ms");
                 if let Some(why) = &self.last_refusal {
                     message.push_str("; the last refusal was: ");
-                    message.push_str(why);
+                    message.push_str(why.message());
                 }
-                let refusal = Refusal::new(RefusalKind::Timeout, message);
+                let cause = self.last_refusal.as_ref().and_then(Refusal::specific_cause);
+                let refusal = Refusal::new(RefusalKind::Timeout, message).with_cause(cause);
                 let result = Err(entry.mark(refusal));
                 effects.push(Effect::Answer { caller, result });
                 if entry.never_left() {

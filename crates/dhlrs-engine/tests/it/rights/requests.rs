@@ -29,7 +29,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 36;
+pub(super) const VARIANTS: usize = 37;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -70,6 +70,7 @@ pub(super) fn variant(request: &R) -> usize {
         R::Attributions(_) => 33,
         R::Lock(_) => 34,
         R::Roster(_) => 35,
+        R::IsReplica => 36,
     }
 }
 
@@ -129,6 +130,7 @@ pub(super) fn all() -> Vec<(Need, R)> {
         (Admin, R::Backlogs { action: BacklogAction::Repair, target: None }),
         (Admin, R::Backlogs { action: BacklogAction::Dismiss, target: None }),
         (Reads(Path), R::Backlogs { action: BacklogAction::Show, target: None }),
+        (Reads(Path), R::IsReplica),
         (Reads(Path), R::NextPage(cursor)),
         (Reads(Path), R::NextChanges(cursor)),
         (Reads(Path), R::EndRead { read: 1 }),

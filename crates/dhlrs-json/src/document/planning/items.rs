@@ -4,7 +4,7 @@
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Branch, Edit, Position, Precondition, Value};
 use dhlrs_path::{Path, Step};
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_wire::{Note, NoteKind, Refusal, RefusalKind};
 use uuid::Uuid;
 
 use super::Planner;
@@ -23,7 +23,17 @@ impl<E: PlanError> Planner<'_, E> {
         placement: &Placement,
     ) -> Result<(), E> {
         self.require_items(&bag, Reach::Below).await?;
-        self.open_list(&bag, placement.position.is_some()).await?;
+        let needs_list = placement.shape == Some(Shape::List) || placement.position.is_some();
+        if self.open_list(&bag, needs_list).await?.is_none()
+            && !needs_list
+            && placement.shape.is_none()
+        {
+            let message = format!(
+                "`{bag}` was missing, so the append has created an object with generated keys"
+            );
+            self.plan
+                .note(Note::new(NoteKind::AppendedToObject, &bag, message));
+        }
         let path = bag.child(&label.unwrap_or_else(|| self.store.new_label()).to_string())?;
         match item {
             NewItem::Content(content) => self.plan.push(placement.edit(&path, content.clone())),
@@ -57,7 +67,7 @@ impl<E: PlanError> Planner<'_, E> {
             .path;
         let list = placed(&mut self.plan, self.store, to.unwrap_or(&source)).await?;
         self.require_items(&list, Reach::Below).await?;
-        let list = self.open_list(&list, true).await?;
+        let list = self.open_list(&list, true).await?.unwrap_or(list);
         let label = last_label(&item);
         let mut to = list.child(&label)?;
         if to != item && (!is_unique(&label) || self.read(&to, 0).await?.is_some()) {
@@ -140,12 +150,12 @@ impl<E: PlanError> Planner<'_, E> {
     }
 
     /// Converts any kind of list to a bag marked as a list, and returns its path with labels instead of indexes. With
-    /// `needs_list`, it also creates a missing list, and refuses other content.
+    /// `needs_list`, it also creates a missing list, and refuses other content. `None`: the bag was missing.
     async fn open_list(
         &mut self,
         path: &Path<'static>,
         needs_list: bool,
-    ) -> Result<Path<'static>, E> {
+    ) -> Result<Option<Path<'static>>, E> {
         if path.query().is_some() {
             return Err(
                 invalid(format!("{path} selects attributes, which have no children")).into(),
@@ -163,7 +173,7 @@ impl<E: PlanError> Planner<'_, E> {
                 });
                 self.mark(path, Shape::List);
             }
-            return Ok(path.clone());
+            return Ok(None);
         };
         if let Some(flat @ Value::List(_)) = old.node().value() {
             // The root cannot hold a value, so the list is converted to a bag.
@@ -177,6 +187,6 @@ impl<E: PlanError> Planner<'_, E> {
                 format!("`{path}` is not a list: write `[]` there before the first append");
             return Err(Refusal::new(RefusalKind::BadPosition, message).into());
         }
-        Ok(old.path)
+        Ok(Some(old.path))
     }
 }

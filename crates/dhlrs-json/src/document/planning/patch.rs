@@ -3,11 +3,14 @@
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Branch, Edit, Text, Value};
 use dhlrs_path::Path;
-use dhlrs_wire::EDITS_MAX;
+use dhlrs_wire::{EDITS_MAX, Note, NoteKind};
 
 use super::Planner;
 use crate::document::old::{Old, Pending, PlanError, invalid, too_large};
 use crate::document::{Document, Placement, files, label_of, last_label};
+
+/// The maximum number of keys with a dot or a slash that one write examines. Each costs a read.
+const KEYS_EXAMINED_MAX: usize = 4;
 
 impl<E: PlanError> Planner<'_, E> {
     pub(super) fn patch<'a>(
@@ -40,6 +43,9 @@ impl<E: PlanError> Planner<'_, E> {
                     ))
                     .into());
                 }
+                if is_kept {
+                    self.note_path_as_key(path, key).await?;
+                }
                 let label = label_of(key);
                 let path = path.child(&label)?;
                 if *member == Document::Scalar(Value::Null) {
@@ -60,6 +66,32 @@ impl<E: PlanError> Planner<'_, E> {
             }
             Ok(())
         })
+    }
+
+    /// Notes a new key that would name an existing field if it were a path.
+    async fn note_path_as_key(&mut self, object: &Path<'static>, key: &Text) -> Result<(), E> {
+        if let Some((first, _)) = key.split_once(['/', '.'])
+            && self.keys_examined < KEYS_EXAMINED_MAX
+            && let Ok(inner) = object.child(first)
+        {
+            self.keys_examined += 1;
+            let field = object.child(&label_of(key))?;
+            if self
+                .store
+                .read(&inner, 0)
+                .await?
+                .is_some_and(|old| old.node().is_bag())
+                && self.store.read(&field, 0).await?.is_none()
+            {
+                let message = format!(
+                    "the key `{}` of the patch names one field, and changes nothing in `{inner}`",
+                    key.as_str()
+                );
+                self.plan
+                    .note(Note::new(NoteKind::PathAsKey, object, message));
+            }
+        }
+        Ok(())
     }
 
     /// Makes the bag node an object. Returns whether it already was an object.

@@ -69,7 +69,7 @@ impl MissingAttachmentsBuilder {
 }
 
 /// The files in the open conflicts at and below a path.
-pub(super) async fn concurrent_files(
+pub(crate) async fn concurrent_files(
     store: &StoreHandle,
     top: Path<'static>,
     timeout: Duration,
@@ -87,7 +87,7 @@ pub(super) async fn concurrent_files(
     Ok(files.collect())
 }
 
-fn blob_of(attributes: &Attributes) -> Option<BlobId> {
+pub(crate) fn blob_of(attributes: &Attributes) -> Option<BlobId> {
     let hash = attributes.get("blob")?.as_text()?.parse().ok()?;
     let Value::Int(size) = attributes.get("size")? else {
         return None;

@@ -10,7 +10,7 @@ use std::vec;
 
 use dhlrs_bag::{Bag, Branch, BranchBuilder, Edit};
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyRequest, Page, PageCursor, ReadRow, Refusal, RefusalKind, Revision};
+use dhlrs_wire::{AnyRequest, Note, Page, PageCursor, ReadRow, Refusal, RefusalKind, Revision};
 use futures_util::FutureExt;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
@@ -30,6 +30,7 @@ pub struct RowStream {
     handle: StoreHandle,
     timeout: Duration,
     revision: Revision,
+    pub(super) notes: Vec<Note>,
     rows: vec::IntoIter<ReadRow>,
     /// `None`: the last page has arrived, or the read has failed.
     next: Option<NextPage>,
@@ -48,6 +49,7 @@ impl RowStream {
             handle,
             timeout,
             revision: first.revision,
+            notes: Vec::new(),
             rows: Vec::new().into_iter(),
             next: None,
         };
@@ -59,6 +61,12 @@ impl RowStream {
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.revision
+    }
+
+    /// Notes on values that the read does not show, such as those that are not resolved yet.
+    #[must_use]
+    pub fn notes(&self) -> &[Note] {
+        &self.notes
     }
 
     /// Returns the next row, or `None` after the last row. This method is cancel safe.

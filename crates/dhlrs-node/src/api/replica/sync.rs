@@ -1,6 +1,7 @@
 //! Waits until a replica and its peers have the same state.
 
 pub(crate) mod outcome;
+mod sole_files;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -161,7 +162,17 @@ async fn sync(mut builder: SyncBuilder) -> Result<Synced, SyncError> {
         true => lacking_at_peers(&store, &status, timeout).await,
         false => Vec::new(),
     };
+    let peers = Vec::from_iter(status.peers.iter().map(|peer| replica_at(peer, &store)));
+    let is_near = store.is_local() || node.links().contains_key(holder);
+    let check = sole_files::FileCheck {
+        store: &store,
+        peers,
+        timeout,
+        may_be_slow: !is_near || lines.values().any(|line| line.is_slow),
+    };
+    let note = check.note().await;
     Ok(Synced {
+        notes: Vec::from_iter(note),
         peers: status.peers.into_iter().map(|peer| peer.node).collect(),
         state_hash: status.state_hash,
         lacking_attachments,

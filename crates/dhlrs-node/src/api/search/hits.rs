@@ -3,7 +3,7 @@
 use dhlrs_bag::{Attributes, BranchBuilder, Content};
 use dhlrs_json::document::{content_json, last_label, record_json};
 use dhlrs_path::Path;
-use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Revision};
+use dhlrs_wire::{Note, ReadRow, Refusal, RefusalKind, Revision};
 use serde::de::DeserializeOwned;
 use tracing::warn;
 
@@ -25,6 +25,8 @@ pub struct Hits {
     pub after: Option<String>,
     /// Likely mistakes: a field that no record has, a type mismatch, or a map with keys in other shards.
     pub notes: Vec<String>,
+    /// The same notes, with their kinds and remedies.
+    pub note_details: Vec<Note>,
     /// The revision that was searched.
     pub revision: Revision,
     /// The limit that the caller has set.

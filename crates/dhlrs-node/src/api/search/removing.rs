@@ -1,7 +1,7 @@
 //! The removal of the records that a search finds.
 
 use dhlrs_bag::{Edit, GuardedEdit};
-use dhlrs_wire::{EXTRAS_MAX, Refusal, RefusalKind, Revision, SEARCH_RECORDS_MAX};
+use dhlrs_wire::{EXTRAS_MAX, Note, Refusal, RefusalKind, Revision, SEARCH_RECORDS_MAX};
 
 use super::{Hit, SearchBuilder};
 use crate::error::Error;
@@ -16,6 +16,8 @@ pub struct Removed {
     pub changed: u64,
     /// The notes of the search.
     pub notes: Vec<String>,
+    /// The same notes, with their kinds and remedies.
+    pub note_details: Vec<Note>,
 }
 
 impl SearchBuilder {
@@ -35,7 +37,7 @@ impl SearchBuilder {
     pub async fn remove_with_reason(self, reason: Option<&str>) -> Result<Removed, Error> {
         let (mut removed, mut search) = (Removed::default(), self.clone().shallow());
         // Without any record in the result, the sort would not be evaluated.
-        let all = search.clone().counted().limit(1).await?;
+        let all = search.clone().counted().limit(1).ask().await?;
         // With a misspelt field or a type mismatch, `!=` matches every record.
         if let (Some(note), Some(1..)) = (all.notes.first(), all.count) {
             return Err(Refusal::new(
@@ -46,9 +48,14 @@ impl SearchBuilder {
         }
         let mut left = self.limit.unwrap_or(usize::MAX);
         while left > 0 {
-            let hits = search.clone().limit(left.min(SEARCH_RECORDS_MAX)).await?;
+            let hits = search
+                .clone()
+                .limit(left.min(SEARCH_RECORDS_MAX))
+                .ask()
+                .await?;
             left = left.saturating_sub(hits.records.len());
             removed.notes = hits.notes;
+            removed.note_details = hits.note_details;
             let mut open = Vec::from_iter(hits.records.chunks(EXTRAS_MAX).rev());
             while let Some(records) = open.pop() {
                 match self.remove_unchanged(records, hits.revision, reason).await {

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::{fmt, vec};
 
-use dhlrs_wire::{SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX};
+use dhlrs_wire::{Note, SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX};
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, TryStreamExt};
 use serde::de::DeserializeOwned;
@@ -26,6 +26,7 @@ impl SearchBuilder {
             next_page: None,
             after: None,
             notes: Vec::new(),
+            note_details: Vec::new(),
         };
         stream.prepare_page(stream.search.clone());
         stream
@@ -43,6 +44,7 @@ pub struct HitStream {
     next_page: Option<BoxFuture<'static, Result<Hits, Error>>>,
     after: Option<String>,
     notes: Vec<String>,
+    note_details: Vec<Note>,
 }
 
 impl HitStream {
@@ -77,6 +79,12 @@ impl HitStream {
         &self.notes
     }
 
+    /// The same notes, with their kinds and remedies.
+    #[must_use]
+    pub fn note_details(&self) -> &[Note] {
+        &self.note_details
+    }
+
     /// Returns the cursor after the newest page. At the end of the stream, `Some` means that the limit has left records
     /// out.
     #[must_use]
@@ -86,15 +94,16 @@ impl HitStream {
 
     fn prepare_page(&mut self, search: SearchBuilder) {
         let search = search.limit(self.left.min(SEARCH_RECORDS_MAX));
-        self.next_page = Some(search.into_future());
+        self.next_page = Some(Box::pin(search.ask()));
     }
 
     fn turn_to(&mut self, page: Hits) {
         self.left = self.left.saturating_sub(page.records.len());
         self.records = page.records.into_iter();
-        for note in page.notes {
-            if self.notes.len() < SEARCH_FIELDS_MAX && !self.notes.contains(&note) {
-                self.notes.push(note);
+        for note in page.note_details {
+            if self.notes.len() < SEARCH_FIELDS_MAX && !self.notes.contains(&note.message) {
+                self.notes.push(note.message.clone());
+                self.note_details.push(note);
             }
         }
         if let Some(cursor) = &page.after

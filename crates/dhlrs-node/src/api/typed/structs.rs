@@ -118,6 +118,7 @@ impl<T: DeserializeOwned> IntoFuture for GetIntoBuilder<T> {
         Box::pin(async move {
             let path = path?;
             let rows = handle.read_whole(&path, timeout).await?;
+            handle.shared.notes.log(rows.notes());
             Found::from_rows(rows, &path).await?.to_type()
         })
     }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_bag::{Edit, Value};
+use dhlrs_bag::Value;
 use dhlrs_json::document::{Action, Basis, Document, Old};
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::RefusalKind;
@@ -130,11 +130,10 @@ impl<'a, T: Serialize + DeserializeOwned + Send + 'a> IntoFuture for UpdateBuild
                     return Ok(Some(new));
                 }
                 let basis = basis.filter(|_| found.path.query().is_none()).map(Arc::new);
-                let edit = Edit::set(found.path.clone(), Value::Null);
                 let write = self
                     .handle
-                    .transaction(vec![edit.into()])
-                    .planned(Action::Update(document, basis))
+                    .transaction(Vec::new())
+                    .step(found.path.clone(), Action::Update(document, basis))
                     .timeout(self.timeout);
                 let mut write = match found.content {
                     Some(_) => write.guard(&found.path, found.revision),

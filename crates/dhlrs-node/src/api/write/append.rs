@@ -7,7 +7,7 @@ use std::time::UNIX_EPOCH;
 use dhlrs_bag::{Attributes, Content, Position, TypedError};
 use dhlrs_json::document::{Action, Document, NewItem, Placement, WriteOptions};
 use dhlrs_path::Path;
-use dhlrs_wire::Revision;
+use dhlrs_wire::{Revision, WriteOutcome};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use uuid::{ContextV7, Timestamp, Uuid};
@@ -117,6 +117,28 @@ impl AppendBuilder {
     pub fn position(mut self, position: Position) -> Self {
         self.set = self.set.position(position);
         self
+    }
+
+    /// Makes a missing bag a list, instead of an object with generated keys. The write is refused if the bag node contains
+    /// anything other than a list.
+    pub fn to_list(mut self) -> Self {
+        self.set.action = self.set.action.map(|action| action.into_shape(true, false));
+        self
+    }
+
+    /// Says that a missing bag is meant to become an object with generated keys, so that the append gets no note.
+    pub fn keyed(mut self) -> Self {
+        self.set.action = self.set.action.map(|action| action.into_shape(false, true));
+        self
+    }
+
+    /// Like [`SetBuilder::outcome`]. The child has the [`path`](Self::path) of this builder.
+    ///
+    /// # Errors
+    ///
+    /// The errors of the write.
+    pub fn outcome(self) -> BoxFuture<'static, Result<WriteOutcome, Error>> {
+        self.set.outcome()
     }
 
     /// Sets the attributes of the child.

@@ -1,18 +1,18 @@
 //! The options common to all writes, and the submission of writes to the driver.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use dhlrs_bag::{Edit, GuardedEdit, Precondition, SubscriberId};
 use dhlrs_engine::Write;
 use dhlrs_engine::port::Input;
-use dhlrs_json::document::{Action, WriteOptions};
+use dhlrs_json::document::WriteOptions;
+use dhlrs_json::dots_note;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, Extra, RevisionFrom, Written};
+use dhlrs_wire::{AnyReply, Extra, Note, NoteKind, RevisionFrom, WriteOutcome};
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
-use crate::api::write::queued;
+use crate::api::write::{Part, queued};
 use crate::clock::ms;
 use crate::error::Error;
 use crate::mailbox::turns::Turn;
@@ -29,6 +29,8 @@ pub(crate) const TYPED: WriteOptions = WriteOptions {
 pub(crate) struct Envelope {
     pub(super) handle: StoreHandle,
     pub(super) precondition: Option<Precondition>,
+    /// Whether the caller has used `if_revision`.
+    pub(super) has_revision: bool,
     /// The revision since which the bag nodes of all edits must be unchanged.
     pub(super) unchanged_since: Option<RevisionFrom>,
     pub(super) extras: Vec<Extra>,
@@ -36,9 +38,9 @@ pub(crate) struct Envelope {
     /// The subscribers that caused the write.
     pub(super) cause: Vec<SubscriberId>,
     pub(crate) timeout: Duration,
-    /// The actions of the planned edits, keyed by edit index. The edit supplies the action's path, options and
-    /// precondition.
-    pub(super) actions: BTreeMap<usize, Action>,
+
+    /// The note on the path of a `set`. The edits of a transaction get none, because programs build their paths.
+    pub(super) dots: Option<Box<Note>>,
     pub(super) options: WriteOptions,
 }
 
@@ -47,6 +49,7 @@ impl Envelope {
         Self {
             handle,
             precondition: None,
+            has_revision: false,
             unchanged_since: None,
             extras: Vec::new(),
             write: Write {
@@ -57,23 +60,24 @@ impl Envelope {
                 emitted: Vec::new(),
             },
             cause: Vec::new(),
-            actions: BTreeMap::new(),
+
+            dots: None,
             options: TYPED,
             timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
         }
     }
 
     /// Adds the caller's preconditions to these edits only, not to later ones.
-    pub(super) fn condition(&mut self, edits: &mut [GuardedEdit]) {
+    pub(super) fn condition(&mut self, edits: &mut [Part]) {
         if let Some(precondition) = self.precondition.take() {
             for edit in &mut *edits {
-                edit.precondition = Some(precondition);
+                edit.require(Some(precondition));
             }
         }
         if let Some(revision) = self.unchanged_since.take() {
             let paths = edits
                 .iter()
-                .map(|edit| edit.edit.path().without_query().into_owned());
+                .map(|edit| edit.path().without_query().into_owned());
             self.extras
                 .extend(paths.map(|path| Extra::Unchanged { path, revision }));
             self.extras
@@ -83,9 +87,9 @@ impl Envelope {
 
     pub(crate) async fn send(
         mut self,
-        mut edits: Vec<GuardedEdit>,
+        mut edits: Vec<Part>,
         atomic: bool,
-    ) -> Result<Written, Error> {
+    ) -> Result<WriteOutcome, Error> {
         if !atomic && self.precondition.is_some() && Extra::adds(&self.extras).next().is_some() {
             let message = "a batch cannot skip an add whose condition fails: use a transaction";
             return Err(dhlrs_wire::Refusal::new(dhlrs_wire::RefusalKind::Invalid, message).into());
@@ -98,15 +102,26 @@ impl Envelope {
             }
         }
         self.condition(&mut edits);
+        let has_revision = self.has_revision;
+        let parts = Part::sort_out(edits);
+        let added = Extra::adds(&self.extras).find_map(|(path, _)| dots_note(path));
+        let dots = self.dots.take().map(|note| *note).or(added);
         let handle = &self.handle;
-        match handle
-            .shared
-            .turns
-            .take(&handle.address, self.actions.is_empty())
-        {
-            Some(turn) => queued::send(self, edits, atomic, turn).await,
-            None => self.send_now(edits, atomic, None).await,
-        }
+        let mut outcome = match (
+            handle.shared.turns.take(&handle.address, parts.is_ok()),
+            parts,
+        ) {
+            (Some(turn), parts) => queued::send(self, parts, atomic, turn).await?,
+            (None, Ok(edits)) => self.send_now(edits, atomic, None).await?,
+            // A planned write always gets a turn.
+            (None, Err(_)) => return Err(Error::unexpected()),
+        };
+        // Plans, restores and the cluster's primitives put revisions on single edits, and mean only the bag.
+        outcome
+            .notes
+            .retain(|note| note.kind != NoteKind::FieldsUnchecked || has_revision);
+        Note::merge(&mut outcome.notes, dots);
+        Ok(outcome)
     }
 
     /// The write's turn in the queue ends once the driver has received the write.
@@ -115,7 +130,7 @@ impl Envelope {
         edits: Vec<GuardedEdit>,
         atomic: bool,
         turn: Option<Turn>,
-    ) -> Result<Written, Error> {
+    ) -> Result<WriteOutcome, Error> {
         let write = Write {
             edits,
             atomic,
@@ -148,8 +163,8 @@ impl Envelope {
     }
 }
 
-fn keeping(path: Path<'static>) -> GuardedEdit {
-    GuardedEdit::from(Edit::Set {
+fn keeping(path: Path<'static>) -> Part {
+    Part::from(Edit::Set {
         path,
         content: None,
         attributes: None,

@@ -1,10 +1,8 @@
 //! Writes that need planning, or are queued behind such a write.
 
-use dhlrs_bag::{Edit, GuardedEdit};
-use dhlrs_json::document::{
-    Action, DocumentDriver, Pending, Placement, PlannedWrite, WriteStep, WriteTarget,
-};
-use dhlrs_wire::{Extra, Refusal, RefusalKind, Written};
+use dhlrs_bag::GuardedEdit;
+use dhlrs_json::document::{DocumentDriver, Pending, PlannedWrite, WriteStep, WriteTarget};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, WriteOutcome};
 use tokio::sync::{Mutex, oneshot};
 use tokio::time::timeout;
 
@@ -15,28 +13,24 @@ use crate::mailbox::turns::Turn;
 /// A separate task sends the write, so that a caller that drops or stops polling the future does not block later
 /// writes.
 pub(super) fn send(
-    mut envelope: Envelope,
-    edits: Vec<GuardedEdit>,
+    envelope: Envelope,
+    parts: Result<Vec<GuardedEdit>, Vec<WriteStep>>,
     atomic: bool,
     turn: Turn,
-) -> impl Future<Output = Result<Written, Error>> {
+) -> impl Future<Output = Result<WriteOutcome, Error>> {
     let (sender, answer) = oneshot::channel();
     envelope.handle.shared.runtime.clone().spawn(async move {
-        let mut actions = std::mem::take(&mut envelope.actions);
         let queued = Queued {
             envelope,
             turn: Mutex::new(Some(turn)),
         };
-        let result = if actions.is_empty() {
-            queued
-                .send_in_turn(queued.envelope.clone(), edits, atomic, true)
-                .await
-        } else {
-            let steps = edits
-                .into_iter()
-                .enumerate()
-                .map(|(index, edit)| step_of(edit, actions.remove(&index)));
-            queued.plan(&Vec::from_iter(steps)).await
+        let result = match parts {
+            Ok(edits) => {
+                queued
+                    .send_in_turn(queued.envelope.clone(), edits, atomic, true)
+                    .await
+            }
+            Err(steps) => queued.plan(&steps).await,
         };
         // The caller may be gone.
         let _ = sender.send(result);
@@ -58,7 +52,7 @@ struct Queued {
 }
 
 impl Queued {
-    async fn plan(&self, steps: &[WriteStep]) -> Result<Written, Error> {
+    async fn plan(&self, steps: &[WriteStep]) -> Result<WriteOutcome, Error> {
         let Envelope {
             handle,
             timeout,
@@ -75,7 +69,10 @@ impl Queued {
         match driver.run(steps).await {
             Ok(outcome) => Ok(outcome.written),
             Err((Some(step), error)) if has_several && let Some(kind) = error.refusal() => {
-                Err(Refusal::new(kind, error.message()).of_edit(step).into())
+                Err(Refusal::new(kind, error.message())
+                    .with_cause(error.refusal_cause())
+                    .of_edit(step)
+                    .into())
             }
             Err((_, error)) => Err(error),
         }
@@ -87,7 +84,7 @@ impl Queued {
         edits: Vec<GuardedEdit>,
         atomic: bool,
         is_last: bool,
-    ) -> Result<Written, Error> {
+    ) -> Result<WriteOutcome, Error> {
         let mut turn = self.turn.lock().await;
         if let Some(turn) = turn.as_mut() {
             let late = |_| {
@@ -105,44 +102,11 @@ impl Queued {
 }
 
 impl WriteTarget<Error> for Queued {
-    fn send(&self, write: PlannedWrite) -> Pending<'_, Written, Error> {
+    fn send(&self, write: PlannedWrite) -> Pending<'_, WriteOutcome, Error> {
         let mut envelope = self.envelope.clone();
         // The later parts of a large document only add content, so they omit the caller's extras.
         envelope.extras.retain(|_| !write.is_batch);
         envelope.extras.extend(write.extras);
         Box::pin(self.send_in_turn(envelope, write.edits, !write.is_batch, write.is_last))
-    }
-}
-
-fn step_of(GuardedEdit { edit, precondition }: GuardedEdit, action: Option<Action>) -> WriteStep {
-    let mut path = edit.path().clone();
-    let action = match (action, edit) {
-        (None, edit) => Action::Edit(edit),
-        (Some(Action::Set(document, _)), edit) => Action::Set(document, placement_of(edit)),
-        (Some(Action::Insert(item, label, _)), edit) => {
-            path = path.parent().unwrap_or_default().into_owned();
-            Action::Insert(item, label, placement_of(edit))
-        }
-        (Some(action), _) => action,
-    };
-    WriteStep {
-        precondition,
-        ..WriteStep::new(path, action)
-    }
-}
-
-fn placement_of(edit: Edit) -> Placement {
-    match edit {
-        Edit::Set {
-            attributes,
-            position,
-            overwrite,
-            ..
-        } => Placement {
-            attributes,
-            position,
-            overwrite,
-        },
-        _ => Placement::default(),
     }
 }

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::{Bag, BagNode, Change};
+use dhlrs_bag::formats::value_to_json;
+use dhlrs_bag::{Bag, BagNode, Change, Value};
 use dhlrs_path::{Path, Pattern};
 use dhlrs_policy::{PolicyBindings, PolicyName};
 use dhlrs_reducer::Reducer;
+use dhlrs_wire::{Note, NoteKind};
 
 use crate::port::{Output, Outputs};
 
@@ -97,6 +99,22 @@ impl MergeWarnings {
             }
         }
     }
+}
+
+/// The note for the writer of a value that a policy has ignored.
+pub(super) fn overruled_note(bag: &Bag, path: &Path<'_>, kept: &Value) -> Option<Note> {
+    let bindings = PolicyBindings::of_root(bag.root().attributes());
+    let policy = bindings.policy_at(path)?;
+    let kind = match policy.as_str() {
+        "first" => NoteKind::Overruled,
+        "max" | "min" => NoteKind::TextAmongNumbers,
+        _ => return None,
+    };
+    let message = format!(
+        "the policy `{policy}` has ignored the write: `{path}` stays {}",
+        value_to_json(kept)
+    );
+    Some(Note::new(kind, path, message))
 }
 
 /// Returns a bag that matches the pattern, and that the change has written or bound to a policy.

@@ -8,6 +8,7 @@ use dhlrs_wire::{Extra, Intent, Refusal, RefusalKind};
 
 use crate::durable::record::{OwnChange, Record};
 use crate::durable::replica::DraftId;
+use crate::kinds::replicated::merge_warnings::overruled_note;
 use crate::kinds::replicated::plan::{Plan, Planner};
 use crate::kinds::replicated::replica::reduced_at;
 use crate::kinds::replicated::writing::Unwritten;
@@ -89,6 +90,7 @@ impl Replicated {
         if let Some(feed) = saved_behind {
             self.save_as_drafts(cx, now, feed, transactions, planner.room)?;
             ordered.changes.clear();
+            ordered.is_drafted = true;
             return Ok((ordered, Decided::Ops(Vec::new())));
         }
         let state = &mut *cx.state;
@@ -108,6 +110,9 @@ impl Replicated {
             .filter(|_| cause::is_copy(&planner.intent.cause))
         {
             self.merge_warnings.note_outranked_copy(&path);
+        }
+        if let Some((path, kept)) = &replacements.overruled {
+            ordered.notes.extend(overruled_note(bag, path, kept));
         }
         if transactions.is_empty() {
             ordered.changes = bag.apply(&local, revision);

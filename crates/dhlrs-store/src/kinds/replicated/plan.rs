@@ -1,10 +1,12 @@
 //! Converts an intent to the payloads of local events, without changing any state.
 
+use std::error::Error as _;
+
 use dhlrs_bag::{Bag, Change, Edit, Op};
 use dhlrs_feed::{FeedId, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
-use dhlrs_policy::ShareWriter;
+use dhlrs_policy::{PolicyError, PolicyErrorKind, ShareWriter};
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
-use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
+use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalCause, RefusalKind};
 
 use crate::durable::lost::Lost;
 use crate::kinds::replicated::control::callers::CallerGrant;
@@ -266,5 +268,7 @@ fn not_events(error: IntentError) -> Refusal {
         IntentErrorKind::Resolver => RefusalKind::ResolverGuard,
         _ => RefusalKind::Invalid,
     };
-    Refusal::new(kind, error)
+    let of_policy = error.source().and_then(|source| source.downcast_ref());
+    let has_policy = of_policy.map(PolicyError::kind) == Some(PolicyErrorKind::HasPolicy);
+    Refusal::new(kind, error).with_cause(has_policy.then_some(RefusalCause::AddUnderPolicy))
 }

@@ -163,7 +163,7 @@ impl Leading {
             return false;
         };
         let refusal = match result {
-            Ok(AnyReply::Written(written)) if written.first_skipped.is_empty() => {
+            Ok(AnyReply::Written(written)) if written.refusals.is_empty() => {
                 self.counts.1 += steps;
                 if self.phase == Phase::Fencing {
                     self.doubt = Some(UpToDate::aged(now.monotonic_ms, 0));
@@ -171,7 +171,7 @@ impl Leading {
                 }
                 return true;
             }
-            Ok(AnyReply::Written(written)) => written.first_skipped.first(),
+            Ok(AnyReply::Written(written)) => written.refusals.first(),
             other => other.as_ref().err(),
         };
         let (store, why) = (&self.store, refusal.map_or("no answer", Refusal::message));

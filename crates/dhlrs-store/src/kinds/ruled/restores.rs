@@ -5,13 +5,11 @@
 //! copies.
 
 use dhlrs_bag::{BagNode, Edit, GuardedEdit, Name, Snapshot, Value};
+use dhlrs_wire::WritePurpose;
 
 use crate::kinds::ruled::nodes::{FAILED, FIRED, WAITING};
 use crate::port::Revised;
 
-/// The reason of a write whose new matches are treated as already handled.
-#[doc(hidden)]
-pub const RESTORED_WITHOUT_REACTIONS: &str = "restored without reactions";
 /// The reason of a restore to which rules react.
 #[doc(hidden)]
 pub const RESTORED_WITH_REACTIONS: &str = "restored";
@@ -20,7 +18,7 @@ pub const RESTORED_WITH_REACTIONS: &str = "restored";
 const RESTORED: &str = "restored";
 
 pub(super) fn is_restore(revised: &Revised) -> bool {
-    revised.changes.meta.reason.as_deref() == Some(RESTORED_WITHOUT_REACTIONS)
+    WritePurpose::of(revised.changes.meta.reason.as_deref()) == WritePurpose::QuietRestore
 }
 
 /// Among a step's edits, marks the new records of handled matches as restored.

@@ -157,7 +157,7 @@ impl Comparison {
                 answer,
             ) => {
                 let refusal = match answer {
-                    Ok(AnyReply::Written(written)) => written.first_skipped.into_iter().next(),
+                    Ok(AnyReply::Written(written)) => written.refusals.into_iter().next(),
                     Ok(_) => None,
                     Err(refusal) => match refusal.kind() {
                         RefusalKind::AlreadyApplied { .. } => None,

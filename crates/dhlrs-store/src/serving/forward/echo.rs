@@ -3,7 +3,7 @@
 
 use dhlrs_bag::{Edit, GuardedEdit, SubscriberId};
 use dhlrs_path::{Path, Pattern, StoreAddress, StoreName};
-use dhlrs_wire::Intent;
+use dhlrs_wire::{Intent, WritePurpose, source_of_reason};
 
 use crate::config::Forward;
 use crate::serving::forward::Forwards;
@@ -140,7 +140,7 @@ pub(super) fn returns_to_original(
     reason: Option<&str>,
 ) -> bool {
     reason
-        .and_then(source_of)
+        .and_then(source_of_reason)
         .is_some_and(|source| source == forward.to.store().to_string())
         && cause::keeps_path(cause) == Some(true)
 }
@@ -219,9 +219,9 @@ fn is_answered(route: &[SubscriberId], reason: Option<&str>) -> bool {
             .filter(|id| Role::of(id) == role)
             .count()
     };
-    let is_reaction = reason.is_some_and(|reason| reason.starts_with("rule "));
+    let is_reaction = WritePurpose::of(reason) == WritePurpose::RuleAction;
     let is_conclusion = reason
-        .and_then(source_of)
+        .and_then(source_of_reason)
         .is_some_and(|store| StoreName::new(store).is_ok());
     // A reaction adds an id before its sender's id. A conclusion adds no id.
     count(Role::Answer) > 0
@@ -232,13 +232,6 @@ fn is_answered(route: &[SubscriberId], reason: Option<&str>) -> bool {
 /// Whether a route leads to one store and back. On a longer route, a topic may have replaced the reason of a rule.
 const fn is_direct(route: &[SubscriberId]) -> bool {
     route.len() <= 2
-}
-
-/// Extracts `STORE` from the reason `STORE@REVISION`. `STORE` is a store name for a conclusion, and an address for a
-/// mirror.
-fn source_of(reason: &str) -> Option<&str> {
-    let (store, revision) = reason.rsplit_once('@')?;
-    revision.parse::<u64>().is_ok().then_some(store)
 }
 
 /// Returns the path of the bag node that an edit writes. A forward creates a bag by merging one row into its parent.

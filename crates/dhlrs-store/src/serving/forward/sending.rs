@@ -244,7 +244,7 @@ impl Sending<'_> {
         let mut warn = |text| self.out.push(Output::Warning(text));
         let refused = match &result {
             Ok(AnyReply::Written(written)) => {
-                for refusal in &written.first_skipped {
+                for refusal in &written.refusals {
                     warn(format!("{to} refused a forwarded change: {refusal}"));
                 }
                 written.skipped

@@ -151,13 +151,19 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Returns any record whose indexed field has a value, if such a record exists.
-    pub(super) fn sample(&self) -> Option<BagNode<'a>> {
-        let Some((Candidates::Indexed(Index { entries, .. }, _), _)) = &self.candidates else {
-            return None;
-        };
-        self.records
-            .child(&entries.iter(&entries.all()).next_back()?.label)
+    /// Returns the records with the least and the greatest value in the index of the candidates, apart from null.
+    pub(super) fn samples(&self) -> impl Iterator<Item = BagNode<'a>> {
+        let mut ends = [None; 2];
+        if let Some((Candidates::Indexed(Index { entries, .. }, _), _)) = &self.candidates {
+            let all = entries.all();
+            let first = entries.partition(&all, |entry| entry.value.is_null());
+            ends = [
+                entries.iter(&(first..all.end)).next(),
+                entries.iter(&all).next_back(),
+            ];
+        }
+        ends.into_iter()
+            .filter_map(|entry| self.records.child(&entry?.label))
     }
 
     /// Finds the first matches by walking the sort's index. `None`: the sort has no index, or visiting the candidates

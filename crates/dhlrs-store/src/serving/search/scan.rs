@@ -1,11 +1,12 @@
 //! One search on one tree.
 
-use dhlrs_bag::{Timestamp, Tree, Value};
+use dhlrs_bag::{Timestamp, Tree};
 use dhlrs_rules::{FieldTest, Formula};
-use dhlrs_wire::{Refusal, SEARCH_FIELDS_MAX, Search};
+use dhlrs_wire::{Refusal, Search};
 
 use super::criteria::{Criteria, regexes_in};
 use super::cursor::Cursor;
+use super::notes;
 use super::plan::{Plan, Shortcuts};
 use super::records::{Records, bag_of};
 use super::rows::Rows;
@@ -84,11 +85,8 @@ fn find(
         .counts
         .then(|| plan.count(&mut criteria))
         .transpose()?;
-    // An index lookup with a value of the wrong type finds no entries. Evaluating any record produces the note about
-    // the mismatch.
-    if criteria.visits == 0
-        && let Some(record) = plan.sample()
-    {
+    // An index skips the values of other types. It orders values by type, so its two ends reveal a mismatch.
+    for record in plan.samples() {
         criteria.admits(record)?;
     }
     if is_quick
@@ -100,6 +98,9 @@ fn find(
     {
         return Err(criteria.too_long());
     }
+    let unsorted = found
+        .first()
+        .and_then(|first| notes::unsorted_first(search, &criteria, first));
     let mut taken = 0;
     while taken < limit.min(found.len()) && rows.push(found[taken].0)? {
         taken += 1;
@@ -117,25 +118,17 @@ fn find(
     let after = last
         .map(|(record, values)| Cursor::after(search, tree, &records, record, values))
         .transpose()?;
-    // A field that the visited records lack may exist in the unvisited records.
     let has_seen_all = plan.is_scan()
         && (search.counts || search.sort.is_some() || search.after.is_none() && after.is_none());
-    let notes: Vec<String> = nan_note(search)
-        .into_iter()
-        .chain(
-            criteria
-                .formulas()
-                .flat_map(|formula| formula.notes(has_seen_all)),
-        )
-        .chain(rows.notes())
-        .chain(flat_list_note(tree, search))
-        .take(SEARCH_FIELDS_MAX)
-        .collect();
+    let mut notes = notes::of(tree, search, &criteria, &rows, has_seen_all);
     // If the search produced a note, the field may be misspelt.
     let wants_index = criteria.visits >= SLOW_VISITS_MIN + taken as u64
         && notes.is_empty()
         && !always_scans(search)
         && bag_of(&search.pattern).is_some();
+    if notes.is_empty() {
+        notes.extend(unsorted);
+    }
     Ok(Outcome {
         pages: rows.pages,
         count,
@@ -176,26 +169,4 @@ fn unindexed_field(
                 .all(|index| index.declared.field != *field)
         })
         .map(str::to_owned)
-}
-
-fn nan_note(search: &Search) -> Option<String> {
-    let (name, _) = search.arguments.iter().find(|(_, value)| has_nan(value))?;
-    Some(format!(
-        "the argument `${name}` holds NaN, which differs from every value: pass a number or null"
-    ))
-}
-
-fn has_nan(value: &Value) -> bool {
-    match value.as_list() {
-        Some(items) => items.iter().any(has_nan),
-        None => matches!(value, Value::Float(number) if number.is_nan()),
-    }
-}
-
-fn flat_list_note(tree: &Tree, search: &Search) -> Option<String> {
-    let path = search.pattern.literal_prefix();
-    tree.node(&path)?.value()?.as_list()?.first()?;
-    Some(format!(
-        "`{path}` is a list of scalars, which is one value and has no records"
-    ))
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use dhlrs_path::NodeName;
+use dhlrs_wire::Note;
 
 use crate::error::{Error, ErrorKind};
 
@@ -17,6 +18,8 @@ pub struct Synced {
     /// The peers that lack attached files, each with the number of files that it lacks. Peers may never fetch the
     /// files, so the call does not wait for them. Empty unless the call has waited for attachments.
     pub lacking_attachments: Vec<(NodeName, u64)>,
+    /// A note if this replica has files that no connected peer has.
+    pub notes: Vec<Note>,
 }
 
 /// The remaining work of a replica.

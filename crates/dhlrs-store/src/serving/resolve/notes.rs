@@ -1,0 +1,64 @@
+//! The notes on values that a read does not show.
+
+use dhlrs_bag::{BagNode, Tree, Value};
+use dhlrs_path::Pattern;
+use dhlrs_wire::{Note, NoteKind, Read, ReadRow, Selection, View};
+
+use super::Resolving;
+
+impl Resolving<'_> {
+    /// Examines the first page of a read, at no more than the cost of that page.
+    pub(super) fn read_note(&self, read: &Read, rows: &[ReadRow]) -> Option<Note> {
+        let tree = &self.state.published.tree;
+        let may_lack_value = |row: &ReadRow| {
+            row.value == Some(Value::Null)
+                && (row.resolver.is_some() || !self.state.config.bindings.is_empty())
+        };
+        match &read.selection {
+            Selection::Pattern(pattern) if rows.is_empty() => scalar_list_note(tree, pattern),
+            Selection::Path(top) if read.view == View::Stored => {
+                let path = self
+                    .derivations
+                    .paths()
+                    .find(|path| path.starts_with(top))?;
+                let message = format!("derived values are left out, such as `{path}`");
+                Some(Note::new(NoteKind::DerivedLeftOut, path, message))
+            }
+            _ if read.view == View::Stored || !rows.iter().any(may_lack_value) => None,
+            Selection::Pattern(pattern) => {
+                self.unresolved_note(tree.query(pattern).take(rows.len()))
+            }
+            Selection::Path(top) => {
+                let mut walk = tree.node(top)?.walk().in_list_order();
+                let shown = std::iter::from_fn(|| {
+                    let visited = walk.next()?;
+                    if visited.depth + 1 >= read.depth {
+                        walk.skip_inside();
+                    }
+                    Some(visited.node)
+                });
+                self.unresolved_note(shown.take(rows.len() - 1))
+            }
+        }
+    }
+
+    fn unresolved_note<'t>(&self, mut shown: impl Iterator<Item = BagNode<'t>>) -> Option<Note> {
+        let is_unresolved = |node: &BagNode<'_>| {
+            node.value() == Some(&Value::Null)
+                && !node.has_overlay()
+                && !node.is_overlay()
+                && (node.resolver().is_some() || self.bound().of(node).is_some())
+        };
+        let path = shown.find(is_unresolved)?.path();
+        let message = format!("values that are not resolved yet show as null, such as `{path}`");
+        Some(Note::new(NoteKind::Unresolved, &path, message))
+    }
+}
+
+/// The note on a pattern that looks for records in a list of scalars.
+pub(crate) fn scalar_list_note(tree: &Tree, pattern: &Pattern) -> Option<Note> {
+    let path = pattern.literal_prefix();
+    tree.node(&path)?.value()?.as_list()?.first()?;
+    let message = format!("`{path}` is a list of scalars, which is one value and has no records");
+    Some(Note::new(NoteKind::ScalarList, &path, message))
+}

@@ -1,0 +1,74 @@
+//! The notes of a search. Released programs show and compare their messages.
+
+use dhlrs_bag::{Tree, Value};
+use dhlrs_rules::FormulaNote;
+use dhlrs_wire::{Note, NoteKind, SEARCH_FIELDS_MAX, Search};
+
+use super::criteria::Criteria;
+use super::order::Ranked;
+use super::rows::Rows;
+use crate::serving::resolve::notes::scalar_list_note;
+
+/// Without `has_seen_all`, a field that the visited records lack may exist in the other records.
+pub(super) fn of(
+    tree: &Tree,
+    search: &Search,
+    criteria: &Criteria,
+    rows: &Rows,
+    has_seen_all: bool,
+) -> Vec<Note> {
+    let note = |kind, message| Note::new(kind, &search.pattern.literal_prefix(), message);
+    let nan = search.arguments.iter().find(|(_, value)| has_nan(value));
+    let nan = nan.map(|(name, _)| {
+        let message = format!("the argument `${name}` holds NaN, which differs from every value: pass a number or null");
+        note(NoteKind::TypeMismatch, message)
+    });
+    let of_formulas = criteria
+        .formulas()
+        .flat_map(|formula| formula.notes(has_seen_all));
+    let of_formulas = of_formulas.map(|found| match found {
+        FormulaNote::UnknownField(name) => note(
+            NoteKind::UnknownField,
+            format!("no record has the field `{name}` (a string needs double quotes)"),
+        ),
+        FormulaNote::Mismatch(message) => note(NoteKind::TypeMismatch, message.to_owned()),
+    });
+    let of_rows = rows
+        .notes()
+        .map(|message| note(NoteKind::UnknownField, message));
+    nan.into_iter()
+        .chain(of_formulas)
+        .chain(of_rows)
+        .chain(scalar_list_note(tree, &search.pattern))
+        .take(SEARCH_FIELDS_MAX)
+        .collect()
+}
+
+/// The note on a search for the largest values whose first result has no value.
+pub(super) fn unsorted_first(
+    search: &Search,
+    criteria: &Criteria,
+    (_, values): &Ranked<'_>,
+) -> Option<Note> {
+    // Any note would stop a removal, which is a shallow search.
+    if !values.first()?.is_null() || search.is_descending || search.is_shallow {
+        return None;
+    }
+    let sort = criteria.sort.as_ref()?;
+    let field = sort
+        .first_field()
+        .filter(|_| sort.order().begins_downwards())?;
+    let message = format!("records without `{field}` come before those with the largest values");
+    Some(Note::new(
+        NoteKind::UnsortedFirst,
+        &search.pattern.literal_prefix(),
+        message,
+    ))
+}
+
+fn has_nan(value: &Value) -> bool {
+    match value.as_list() {
+        Some(items) => items.iter().any(has_nan),
+        None => matches!(value, Value::Float(number) if number.is_nan()),
+    }
+}

@@ -1,0 +1,154 @@
+//! The kinds of notes, with their names and remedies.
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// An interface whose calls and options have other names than those of Rust.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Interface {
+    CommandLine,
+    /// HTTP, its clients, and replicas in browsers.
+    Json,
+}
+
+macro_rules! kinds {
+    ($($(#[$docs:meta])* $kind:ident $name:literal $remedy:literal,)*) => {
+        /// The kind of a [`Note`](super::Note).
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[non_exhaustive]
+        pub enum NoteKind {
+            $($(#[$docs])* $kind,)*
+        }
+
+        impl NoteKind {
+            #[doc(hidden)]
+            pub const ALL: &[Self] = &[$(Self::$kind),*];
+
+            /// The kind's name in JSON and on the wire, such as `dotted_label`. It never changes.
+            #[must_use]
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $name,)*
+                }
+            }
+
+            pub(super) const fn remedy(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $remedy,)*
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    /// The dots of an IP or e-mail address have split it into several labels.
+    Dots "dots" "if you meant one label, write its dots as \\.",
+    /// A removal found nothing, but a label matches with its dots.
+    DottedLabel "dotted_label" "write the dots of a label as \\.",
+    /// A key of a patch looks like a path, and has become one field.
+    PathAsKey "path_as_key" "nest the objects of the patch, or patch the inner path",
+    /// A revision was checked for a bag, but not for the values in it.
+    FieldsUnchecked "fields_unchecked" "`if_unchanged_since` checks the whole record",
+    /// A write with a position found its bag node, and left it in place.
+    PositionIgnored "position_ignored" "`move_to` moves an existing bag node",
+    /// A merge policy has kept another value.
+    Overruled "overruled" "to claim a path, write it with `if_missing`",
+    /// A merge policy compares a string with a number, and has kept the old value.
+    TextAmongNumbers "text_among_numbers" "remove the bag node, and then write only numbers",
+    /// An append has created an object, not a list.
+    AppendedToObject "appended_to_object" "make the first append with `to_list` for a list, or with `keyed` for an object",
+    /// A child with a name has turned a list into an object.
+    ListBecameObject "list_became_object" "remove that child, and name an item by its place, such as `#0`, or by its label",
+    /// A write below a missing item of a list has created a part of an item.
+    PartialItem "partial_item" "`set_from` refuses such a write",
+    /// A path or a pattern leads into a list that is stored as one value.
+    ScalarList "scalar_list" "read or write the whole list",
+    /// A replaced bag has lost the attributes, the file or the TTL of a child that it still has.
+    MetadataDropped "metadata_dropped" "`update` keeps them",
+    /// A replaced bag has a string in place of a decimal, a timestamp or bytes.
+    TypeLost "type_lost" "read and write the values with their types",
+    /// A read shows null for a value that no read has resolved yet.
+    Unresolved "unresolved" "read that path itself to resolve it",
+    /// A read of stored data leaves out a derived value.
+    DerivedLeftOut "derived_left_out" "read that path itself for its present value",
+    /// An export leaves out TTLs.
+    TtlLeftOut "ttl_left_out" "a backup keeps TTLs",
+    /// An export shows one side of a conflict.
+    OpenConflicts "open_conflicts" "`conflicts` lists the other values",
+    /// The replicas are in sync, but no peer has some files of this node.
+    FilesOnlyHere "files_only_here" "keep this node until a peer has fetched the files",
+    /// No record has a field that a query names.
+    UnknownField "unknown_field" "check the spelling",
+    /// A value has a type that does not fit its use in a query.
+    TypeMismatch "type_mismatch" "give the field and the values that it is compared with one type",
+    /// A query sorts downwards, and begins with records that lack the field.
+    UnsortedFirst "unsorted_first" "add `FIELD != null` to the filter",
+    /// Other shards have further keys of the queried map.
+    OtherShards "other_shards" "a map of the cluster reads all shards",
+    /// A note from a node of another version.
+    Other "other" "check the request",
+}
+
+impl NoteKind {
+    /// `None`: the remedy for Rust suits this interface too.
+    pub(super) const fn remedy_for(self, interface: Interface) -> Option<&'static str> {
+        let (command_line, json) = match self {
+            Self::FieldsUnchecked => (
+                "--if-unchanged-since checks the whole record",
+                "a revision in `if` checks the whole record",
+            ),
+            Self::PositionIgnored => (
+                "`dhlrs mv` with --position moves an existing bag node",
+                "`move` moves an existing item",
+            ),
+            Self::Overruled => (
+                "to claim a path, write it with --if-missing",
+                "to claim a path, write it on the condition that it is missing",
+            ),
+            Self::AppendedToObject => (
+                "make the first append with --list for a list, or with --keyed for an object",
+                "make the first append with the option `list` for a list, or with `keyed` for an object",
+            ),
+            Self::PartialItem => (
+                "--type json refuses such a write",
+                "the write of a document below /v2 is refused in this case",
+            ),
+            Self::MetadataDropped => (
+                "`set --type json --update` keeps them",
+                "`update` keeps them, as does a patch of only the changed fields",
+            ),
+            Self::TypeLost => (
+                r#"tag such a value, as in {"$dec":"1.50"}, or set only the changed fields"#,
+                "write the values with the types that a read gives, or patch only the changed fields",
+            ),
+            Self::FilesOnlyHere => (
+                "keep this node until a peer has the files: run `dhlrs fetch` there, or give its store the option attachments=all",
+                self.remedy(),
+            ),
+            Self::OpenConflicts => (
+                "`dhlrs conflicts` lists the other values",
+                "`conflicts` lists the other values",
+            ),
+            _ => return None,
+        };
+        Some(match interface {
+            Interface::CommandLine => command_line,
+            Interface::Json => json,
+        })
+    }
+}
+
+impl Serialize for NoteKind {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name())
+    }
+}
+
+impl<'de> Deserialize<'de> for NoteKind {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let name = String::deserialize(deserializer)?;
+        let known = Self::ALL.iter().find(|kind| kind.name() == name);
+        Ok(known.copied().unwrap_or(Self::Other))
+    }
+}

@@ -1,0 +1,69 @@
+//! The outcome of an accepted write.
+
+use dhlrs_codec::bounded_vec;
+use serde::{Deserialize, Serialize};
+
+use crate::intent::FIRST_SKIPPED_MAX;
+use crate::note::{NOTES_MAX, Note};
+use crate::refusal::Refusal;
+use crate::revision::Revision;
+
+/// All that is known about an accepted write.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WriteOutcome {
+    /// The revision that the write created, or the current revision if it left the tree unchanged.
+    pub revision: Revision,
+    /// Whether the write has changed the tree or a TTL, or has written an event. `None`: the store or a relay runs 0.1.2
+    /// or earlier, the answer is that of a retry, or the write was saved as a draft.
+    pub changed: Option<bool>,
+    /// The result that is kept for the retries of a write with an idempotency key: a label, a sum as JSON, or an empty
+    /// string. `None`: the write has no key.
+    pub receipt: Option<String>,
+    /// The number of bag nodes that a batch has skipped.
+    pub skipped: u64,
+    /// The reasons for the first [`FIRST_SKIPPED_MAX`] skipped bag nodes.
+    #[serde(deserialize_with = "bounded_vec::<_, _, FIRST_SKIPPED_MAX>")]
+    pub refusals: Vec<Refusal>,
+    /// The first [`FIRST_SKIPPED_MAX`] bags that a value has replaced.
+    #[serde(deserialize_with = "bounded_vec::<_, _, FIRST_SKIPPED_MAX>")]
+    pub replaced: Vec<ReplacedBag>,
+    /// Likely mistakes, at most one of each kind.
+    #[serde(deserialize_with = "bounded_vec::<_, _, NOTES_MAX>")]
+    pub notes: Vec<Note>,
+}
+
+/// A bag that has lost its content to a value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ReplacedBag {
+    /// The path of the bag.
+    pub path: String,
+    /// The number of bag nodes that were in the bag. 0: an earlier release has truncated the path, and lost the number.
+    pub nodes: u64,
+}
+
+impl WriteOutcome {
+    /// An outcome of which only the revision is known.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn at(revision: Revision) -> Self {
+        Self {
+            revision,
+            changed: None,
+            receipt: None,
+            skipped: 0,
+            refusals: Vec::new(),
+            replaced: Vec::new(),
+            notes: Vec::new(),
+        }
+    }
+}
+
+impl ReplacedBag {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn new(path: String, nodes: u64) -> Self {
+        Self { path, nodes }
+    }
+}
