@@ -3,6 +3,7 @@
 mod cluster;
 pub(crate) mod files;
 pub(crate) mod refusal;
+mod wording;
 
 use std::error::Error;
 use std::fmt;
@@ -131,7 +132,7 @@ impl Failure {
     pub fn new(kind: FailureKind, message: impl Into<String>) -> Self {
         Self {
             kind,
-            message: message.into(),
+            message: wording::with_options(message.into()),
             hint: None,
             source: None,
         }
@@ -153,6 +154,7 @@ impl Failure {
 
     /// Replaces the message.
     pub(crate) fn with_message(self, message: String) -> Self {
+        let message = wording::with_options(message);
         Self { message, ..self }
     }
 

@@ -302,7 +302,7 @@ impl Kind {
         match self {
             Self::Owned => owned::order(cx.state, intent, extras, revision, room),
             Self::Replicated(_) if Extra::ttls(extras).next().is_some() => {
-                let message = "a replicated store does not support expiry or locks, because one wrong clock would delete data on all replicas: use `rm --where`, or an owned or a strong store";
+                let message = "a replicated store does not support expiry or locks, because one wrong clock would delete data on all replicas: remove old records by a query, or use an owned or a strong store";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
             Self::Ruled(_) | Self::Mirror(_) if Extra::ttls(extras).next().is_some() => {

@@ -35,7 +35,7 @@ fn copies_have_no_deadline_and_follow_the_removal() {
     says(
         &host.run("dhlrs set //field/a 1 --ttl 1h"),
         3,
-        &["rm --where"],
+        &["remove old records by a query"],
     );
     says(
         &host.run("dhlrs lock //field/a -- true"),

@@ -113,10 +113,10 @@ pub(super) fn cause(cell: &str, wanted: ColumnType, numbers: Numbers) -> &'stati
             "leave the cell empty if it has no value, and remove rows of units or notes"
         }
         _ if numbers.has_decimal_comma && cell.contains('.') => {
-            "with --decimal-comma, a point can only be a thousands separator"
+            "with `Import::decimal_comma`, a point can only be a thousands separator"
         }
         _ if !numbers.has_decimal_comma && cell.contains(',') => {
-            "if the comma is the decimal separator, add --decimal-comma; if it groups thousands, remove it"
+            "if the comma is the decimal separator, add `Import::decimal_comma`; if it groups thousands, remove it"
         }
         ColumnType::Int => "an int must be a 64-bit integer, without a unit or spaces",
         _ => "write the number without a unit, a currency or spaces",

@@ -115,7 +115,7 @@ fn unread_form(name: &str) -> Option<&'static str> {
 
 fn not_read(form: &str) -> FormatError {
     let detail = format!(
-        "this looks like {form}, which is not supported; with each string in double quotes it is TOML, for --format toml"
+        "this looks like {form}, which is not supported; with each string in double quotes it is TOML, for `InputFormat::Toml`"
     );
     FormatError::new(FormatErrorKind::Syntax, detail)
 }

@@ -63,7 +63,7 @@ pub(super) fn read(
         ));
     }
     if options.has_types() && !matches!(form, InputFormat::Csv | InputFormat::Tsv) {
-        let detail = "--types applies only to tables, and this file is not a table";
+        let detail = "`Import::column_type` applies only to tables, and this file is not a table";
         return Err(FormatError::new(FormatErrorKind::Syntax, detail));
     }
     let plain = match form {

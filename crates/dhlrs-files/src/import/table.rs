@@ -317,7 +317,7 @@ fn text(row: &Row) -> &str {
 fn no_column(name: &str, names: &[Label]) -> FormatError {
     let names: Vec<&str> = names.iter().map(Label::as_str).collect();
     let detail = format!(
-        "--types names the column `{name}`, but the columns are {}; if there is a title above the header, add --header-line N",
+        "`Import::column_type` names the column `{name}`, but the columns are {}; if there is a title above the header, add `Import::header_line`",
         names.join(", ")
     );
     FormatError::new(Kind::BadValue, detail)

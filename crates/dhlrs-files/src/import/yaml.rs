@@ -387,7 +387,7 @@ fn spelled(tag: &Tag) -> String {
 fn unread_tag(tag: &Tag, line: usize) -> FormatError {
     let remedy = match tag.is_yaml_core_schema() {
         true => "put it in quotes with its tag",
-        false => "add --keep-tags",
+        false => "add `Import::keep_tags`",
     };
     refused(
         line,

@@ -30,8 +30,9 @@ impl Bound {
         let listener = registry.listen(url).await;
         let listener = listener.map_err(|error| NodeError::listening(error).at(url))?;
         if principals.loopback == LoopbackTrust::None && !admits_remote_peers {
-            let message =
-                format!("with --require-auth, nobody could connect to {url}: add --access FILE");
+            let message = format!(
+                "with `NodeBuilder::require_auth`, nobody could connect to {url}: add `NodeBuilder::access_file`"
+            );
             return Err(NodeError::new(NodeErrorKind::Config, message));
         }
         if !listener.is_local() && !admits_remote_peers {
@@ -42,11 +43,11 @@ impl Bound {
             };
             let message = match others {
                 Some(other) => format!(
-                    "{url} can be reached by every {other}, and no key is allowed to connect: add `--allow KEY` for each \
-                     peer, or `--allow any`"
+                    "{url} can be reached by every {other}, and no key is allowed to connect: add `NodeBuilder::allow` for each \
+                     peer, or `NodeBuilder::allow_any`"
                 ),
                 None => format!(
-                    "{url} can be reached from other machines, and no key is allowed to connect: add `--allow KEY`, or \
+                    "{url} can be reached from other machines, and no key is allowed to connect: add `NodeBuilder::allow`, or \
                      listen at 127.0.0.1"
                 ),
             };

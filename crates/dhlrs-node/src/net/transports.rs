@@ -77,8 +77,9 @@ pub(crate) fn check_link_options(
     listens: &[TransportUrl],
 ) -> Result<(), NodeError> {
     if let Some(url) = connects.iter().find(|url| url.mesh().is_some()) {
-        let detail =
-            format!("{url}: a node joins a mesh by listening, so give this URL to --listen");
+        let detail = format!(
+            "{url}: a node joins a mesh by listening, so give this URL to `NodeBuilder::listen`"
+        );
         return Err(NodeError::connecting(TransportError::new(
             TransportErrorKind::BadUrl,
             detail,

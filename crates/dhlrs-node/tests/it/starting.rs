@@ -31,7 +31,7 @@ async fn a_listener_that_cannot_be_is_refused() {
     );
     let beyond = || node("b/main").listen("ws://0.0.0.0:0");
     let kind = NodeErrorKind::NotLoopbackWithoutAllow;
-    refused(beyond().start().await, kind, "--allow");
+    refused(beyond().start().await, kind, "NodeBuilder::allow");
     beyond().allow(taken.key(), None).start().await.unwrap();
     let unknown = node("b/main").listen("mqtt://127.0.0.1:1").start().await;
     refused(unknown, NodeErrorKind::UnknownScheme, "ws://");

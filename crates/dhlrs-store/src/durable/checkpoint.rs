@@ -83,7 +83,7 @@ impl Checkpointing {
         revision: u64,
     ) -> Option<AnyAnswer> {
         if !config.logged {
-            let message = "the store is kept in memory: start its node with --data DIR";
+            let message = "the store is kept in memory: its node needs a data directory";
             return Some(Err(Refusal::new(RefusalKind::Invalid, message)));
         }
         if std::mem::take(&mut self.is_inherited) {
