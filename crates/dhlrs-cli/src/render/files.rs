@@ -168,6 +168,10 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
             "attachment_passed",
             "--replace matches the items of a list by their ids",
         ),
+        DoubtKind::ApostropheKept => (
+            "apostrophe_kept",
+            "if the apostrophe is not part of the text, remove it and import again",
+        ),
         DoubtKind::DottedField => ("dotted_field", "to add nested fields, import JSON"),
         DoubtKind::YamlColon => (
             "yaml_colon",

@@ -199,9 +199,9 @@ impl<'a> Aligner<'a> {
         while self.open.len() > level
             && let Some(bag) = self.open.pop()
         {
-            if let (true, Some(_), Some(mut stored)) = (merges, bag.places, bag.stored)
-                && stored.kind == BagKind::MarkedList
-                && stored.children.next(&self.source).await?.is_some()
+            if let (true, Some(places), Some(mut stored)) = (merges, bag.places, bag.stored)
+                // A numbered list that gets items has the note on merged records.
+&& (stored.kind == BagKind::MarkedList || stored.kind == BagKind::NumberedList && places == 0) && stored.children.next(&self.source).await?.is_some()
             {
                 self.doubts.add(DoubtKind::ItemsKept, || {
                     format!(
@@ -244,6 +244,19 @@ impl<'a> Aligner<'a> {
                 .merge(&list_mark(has_items && is_list(&stored.own, &stored.below)));
         }
         for cell in &cells {
+            if let Some(Value::Text(text)) = &cell.value
+                && text
+                    .strip_prefix('\'')
+                    .is_some_and(|rest| rest.starts_with(['=', '+', '-', '@']))
+                && stored
+                    .iter()
+                    .flat_map(|stored| &stored.below)
+                    .all(|row| row.value != cell.value)
+            {
+                self.doubts.add(DoubtKind::ApostropheKept, || {
+                    format!("the cell {} is stored with its apostrophe", shown(text))
+                });
+            }
             if cell
                 .label
                 .split_once('.')

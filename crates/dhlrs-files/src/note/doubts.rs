@@ -57,6 +57,8 @@ pub enum DoubtKind {
     AttachmentPassed,
     /// A column with a dotted name became one field, although stored records nest such fields.
     DottedField,
+    /// A new or changed cell begins with the apostrophe that an export puts before a formula.
+    ApostropheKept,
 }
 
 /// The first occurrence of each kind, and the number of further occurrences.

@@ -128,3 +128,47 @@ async fn title_lines_are_left_out_only_above_an_unambiguous_header() {
         assert!(import().read(table.as_bytes()).await.is_err(), "{table}");
     }
 }
+
+#[tokio::test]
+async fn only_a_changed_cell_keeps_the_apostrophe_of_its_export_and_gets_a_note() {
+    let (_dir, _node, store) = start().await;
+    store
+        .set_from("t", &json!([{"fax": "+43 1"}]))
+        .await
+        .unwrap();
+    let exported = text(&store, "t", OutputFormat::Csv).await;
+    for (table, is_noted) in [
+        (exported.clone(), false),
+        (exported.replace('1', "2"), true),
+    ] {
+        let report = Import::new(&store, "t")
+            .file_name("t.csv")
+            .read(Cursor::new(table))
+            .await
+            .unwrap();
+        let is_of_apostrophe = |note: &FileNote| matches!(note, FileNote::Doubt(doubt) if doubt.kind == DoubtKind::ApostropheKept);
+        assert_eq!(report.notes.iter().any(is_of_apostrophe), is_noted);
+    }
+}
+
+#[tokio::test]
+async fn an_export_notes_the_derived_values_that_it_leaves_out() {
+    let (_dir, _node, store) = start().await;
+    store
+        .set_from("t", &json!({"a": {"n": 1}, "b": {"n": 2}}))
+        .await
+        .unwrap();
+    store
+        .derive("t.b.double", ["t.b.n"], |_| Ok(4))
+        .await
+        .unwrap();
+    let notes = async |path| {
+        Export::new(&store, path)
+            .write(Vec::new())
+            .await
+            .unwrap()
+            .notes
+    };
+    assert_eq!(notes("t").await[0].kind.name(), "derived_left_out");
+    assert_eq!(notes("t.a").await, []);
+}
