@@ -11,6 +11,7 @@ from ._async_connection import AsyncConnection, AsyncDocumentStore, connect_asyn
 from ._blocking import Client, Store
 from ._connection import Connection, DocumentStore, connect
 from ._errors import Error
+from ._notes import Note
 from ._paths import Path
 from ._records import (
     Appended,
@@ -54,6 +55,7 @@ __all__ = [
     "Item",
     "Listing",
     "Lock",
+    "Note",
     "Page",
     "Patched",
     "Path",

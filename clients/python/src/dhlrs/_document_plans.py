@@ -9,8 +9,9 @@ from decimal import Decimal
 from typing import Any
 
 from ._documents import decode, encode
+from ._notes import notes_of, query_notes_of
 from ._paths import Address, Path, text_of
-from ._plans import UPDATE_S, duration_of, found, revision_of, until_written, write
+from ._plans import UPDATE_S, duration_of, found, revision_of, until_written, write, written_of
 from ._protocol import Answer, Plan, Request, body_of
 from ._records import (
     Appended,
@@ -23,6 +24,7 @@ from ._records import (
     Record,
     Removed,
     Revision,
+    with_outcome,
 )
 from ._steps import Step
 
@@ -59,7 +61,9 @@ def read(
 ) -> Plan[Document | None]:
     """Reads as `get` does, with the revision for a later `only_if`."""
     answer = yield from found(store, path, {"reach": reach, "files": _flag(files)})
-    return None if answer is None else Document(decode(answer.json), Revision.parse(answer.etag))
+    if answer is None:
+        return None
+    return Document(decode(answer.json), Revision.parse(answer.etag), answer.notes)
 
 
 def query(
@@ -96,9 +100,7 @@ def query(
         "files": _flag(files),
     }
     answer = yield Request("GET", store.url(pattern), options)
-    for note in answer.json["notes"]:
-        _log.warning("the query of %s: %s", pattern, note)
-    result = found_of(answer.json, Revision.parse(answer.etag))
+    result = found_of(pattern, answer.json, Revision.parse(answer.etag))
     if result.more and limit is None and after is None:
         warn_of_cut(pattern, result)
     return result
@@ -117,11 +119,12 @@ def warn_of_cut(pattern: str, result: Found) -> None:
     )
 
 
-def found_of(json: dict[str, Any], revision: Revision) -> Found:
+def found_of(pattern: str, json: dict[str, Any], revision: Revision) -> Found:
     rows = [Record(row["path"], row["label"], decode(row["value"])) for row in json["rows"]]
     # A node of 47a1107 has only the cursor.
     more = json.get("more", json["after"] is not None)
-    return Found(rows, json["count"], json["after"], json["notes"], revision, more)
+    notes = query_notes_of(pattern, json)
+    return Found(rows, json["count"], json["after"], json["notes"], revision, more, notes)
 
 
 def remove_where(
@@ -129,9 +132,8 @@ def remove_where(
 ) -> Plan[Removed]:
     """Removes the records that match, unless they have changed meanwhile."""
     answer = yield Request("DELETE", store.url(pattern), {"where": where, "args": _arguments(args)})
-    for note in answer.json["notes"]:
-        _log.warning("the removal of %s: %s", pattern, note)
-    return Removed(answer.json["removed"], answer.json["changed"], answer.json["notes"])
+    notes = query_notes_of(pattern, answer.json)
+    return Removed(answer.json["removed"], answer.json["changed"], answer.json["notes"], notes)
 
 
 def _flag(is_set: bool) -> str | None:
@@ -175,7 +177,7 @@ def replace(
     answer = yield write(
         "PUT", store.url(path), flag, encode(value), only_if, reason, ttl_s, files=_flag(files)
     )
-    return revision_of(answer.json)
+    return written_of(answer.json)
 
 
 def patch(
@@ -194,7 +196,8 @@ def patch(
         "PATCH", store.url(path), None, encode(changes), only_if, reason, ttl_s, files=_flag(files)
     )
     revision = revision_of(answer.json)
-    return Patched(revision.incarnation, revision.number, answer.json.get("removed_files", []))
+    patched = Patched(revision.incarnation, revision.number, answer.json.get("removed_files", []))
+    return with_outcome(patched, answer.json)
 
 
 def append(
@@ -206,9 +209,17 @@ def append(
     only_if: Condition | None = None,
     reason: str | None = None,
     ttl_s: float | None = None,
+    list: bool = False,
+    keyed: bool = False,
 ) -> Plan[Appended]:
-    """Adds an item to a list, or a member under a new key to an object."""
-    return (yield from insert(store, path, value, only_if=only_if, reason=reason, ttl_s=ttl_s))
+    """Adds an item to a list, or a member under a new key to an object.
+
+    A missing path becomes a list with `list`, and otherwise an object; `keyed` says that an object
+    is meant.
+    """
+    flag = "list" if list else "keyed" if keyed else None
+    request = write("POST", store.url(path), flag, encode(value), only_if, reason, ttl_s)
+    return _appended((yield request))
 
 
 def insert(
@@ -257,7 +268,7 @@ def move(
 
 
 def _appended(answer: Answer) -> Appended:
-    return Appended(answer.json["label"], answer.json["path"], revision_of(answer.json))
+    return Appended(answer.json["label"], answer.json["path"], written_of(answer.json))
 
 
 def add(
@@ -272,6 +283,7 @@ def add(
 ) -> Plan[Any]:
     """Adds to a counter, and returns the sum. `None`: the store runs an earlier version."""
     answer = yield write("POST", store.url(path), "add", encode(amount), only_if, reason, ttl_s)
+    notes_of(answer.json.get("notes", ()))
     return decode(answer.json.get("value"))
 
 
@@ -302,7 +314,7 @@ def transaction(
         "POST", store.transactions_url(), None, body, only_if, reason, files=_flag(files)
     )
     answer = yield dataclasses.replace(request, steps=body)
-    return revision_of(answer.json)
+    return written_of(answer.json)
 
 
 def _step(step: dict[str, Any]) -> Any:

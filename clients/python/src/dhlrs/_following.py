@@ -28,7 +28,8 @@ async def follow(
                 continue
             last = event.data
             if is_query:
-                found = _document_plans.found_of(event.json(), Revision.parse(event.id))
+                revision = Revision.parse(event.id)
+                found = _document_plans.found_of(_paths.text_of(path), event.json(), revision)
                 if found.more and should_warn:
                     should_warn = False
                     _document_plans.warn_of_cut(_paths.text_of(path), found)

@@ -64,7 +64,9 @@ class Nodes:
         retry_s = self._retry_s if request.is_retried and not has_file else 0
         deadline = began_s + retry_s
         key = (
-            {"Idempotency-Key": secrets.token_hex(16)} if request.is_write and not has_file else {}
+            {"Idempotency-Key": secrets.token_hex(16), "Accept": "application/json; details=true"}
+            if request.is_write and not has_file
+            else {}
         )
         is_quick = key and request.options.keys().isdisjoint(["where", "parts", "attachment"])
         is_in_doubt, pause_s = False, _PAUSE_S_MIN

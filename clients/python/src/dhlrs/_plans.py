@@ -16,7 +16,18 @@ from ._difference import merge_patch
 from ._errors import Error
 from ._paths import Address, Path
 from ._protocol import Answer, Pause, Plan, Request, body_of
-from ._records import Appended, Attached, Condition, Listing, Lock, Page, Reading, Revision, Row
+from ._records import (
+    Appended,
+    Attached,
+    Condition,
+    Listing,
+    Lock,
+    Page,
+    Reading,
+    Revision,
+    Row,
+    with_outcome,
+)
 from ._steps import Step
 from ._values import decode, decode_attributes, encode_document, encode_plain
 
@@ -123,7 +134,7 @@ def replace(
 ) -> Plan[Revision]:
     """Replaces a value or a branch. The bag node keeps its attributes unless `attrs` is given."""
     body = encode_document(value, attrs)
-    return revision_of((yield write("PUT", store.url(path), "typed", body, only_if, reason)).json)
+    return written_of((yield write("PUT", store.url(path), "typed", body, only_if, reason)).json)
 
 
 def patch(
@@ -137,7 +148,7 @@ def patch(
 ) -> Plan[Revision]:
     """Merges `changes` into a bag, as one transaction. `None` removes a child."""
     body = encode_plain(changes)
-    return revision_of((yield write("PATCH", store.url(path), None, body, only_if, reason)).json)
+    return written_of((yield write("PATCH", store.url(path), None, body, only_if, reason)).json)
 
 
 def remove(
@@ -145,7 +156,7 @@ def remove(
 ) -> Plan[Revision]:
     """Removes a bag node with its content, or an attribute. It need not exist."""
     answer = yield Request("DELETE", store.url(path), _options(only_if, reason), _headers(only_if))
-    return revision_of(answer.json)
+    return written_of(answer.json)
 
 
 def append(
@@ -161,7 +172,7 @@ def append(
     """Adds a child to a bag, under a new label that sorts by time. `only_if` tests the bag."""
     body = encode_document(value, attrs)
     answer = yield write("POST", store.url(path), "typed", body, only_if, reason)
-    return Appended(answer.json["label"], answer.json["path"], revision_of(answer.json))
+    return Appended(answer.json["label"], answer.json["path"], written_of(answer.json))
 
 
 def add(
@@ -175,7 +186,7 @@ def add(
 ) -> Plan[Revision]:
     """Adds to a counter. A missing one counts as 0."""
     body = encode_plain(amount)
-    return revision_of((yield write("POST", store.url(path), "add", body, only_if, reason)).json)
+    return written_of((yield write("POST", store.url(path), "add", body, only_if, reason)).json)
 
 
 def transaction(
@@ -185,7 +196,7 @@ def transaction(
     body = [step.json for step in steps]
     request = write("POST", store.transactions_url(), None, body, None, reason)
     answer = yield dataclasses.replace(request, steps=body)
-    return revision_of(answer.json)
+    return written_of(answer.json)
 
 
 def update(
@@ -231,7 +242,7 @@ def until_written(
         old = yield from found(store, path, options)
         value, request = change(old, "missing" if old is None else Revision.parse(old.etag))
         try:
-            yield request
+            written_of((yield request).json)
             return value
         except Error as error:
             if error.status != 412 or time.monotonic() >= deadline:
@@ -266,7 +277,7 @@ def attach(
     answer = yield Request(
         "PUT", store.url(path), {"attachment": "", "name": name}, headers, content
     )
-    return Attached(answer.json["blob"], answer.json["size"], revision_of(answer.json))
+    return Attached(answer.json["blob"], answer.json["size"], written_of(answer.json))
 
 
 def fetch(store: Address, /, path: Path) -> Plan[bytes]:
@@ -318,3 +329,8 @@ def _headers(only_if: Condition | None) -> dict[str, str]:
 
 def revision_of(fields: dict[str, Any]) -> Revision:
     return Revision(fields["incarnation"], fields["revision"])
+
+
+def written_of(fields: dict[str, Any]) -> Revision:
+    """Parses the answer to a write, and warns of its notes."""
+    return with_outcome(revision_of(fields), fields)

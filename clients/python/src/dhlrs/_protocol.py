@@ -17,6 +17,7 @@ import httpx
 
 from ._bearer import AsyncToken, Renewal, headers_of
 from ._errors import Error
+from ._notes import Note, notes_of
 from ._paths import has_stray_slash
 
 TIMEOUT_S = 60.0
@@ -104,6 +105,8 @@ class Answer:
     leader: str = ""
     """The name of the store's leader, if the node has passed a write on to it."""
     incomplete_until: str | None = None
+    notes: tuple[Note, ...] = ()
+    """The notes of a read."""
 
 
 T = TypeVar("T")
@@ -155,7 +158,8 @@ def answer_of(request: Request, response: httpx.Response) -> Answer:
     etag = response.headers.get("etag", "").removeprefix("W/").strip('"').partition(";")[0]
     try:
         cut = response.headers.get("dhlrs-incomplete-until")
-        return Answer(response.json(), etag, response.headers.get("dhlrs-leader", ""), cut)
+        notes = notes_of(json.loads(response.headers.get("dhlrs-notes", "[]")))
+        return Answer(response.json(), etag, response.headers.get("dhlrs-leader", ""), cut, notes)
     except ValueError:
         raise _foreign(request, response) from None
 

@@ -3,13 +3,24 @@
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal, TypeAlias, TypeVar
 
 from ._local import Process, process
+from ._notes import Note, notes_of
+
+
+class _Outcome:
+    """The further facts in the revision that a write returns. They are no fields of it."""
+
+    changed: bool | None = None
+    """Whether the write changed anything. `None` for a retry, and with a node of 0.1.2."""
+    replaced: tuple[str, ...] = ()
+    """The paths of the first bags that a value has replaced."""
+    notes: tuple[Note, ...] = ()
 
 
 @dataclass(frozen=True)
-class Revision:
+class Revision(_Outcome):
     """A state of a store. Numbers can be compared only within one incarnation."""
 
     incarnation: str
@@ -37,6 +48,18 @@ class Patched(Revision):
 
     def __hash__(self) -> int:
         return super().__hash__()
+
+
+R = TypeVar("R", bound=Revision)
+
+
+def with_outcome(revision: R, answer: dict[str, Any]) -> R:
+    vars(revision).update(
+        changed=answer.get("changed"),
+        replaced=tuple(bag["path"] for bag in answer.get("replaced", ())),
+        notes=notes_of(answer.get("notes", ())),
+    )
+    return revision
 
 
 @dataclass
@@ -143,6 +166,7 @@ class Document:
 
     value: Any
     revision: Revision
+    notes: tuple[Note, ...] = field(default=(), compare=False, repr=False)
 
 
 @dataclass(frozen=True)
@@ -176,6 +200,8 @@ class Found:
     revision: Revision
     more: bool = False
     """Whether further records match, behind these rows."""
+    note_details: tuple[Note, ...] = field(default=(), compare=False, repr=False)
+    """The `notes` with their kinds."""
 
 
 @dataclass(frozen=True)
@@ -185,6 +211,8 @@ class Removed:
     removed: int
     changed: int
     notes: list[str]
+    note_details: tuple[Note, ...] = field(default=(), compare=False, repr=False)
+    """The `notes` with their kinds."""
 
 
 @dataclass(frozen=True)
