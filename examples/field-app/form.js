@@ -46,7 +46,7 @@ async function save(field, team) {
   const values = Object.fromEntries(changed.map(([name, text]) => [name, name === "people" ? Number(text) : text]));
   const whole = { ...values, team, time: new Date() };
   if (edited) await field.patch(edited.path, edited.isPartial ? whole : values);
-  const path = edited?.path ?? (await field.append("surveys", whole)).path;
+  const path = edited?.path ?? (await field.append("surveys", whole, { keyed: true })).path;
   // If the photo fails, a second try does not make a second record.
   edited = { path, before: entered() };
   keep();

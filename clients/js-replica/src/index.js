@@ -8,6 +8,7 @@ export { Decimal, Float, Timestamp } from "./client/values.js";
 export { openReplica } from "./open.js";
 export { Replica } from "./replica.js";
 
+/** @typedef {import("./client/warnings.js").Note} Note */
 /** @typedef {import("./client/paths.js").Path} Path */
 /** @typedef {import("./client/queries.js").Found} Found */
 /** @typedef {import("./client/queries.js").Query} Query */

@@ -5,6 +5,7 @@ import { Followed } from "./client/followed.js";
 import { pathOf } from "./client/paths.js";
 import { optionsOf } from "./client/queries.js";
 import { decodeHistoryRow } from "./client/rows.js";
+import { warnOfQueryNotes } from "./client/warnings.js";
 import { harmless } from "./endpoint.js";
 import { exportOf } from "./export.js";
 
@@ -236,7 +237,8 @@ export class Replica extends DocumentStore {
           (error) => (error.kind === "precondition_failed" ? outcome.changed++ : Promise.reject(error)),
         ));
       await Promise.all(removals);
-      if (!(after = found.after)) return { ...outcome, notes: found.notes };
+      warnOfQueryNotes(pattern, found);
+      if (!(after = found.after)) return { ...outcome, notes: found.notes, ...(found.note_details && { note_details: found.note_details }) };
     }
   }
 

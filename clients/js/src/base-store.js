@@ -8,6 +8,7 @@ import { checkSlashes } from "./mistakes.js";
 import { attributesNamed, isPattern, pathOf, segmentOf } from "./paths.js";
 import { decodeHistoryRow, decodeRow, listingOf } from "./rows.js";
 import { UpdateTurn, attributed } from "./update-turn.js";
+import { warnOfNotes } from "./warnings.js";
 
 /** @import { Http, Request } from "./http.js" */
 /** @import { Target, WriteOrder } from "./order.js" */
@@ -234,4 +235,7 @@ function withOptions(request, { if: condition, ttlMs, reason, signal, ...unknown
 }
 
 /** @param {{ json: any }} answer */
-const writtenOf = ({ json: { incarnation, revision, ...more } }) => ({ ...more, revision: `${incarnation}/${revision}` });
+const writtenOf = ({ json: { incarnation, revision, ...more } }) => {
+  warnOfNotes(more.notes);
+  return { ...more, revision: `${incarnation}/${revision}` };
+};

@@ -9,7 +9,7 @@ import { isPattern, pathOf } from "./paths.js";
 import { ROWS, foundOf, optionsOf } from "./queries.js";
 import { listingOf } from "./rows.js";
 import { View } from "./view.js";
-import { warn } from "./warnings.js";
+import { warn, warnOfQueryNotes } from "./warnings.js";
 import { changesOf } from "./watch.js";
 
 /** @import { Edit } from "./edits.js" */
@@ -74,7 +74,7 @@ export class DocumentStore extends BaseStore {
   async read(path = "", { at, reach, files, signal, ...others } = {}) {
     warnOfQuery(others);
     const found = await this._read(path, { query: { at: typeof at === "object" ? at.toJSON() : at, reach, files }, signal });
-    return found && { value: decode(found.json), revision: found.revision };
+    return found && { value: decode(found.json), revision: found.revision, ...(found.notes && { notes: found.notes }) };
   }
 
   /**
@@ -90,7 +90,7 @@ export class DocumentStore extends BaseStore {
   }
 
   /**
-   * Each row of a query, however many match. It reads them in pages, each at one revision, and warns of the query's notes.
+   * Each row of a query, however many match. It reads them in pages, each at one revision.
    *
    * @param {string} pattern
    * @param {Omit<Query, "count"> & ReadOptions} [options] `limit` is the page size.
@@ -99,7 +99,6 @@ export class DocumentStore extends BaseStore {
   async *queryAll(pattern, { after, limit, ...options } = {}) {
     do {
       const found = await this.query(pattern, { ...options, after, limit: limit || ROWS });
-      if (!after) found.notes.forEach((note) => warn(`the query of \`${pattern}\`: ${note}`));
       yield* found.rows;
       after = found.after;
     } while (after);
@@ -189,12 +188,13 @@ export class DocumentStore extends BaseStore {
   }
 
   /**
-   * Adds an item to a list, or a member under a new key to an object.
+   * Adds an item to a list, or a member under a new key to an object. A missing path becomes a list with `list`, and otherwise an
+   * object; `keyed` says that an object is meant.
    *
-   * @type {(path: Path, value: unknown, options?: WriteOptions) => Promise<Written & { label: string, path: string }>}
+   * @type {(path: Path, value: unknown, options?: WriteOptions & { list?: boolean, keyed?: boolean }) => Promise<Written & { label: string, path: string }>}
    */
-  async append(path, value, options) {
-    return this._write(this._url(path), { method: "POST", body: formatDocument(value) }, options);
+  async append(path, value, { list, keyed, ...options } = {}) {
+    return this._write(this._url(path), { method: "POST", query: { list, keyed }, body: formatDocument(value) }, options);
   }
 
   /**
@@ -303,12 +303,14 @@ export class DocumentStore extends BaseStore {
    *
    * @param {string} pattern
    * @param {{ where: string, args?: Query["args"], signal?: AbortSignal }} options
-   * @returns {Promise<{ removed: number, changed: number, notes: string[] }>}
+   * @returns {Promise<{ removed: number, changed: number, notes: string[], note_details?: import("./warnings.js").Note[] }>}
    */
   async removeWhere(pattern, { signal, ...choice }) {
     if (!choice.where) throw new TypeError("`removeWhere` needs the option `where`");
     const query = { ...choice, args: formatDocument(choice.args ?? {}) };
-    return (await this._send(this._url(pattern), { method: "DELETE", query, signal }, [{ path: pattern }])).json;
+    const { json } = await this._send(this._url(pattern), { method: "DELETE", query, signal }, [{ path: pattern }]);
+    warnOfQueryNotes(pattern, json);
+    return json;
   }
 
   /**

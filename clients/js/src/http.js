@@ -3,6 +3,7 @@
 import { Bearer } from "./bearer.js";
 import { DhlrsError } from "./errors.js";
 import { parseTyped } from "./values.js";
+import { warnOfNotes } from "./warnings.js";
 
 const TIMEOUT_MS = 60_000;
 const ANSWER_BYTES_MAX = 256 << 20;
@@ -59,7 +60,7 @@ export class Http {
   /**
    * @param {string} path
    * @param {Request} request
-   * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string }>}
+   * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string, notes?: import("./warnings.js").Note[] }>}
    */
   json(path, request, parse = parseTyped) {
     return this.send(path, request, async (response) => ({
@@ -67,6 +68,7 @@ export class Http {
       revision: response.headers.get("ETag")?.replace(/^W\/|"|;.*/g, "") ?? "",
       leader: response.headers.get("Dhlrs-Leader") ?? undefined,
       incompleteUntil: response.headers.get("Dhlrs-Incomplete-Until") ?? undefined,
+      notes: notesOf(response),
     }));
   }
 
@@ -211,4 +213,15 @@ async function textOf({ body }, bytesMax) {
 export function tooLarge(bytesMax) {
   const hint = "read less at once, or raise the client's `answerBytesMax`";
   return new DhlrsError("too_large", `the answer has more than ${bytesMax} bytes`, { hint });
+}
+
+/**
+ * Returns the notes of a read, and warns of them.
+ *
+ * @type {(response: Response) => import("./warnings.js").Note[] | undefined}
+ */
+function notesOf(response) {
+  const notes = JSON.parse(response.headers.get("Dhlrs-Notes") ?? "null") ?? undefined;
+  warnOfNotes(notes);
+  return notes;
 }

@@ -12,6 +12,7 @@ export { entries } from "./trees.js";
 export { Decimal, Float, Timestamp, formatValue, parseValue, typeOf } from "./values.js";
 
 /** @typedef {import("./lock.js").Lock} Lock */
+/** @typedef {import("./warnings.js").Note} Note */
 /** @typedef {import("./paths.js").Path} Path */
 /** @typedef {import("./queries.js").Found} Found */
 /** @typedef {import("./queries.js").Query} Query */

@@ -11,6 +11,8 @@ import { parseTyped } from "./values.js";
 /** @import { Request } from "./http.js" */
 
 const RETRY_MS = 15_000;
+/** Asks for the whole outcome of a write, although a retry gets less. */
+const WITH_DETAILS = "application/json; details=true";
 /** A store keeps each key for a minute at least. */
 const RETRY_MS_MAX = 45_000;
 /** A node answers a small write within 5 s. So after this time, the answer is lost. */
@@ -99,7 +101,7 @@ export class Nodes {
     const retryMs = request.isRetried === false ? 0 : this.#retryMs;
     // An upload can be a stream, which is gone after one attempt.
     const deadline = beganAtMs + (request.body instanceof ReadableStream || Symbol.asyncIterator in Object(request.body) ? 0 : retryMs);
-    const keyed = request.method ? { ...request, headers: { ...request.headers, "Idempotency-Key": newKey() } } : request;
+    const keyed = request.method ? { ...request, headers: { Accept: WITH_DETAILS, ...request.headers, "Idempotency-Key": newKey() } } : request;
     const isQuick = keyed !== request && !request.query?.where && String(request.body).length <= SMALL_CHARACTERS_MAX;
     let isInDoubt = false;
     // A refusal leaves no key. So an attempt that was given up could act after its retry was refused.

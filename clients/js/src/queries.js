@@ -1,7 +1,7 @@
 // The options and results of queries.
 
 import { decode, formatDocument } from "./documents.js";
-import { warn } from "./warnings.js";
+import { warn, warnOfQueryNotes } from "./warnings.js";
 
 /**
  * @typedef {object} Query
@@ -23,6 +23,7 @@ import { warn } from "./warnings.js";
  * @property {number | null} count
  * @property {string | null} after `null`: no further record matches, or the result is a followed one.
  * @property {string[]} notes Likely mistakes, such as a field that no record has.
+ * @property {import("./warnings.js").Note[]} [note_details] The same notes with their kinds, if there are any.
  * @property {string} revision
  */
 
@@ -49,5 +50,6 @@ export function foundOf(json, revision, { pattern, limit, after, isLive }) {
   if (more && limit === undefined && !after) {
     warn(`more records match \`${pattern}\` than one result has (${ROWS} by default): give a \`limit\`, or read all with \`queryAll\``);
   }
+  warnOfQueryNotes(pattern, json);
   return { ...decode(json), more, revision };
 }

@@ -21,7 +21,13 @@ import { follow } from "./watch.js";
  * @property {AbortSignal} [signal] A write that is aborted on its way fails with `outcome_unknown`.
  */
 
-/** @typedef {{ revision: string }} Written `revision` is `INCARNATION/REVISION`. */
+/**
+ * @typedef {object} Written
+ * @property {string} revision `INCARNATION/REVISION`.
+ * @property {boolean} [changed] Whether the write changed anything. Unknown for a retry, and with a node of 0.1.2.
+ * @property {{ path: string, nodes: number }[]} [replaced] The first bags that a value has replaced, if any.
+ * @property {import("./warnings.js").Note[]} [notes] Likely mistakes, if there are any.
+ */
 
 /**
  * The position of an item in its list. Give at most one option. Without one, it is the end.

@@ -91,6 +91,7 @@ export class BaseStore {
         revision: string;
         leader?: string;
         incompleteUntil?: string;
+        notes?: import("./warnings.js").Note[];
     } | undefined>;
     /**
      * @protected
@@ -135,6 +136,7 @@ export class BaseStore {
         revision: string;
         leader?: string;
         incompleteUntil?: string;
+        notes?: import("./warnings.js").Note[];
     }>;
     #private;
 }

@@ -44,6 +44,7 @@ export class DocumentStore extends BaseStore {
      * @param {GetOptions} [options]
      */
     read(path?: Path, { at, reach, files, signal, ...others }?: GetOptions): Promise<{
+        notes?: import("./warnings.js").Note[] | undefined;
         value: any;
         revision: string;
     } | undefined>;
@@ -56,7 +57,7 @@ export class DocumentStore extends BaseStore {
      */
     query(pattern: string, { signal, ...query }?: Query & ReadOptions): Promise<Found>;
     /**
-     * Each row of a query, however many match. It reads them in pages, each at one revision, and warns of the query's notes.
+     * Each row of a query, however many match. It reads them in pages, each at one revision.
      *
      * @param {string} pattern
      * @param {Omit<Query, "count"> & ReadOptions} [options] `limit` is the page size.
@@ -110,7 +111,10 @@ export class DocumentStore extends BaseStore {
     patch(path: Path, patch: unknown, options?: WriteOptions & FileOptions): Promise<Written & {
         removed_files?: string[];
     }>;
-    append(path: Path, value: unknown, options?: WriteOptions): Promise<Written & {
+    append(path: Path, value: unknown, options?: WriteOptions & {
+        list?: boolean;
+        keyed?: boolean;
+    }): Promise<Written & {
         label: string;
         path: string;
     }>;
@@ -177,7 +181,7 @@ export class DocumentStore extends BaseStore {
      *
      * @param {string} pattern
      * @param {{ where: string, args?: Query["args"], signal?: AbortSignal }} options
-     * @returns {Promise<{ removed: number, changed: number, notes: string[] }>}
+     * @returns {Promise<{ removed: number, changed: number, notes: string[], note_details?: import("./warnings.js").Note[] }>}
      */
     removeWhere(pattern: string, { signal, ...choice }: {
         where: string;
@@ -187,6 +191,7 @@ export class DocumentStore extends BaseStore {
         removed: number;
         changed: number;
         notes: string[];
+        note_details?: import("./warnings.js").Note[];
     }>;
     conflicts(path?: Path, options?: ReadOptions): Promise<Listing<Record<string, any>>>;
     why(path: Path, options?: ReadOptions): Promise<Record<string, any>[]>;

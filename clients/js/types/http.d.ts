@@ -51,13 +51,14 @@ export class Http {
     /**
      * @param {string} path
      * @param {Request} request
-     * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string }>}
+     * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string, notes?: import("./warnings.js").Note[] }>}
      */
     json(path: string, request: Request, parse?: typeof parseTyped): Promise<{
         json: any;
         revision: string;
         leader?: string;
         incompleteUntil?: string;
+        notes?: import("./warnings.js").Note[];
     }>;
     /**
      * Sends a request once. The timeout covers `read`.

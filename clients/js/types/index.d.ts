@@ -7,6 +7,7 @@ export { DhlrsError } from "./errors.js";
 export { Store } from "./store.js";
 export { entries } from "./trees.js";
 export type Lock = import("./lock.js").Lock;
+export type Note = import("./warnings.js").Note;
 export type Path = import("./paths.js").Path;
 export type Found = import("./queries.js").Found;
 export type Query = import("./queries.js").Query;

@@ -20,6 +20,7 @@ export class Nodes {
         revision: string;
         leader?: string;
         incompleteUntil?: string;
+        notes?: import("./warnings.js").Note[];
     }>;
     send<T>(path: string, { method, query, headers, body, signal, isUntimed, msMax, isWrite }: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
     #private;

@@ -35,6 +35,7 @@ export function foundOf(json: any, revision: string, asked: Query & {
  * @property {number | null} count
  * @property {string | null} after `null`: no further record matches, or the result is a followed one.
  * @property {string[]} notes Likely mistakes, such as a field that no record has.
+ * @property {import("./warnings.js").Note[]} [note_details] The same notes with their kinds, if there are any.
  * @property {string} revision
  */
 /** The rows of a result without a `limit`. */
@@ -93,5 +94,9 @@ export type Found = {
      * Likely mistakes, such as a field that no record has.
      */
     notes: string[];
+    /**
+     * The same notes with their kinds, if there are any.
+     */
+    note_details?: import("./warnings.js").Note[] | undefined;
     revision: string;
 };

@@ -4,5 +4,43 @@
  * Prints a warning once.
  *
  * @param {string} message
+ * @param {string} [key] Of the warnings with one key, only the first is printed.
  */
-export function warn(message: string): void;
+export function warn(message: string, key?: string): void;
+/**
+ * A node's note on a likely mistake.
+ *
+ * @typedef {object} Note
+ * @property {string} kind A stable name, such as `dotted_label`.
+ * @property {string} path The bag node that the note is about.
+ * @property {string} message
+ * @property {string} hint What to do instead.
+ */
+/**
+ * Warns of the first note of each kind.
+ *
+ * @param {Note[]} [notes]
+ */
+export function warnOfNotes(notes?: Note[]): void;
+export function warnOfQueryNotes(pattern: string, answer: {
+    notes?: string[];
+    note_details?: Note[];
+}): void;
+/**
+ * A node's note on a likely mistake.
+ */
+export type Note = {
+    /**
+     * A stable name, such as `dotted_label`.
+     */
+    kind: string;
+    /**
+     * The bag node that the note is about.
+     */
+    path: string;
+    message: string;
+    /**
+     * What to do instead.
+     */
+    hint: string;
+};

@@ -37,7 +37,7 @@ function showHome(store) {
     $("#home nav").replaceChildren(...[...rows, ...me.invitations].map(tileOf));
   });
   onSubmit($("#create"), async (title) => {
-    const { label } = await store.append(["boards", me.name], emptyBoard(title));
+    const { label } = await store.append(["boards", me.name], emptyBoard(title), { keyed: true });
     location.href = urlOf(me.name, label);
   });
 }
