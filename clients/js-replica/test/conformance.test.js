@@ -10,7 +10,7 @@ test("a copy passes the conformance suite, and its base has the same documents",
   const base = await Base.start(t);
   const page = await (await base.phone("anna")).tab();
   const store = setup.stores.find(({ name }) => name === "replicated");
-  await passes(t, store, (_, step) => page.evaluate(`(${execute})(field, ${JSON.stringify(step)})`));
+  await passes(t, store, (_, step) => page.evaluate(`(${execute})(field, ${JSON.stringify(step)}, self.dhlrs.Decimal)`));
   await base.meets(page);
   assert.deepEqual(await base.field.get("suite"), await call(page, "get", "suite"));
 });

@@ -14,13 +14,14 @@ const cases = readdirSync(new URL("cases", FOLDER)).sort().flatMap((file) => rea
 export const setup = read("node.json");
 
 /** Returns `{ result }` or `{ kind, message }`. A page gets this function as text, so it uses nothing else of this module. */
-export function execute(store, { op, path, value, ...options }) {
+export function execute(store, { op, path, value, gives, ...options }, Decimal) {
   const verbs = {
     get: () => store.get(path),
     set: () => store.set(path, value),
+    set_decimal: () => store.set(path, new Decimal(value)),
     update: () => store.update(path, () => value),
     patch: () => store.patch(path, value),
-    append: async () => (await store.append(path, value)).label,
+    append: async () => (await store.append(path, value, options)).label,
     insert: async () => (await store.insert(path, value, options)).label,
     move: () => store.move(path, options),
     remove: () => store.remove(path),
@@ -38,13 +39,20 @@ export function execute(store, { op, path, value, ...options }) {
     lock: () => store.lock(path, (lock) => store.set(options.writes, value, { if: lock }), { waitMs: options.wait_ms }),
     has_deadline: async () => typeof (await store.timeToLive(path)) === "number",
   };
-  return verbs[op]().then((result = null) => ({ result }), ({ kind, message }) => ({ kind, message }));
+  const answers = {
+    ...verbs,
+    get: () => store.read(path),
+    append: () => store.append(path, value, options),
+    query: async () => ({ notes: (await store.query(path, options)).note_details }),
+  };
+  const factOf = ({ changed, notes = [] }) => (gives === "changed" ? changed : notes.map((note) => note.kind));
+  return (gives ? answers[op]().then(factOf) : verbs[op]()).then((result = null) => ({ result }), ({ kind, message }) => ({ kind, message }));
 }
 
 /** Runs each case that a store of `setup` suits as a subtest. `way(name, call)` calls `execute` for the store with this name. */
 export async function passes(t, store, way) {
   for (const [number, { name, needs = [], steps }] of cases.entries()) {
-    if (!needs.every((need) => store.has.includes(need))) continue;
+    if (!needs.every((need) => store.has.includes(need) && (setup.apis[need]?.includes("javascript") ?? true))) continue;
     await t.test(`${store.name}: ${name}`, async () => {
       const names = [["$.", `suite.c${number}.`]];
       for (const written of steps) {
@@ -58,9 +66,9 @@ export async function passes(t, store, way) {
 }
 
 async function check(way, store, step) {
-  const { expect, error, wait, ...call } = step;
+  const { expect, error, wait, on, ...call } = step;
   for (const deadline = performance.now() + WAIT_MS_MAX; ; await sleep(POLL_MS)) {
-    const outcome = await way(store, call);
+    const outcome = await way(on ?? store, call);
     const hasResult = "result" in outcome && (expect === undefined || isDeepStrictEqual(outcome.result, expect));
     if (error ? [error].flat().includes(outcome.kind) : hasResult) return outcome.result;
     assert.ok(wait && performance.now() < deadline, `${store}: ${JSON.stringify(step)} gives ${JSON.stringify(outcome)}`);

@@ -2,7 +2,7 @@
 
 import { test } from "node:test";
 
-import { connect } from "../src/index.js";
+import { Decimal, connect } from "../src/index.js";
 import { execute, passes, setup } from "./conformance.js";
 import { TestNode } from "./node.js";
 import { freePort } from "./ports.js";
@@ -14,5 +14,5 @@ test("each kind of store passes the conformance suite", async (t) => {
   node.listenUrl = `ws://127.0.0.1:${await freePort()}`;
   await node.start("--peer", node.listenUrl);
   const connection = connect(node.url);
-  for (const store of setup.stores) await passes(t, store, (name, call) => execute(connection.store(name), call));
+  for (const store of setup.stores) await passes(t, store, (name, call) => execute(connection.store(name), call, Decimal));
 });

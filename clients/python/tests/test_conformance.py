@@ -4,6 +4,7 @@ import json
 import math
 import time
 import unittest
+from decimal import Decimal
 from pathlib import Path
 
 from ports import free_port
@@ -15,16 +16,18 @@ WAIT_S_MAX = 30
 POLL_S = 0.02
 FOLDER = Path(__file__).resolve().parents[3] / "conformance"
 SETUP = json.loads((FOLDER / "node.json").read_bytes())
+LACKING = {need for need, apis in SETUP["apis"].items() if "python" not in apis}
 CASES = [case for file in sorted(FOLDER.glob("cases/*")) for case in json.loads(file.read_bytes())]
 
 
-def execute(store, op, path=None, value=None, **options):
+def execute(store, op, path=None, value=None, gives=None, **options):
     verbs = {
         "get": lambda: store.get(path),
         "set": lambda: store.set(path, value),
+        "set_decimal": lambda: store.set(path, Decimal(value)),
         "update": lambda: store.update(path, lambda _: value),
         "patch": lambda: store.patch(path, value),
-        "append": lambda: store.append(path, value).label,
+        "append": lambda: store.append(path, value, **options).label,
         "insert": lambda: store.insert(path, value, **options).label,
         "move": lambda: store.move(path, **options),
         "remove": lambda: store.remove(path),
@@ -44,7 +47,14 @@ def execute(store, op, path=None, value=None, **options):
         "lock": lambda: write_under_lock(store, path, value, **options),
         "has_deadline": lambda: store.time_to_live(path) is not None,
     }
-    return verbs[op]()
+    notes = {
+        "get": lambda: store.read(path).notes,
+        "append": lambda: store.append(path, value, **options).revision.notes,
+        "query": lambda: store.query(path, **options).note_details,
+    }
+    if gives == "notes":
+        return [note.kind for note in (notes[op]() if op in notes else verbs[op]().notes)]
+    return verbs[op]().changed if gives else verbs[op]()
 
 
 def write_under_lock(store, path, value, writes, wait_ms=None):
@@ -70,7 +80,7 @@ class Conformance(unittest.TestCase):
         self.addCleanup(self.connection.close)
         for store in SETUP["stores"]:
             for number, case in enumerate(CASES):
-                if set(case.get("needs", [])) <= set(store["has"]):
+                if set(case.get("needs", [])) <= set(store["has"]) - LACKING:
                     with self.subTest(case["name"], store=store["name"]):
                         self.run_case(store, case["steps"], {"$.": f"suite.c{number}."})
 
@@ -87,11 +97,11 @@ class Conformance(unittest.TestCase):
                 names.update(zip(each(step["as"]), each(result), strict=True))
 
     def check(self, store, step):
-        call = {key: step[key] for key in step.keys() - {"expect", "error", "as", "wait"}}
+        call = {key: step[key] for key in step.keys() - {"expect", "error", "as", "wait", "on"}}
         deadline = time.monotonic() + WAIT_S_MAX
         while True:
             try:
-                found = execute(self.connection.store(store), **call)
+                found = execute(self.connection.store(step.get("on", store)), **call)
                 if "error" not in step and ("expect" not in step or is_same(found, step["expect"])):
                     return found
             except dhlrs.Error as error:

@@ -5,24 +5,76 @@ use std::process::{Command, Output};
 
 use serde_json::{Value as Json, json};
 
-use crate::server::{PROGRAM, Server};
+use crate::server::{PROGRAM, Server, Servers};
 use crate::step::{FILE_FIELDS, Failure, Op, Outcome, Step, hours, last_label, text};
 use crate::suite;
 
+// Each step starts a process, so a single test would come near its time limit on a busy machine.
 #[test]
-fn all_cases_pass() {
-    let server = Server::start();
-    suite::passes(&|store, step| execute(&server, store, step));
+fn all_cases_pass_in_a_strong_store() {
+    suite::passes(
+        "command_line",
+        |store| store == "strong",
+        &Servers::start(),
+        execute,
+    );
+}
+
+#[test]
+fn all_cases_pass_in_the_other_stores() {
+    suite::passes(
+        "command_line",
+        |store| store != "strong",
+        &Servers::start(),
+        execute,
+    );
 }
 
 fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
     let at = &format!("//{store}/{}", step.path);
-    let ask = |words: &[&str], input: &str| {
-        command(server, words, input).map(|mut results| results.pop().unwrap_or_default())
+    let ask = |words: &[&str], input: &str| -> Outcome {
+        let output = run(server, words, input)?;
+        let result = values(&output.stdout).pop().unwrap_or_default();
+        let notes = step
+            .option("gives")
+            .map(|_| values(&output.stderr))
+            .unwrap_or_default();
+        let kinds = notes.iter().filter_map(|line| {
+            line["note"]
+                .get("detail")
+                .or(line["note"].get("kind"))
+                .cloned()
+        });
+        Ok(step
+            .fact(result["changed"].clone(), kinds)
+            .unwrap_or(result))
     };
     let set = |value: &str| ask(&["set", at, "-", "--type=json"], value);
     let value = step.value.to_string();
+    let gives_fact = step.option("gives").is_some();
     match step.op {
+        Op::Part | Op::Meet => unreachable!("the suite does this"),
+        Op::SetDecimal => set(&step.decimal()),
+        Op::SetValue => ask(
+            &Vec::from_iter(
+                ["set", at, &value]
+                    .into_iter()
+                    .chain(position(step).as_deref()),
+            ),
+            "",
+        ),
+        Op::SetIfRevision => {
+            let revision =
+                values(&run(server, &["get", at], "")?.stdout)[0]["revision"].to_string();
+            ask(
+                &["set", at, "-", "--type=json", "--if-rev", &revision],
+                &value,
+            )
+        }
+        Op::Import => ask(&["import", at, "-"], &value),
+        Op::Export => ask(&["export", at, "--typed"], ""),
+        Op::Sync => ask(&["sync", &format!("//{store}")], ""),
+        Op::Get if gives_fact => ask(&["get", at], ""),
         Op::Get => ask(&["export", at], "").or_else(Failure::null_if_missing),
         Op::Set => set(&value),
         Op::Update => ask(&["set", at, "-", "--type=json", "--update"], &value),
@@ -30,6 +82,11 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
             let position = position(step);
             let mut words = vec!["append", at, "-", "--type=json"];
             words.extend(position.as_deref());
+            words.extend(step.option("keyed").map(|_| "--keyed"));
+            words.extend(step.option("list").map(|_| "--list"));
+            if gives_fact {
+                return ask(&words, &value);
+            }
             Ok(last_label(&text(&ask(&words, &value)?["address"])).into())
         }
         Op::Move => {
@@ -70,7 +127,10 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
                 let notes = String::from_utf8(run(server, &words, "")?.stderr).unwrap();
                 return Ok(notes.contains(r#""kind":"more""#).into());
             }
-            Ok(step.column(&command(server, &words, "")?))
+            if gives_fact {
+                return ask(&words, "");
+            }
+            Ok(step.column(&values(&run(server, &words, "")?.stdout)))
         }
         Op::Attach => {
             let name = step.option("name").unwrap();
@@ -118,11 +178,10 @@ fn position(step: &Step) -> Option<String> {
     })
 }
 
-/// Returns each JSON value that the command prints.
-fn command(server: &Server, words: &[&str], input: &str) -> Result<Vec<Json>, Failure> {
-    let output = run(server, words, input)?;
-    let results = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
-    Ok(results.map(Result::unwrap).collect())
+/// Returns each JSON value that a command has printed.
+fn values(output: &[u8]) -> Vec<Json> {
+    let results = serde_json::Deserializer::from_slice(output).into_iter();
+    results.map(Result::unwrap).collect()
 }
 
 fn run(server: &Server, words: &[&str], input: &str) -> Result<Output, Failure> {

@@ -7,20 +7,20 @@ use std::time::Instant;
 use serde_json::Value as Json;
 use url::form_urlencoded::byte_serialize;
 
-use crate::server::Server;
+use crate::server::{Server, Servers};
 use crate::step::{Failure, Op, Outcome, Step, hours, text};
 use crate::suite;
 
 #[test]
 fn all_cases_pass() {
-    let server = Server::start();
-    suite::passes(&|store, step| execute(&server, store, step));
+    suite::passes("http", |_| true, &Servers::start(), execute);
 }
 
 fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
     let url = |flag: &str| {
         let options = step.given(&[
-            "to", "at", "before", "after", "where", "sort", "desc", "limit", "name",
+            "to", "at", "before", "after", "where", "sort", "desc", "limit", "name", "list",
+            "keyed",
         ]);
         let mut query = Vec::from_iter(
             options
@@ -41,13 +41,41 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         .option("type")
         .unwrap_or_else(|| "application/json".to_owned());
     let send = |method: &str, flag: &str, body: &str| {
-        request(server, method, &url(flag), &media_type, body)
+        let (head, body) = request(server, method, &url(flag), &media_type, body)?;
+        let answer: Json = serde_json::from_str(&body).unwrap_or_default();
+        let header = head
+            .lines()
+            .find_map(|line| line.strip_prefix("dhlrs-notes: "));
+        let header = header.map(|notes| serde_json::from_str::<Json>(notes).unwrap());
+        let notes = header
+            .as_ref()
+            .or(answer.get("note_details"))
+            .unwrap_or(&answer["notes"]);
+        let kinds = notes
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|note| note["kind"].clone());
+        Ok(step
+            .fact(answer["changed"].clone(), kinds)
+            .map_or(body, |fact| fact.to_string()))
     };
     let ask = |method: &str, flag: &str, body: &str| -> Outcome {
         Ok(serde_json::from_str(&send(method, flag, body)?).unwrap())
     };
     let value = step.value.to_string();
+    let gives_fact = step.option("gives").is_some();
     match step.op {
+        Op::SetValue
+        | Op::SetIfRevision
+        | Op::Import
+        | Op::Export
+        | Op::Sync
+        | Op::Part
+        | Op::Meet => unreachable!("HTTP has no such call"),
+        Op::SetDecimal => ask("PUT", "", &step.decimal()),
+        Op::Append if gives_fact => ask("POST", "", &value),
+        Op::Query if gives_fact => ask("GET", "args=%7B%7D", ""),
         Op::Get => ask("GET", "", "").or_else(Failure::null_if_missing),
         Op::Set => ask("PUT", "", &value),
         Op::Update => ask("PUT", "update", &value),
@@ -91,14 +119,14 @@ fn encoded(text: &str) -> String {
     String::from_iter(byte_serialize(text.as_bytes())).replace('+', "%20")
 }
 
-/// An answer to HTTP/1.0 has no chunks.
+/// Returns the head and the body. An answer to HTTP/1.0 has no chunks.
 fn request(
     server: &Server,
     method: &str,
     url: &str,
     media_type: &str,
     body: &str,
-) -> Result<String, Failure> {
+) -> Result<(String, String), Failure> {
     let request = format!(
         "{method} {url} HTTP/1.0\r\nHost: localhost\r\nContent-Type: {media_type}\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
@@ -109,7 +137,7 @@ fn request(
     socket.read_to_string(&mut answer).unwrap();
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     match head.split(' ').nth(1) {
-        Some("200" | "201") => Ok(body.to_owned()),
+        Some("200" | "201") => Ok((head.to_owned(), body.to_owned())),
         _ => Err(Failure::parse(body)),
     }
 }

@@ -3,32 +3,52 @@
 use std::io::Cursor;
 use std::time::Duration;
 
-use dhlrs::{Content, Edit, Error, Node, Position, StoreHandle};
+use dhlrs::files::{DoubtKind, Export, FileNote, Import, OutputFormat};
+use dhlrs::{Content, Decimal, Edit, Error, Node, Note, Position, StoreHandle, View, WriteOutcome};
 use dhlrs_bag::{GuardedEdit, Label, Precondition};
 use dhlrs_process_testkit::PATIENCE;
 use serde_json::{Value as Json, json};
 use tokio::runtime::Runtime;
 
-use crate::server::Server;
+use crate::server::Servers;
 use crate::step::{FILE_FIELDS, Failure, Op, Step, hours, last_label, text};
 use crate::suite;
 
 #[test]
 fn all_cases_pass() {
-    let server = Server::start();
+    let servers = Servers::start();
     let runtime = Runtime::new().unwrap();
-    let node = Node::builder("client/main".parse().unwrap()).connect(&server.url);
-    let node = runtime.block_on(Box::pin(node.start())).unwrap();
-    runtime.block_on(node.connected(PATIENCE)).unwrap();
-    suite::passes(&|store, step| {
-        let store = node.handle(&format!("{}/{store}", server.name).parse().unwrap());
-        runtime
-            .block_on(Box::pin(execute(&store, step)))
-            .map_err(|error| Failure {
-                kind: error.kind().name().to_owned(),
-                message: error.to_string(),
-            })
+    let [main, peer] = [
+        ("client/main", &servers.main),
+        ("client/peer", &servers.peer),
+    ]
+    .map(|(name, server)| {
+        let node = Node::builder(name.parse().unwrap())
+            .client(true)
+            .connect(&server.url);
+        let node = runtime.block_on(Box::pin(node.start())).unwrap();
+        runtime.block_on(node.connected(PATIENCE)).unwrap();
+        node
     });
+    suite::passes(
+        "rust",
+        |_| true,
+        &servers,
+        |server, store, step| {
+            let node = if server.name == servers.peer.name {
+                &peer
+            } else {
+                &main
+            };
+            let store = node.handle(&format!("{}/{store}", server.name).parse().unwrap());
+            runtime
+                .block_on(Box::pin(execute(&store, step)))
+                .map_err(|error| Failure {
+                    kind: error.kind().name().to_owned(),
+                    message: error.to_string(),
+                })
+        },
+    );
 }
 
 async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
@@ -40,9 +60,60 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
             .await
             .map(Option::unwrap_or_default)
     };
+    let gives_fact = step.option("gives").is_some();
+    let written = |outcome: WriteOutcome| {
+        step.fact(
+            outcome.changed,
+            outcome.notes.iter().map(|note| note.kind.name()),
+        )
+        .unwrap_or_default()
+    };
     match step.op {
+        Op::Part | Op::Meet => unreachable!("the suite does this"),
+        Op::Get if gives_fact => Ok(kinds(store.read(path).view(View::Resolve).await?.notes())),
         Op::Get => get(path).await,
-        Op::Set => store.set_from(path, value).await.map(done),
+        Op::Set => store.set_from(path, value).outcome().await.map(written),
+        Op::SetDecimal => store
+            .set(path, text(value).parse::<Decimal>().unwrap())
+            .await
+            .map(done),
+        Op::SetValue => {
+            let mut set = store.set(path, value.as_i64().unwrap());
+            if step.option("at").is_some() {
+                set = set.position(position(step));
+            }
+            set.outcome().await.map(written)
+        }
+        Op::SetIfRevision => {
+            let revision = store.read(path).await?.revision();
+            store
+                .set_from(path, value)
+                .if_revision(revision)
+                .outcome()
+                .await
+                .map(written)
+        }
+        Op::Import => {
+            let report = Import::new(store, path)
+                .read(Cursor::new(value.to_string()))
+                .await
+                .unwrap();
+            Ok(Json::from_iter(report.notes.iter().map(
+                |note| match note {
+                    FileNote::Doubt(doubt) if doubt.kind == DoubtKind::ItemsKept => {
+                        "items_kept".to_owned()
+                    }
+                    other => other.to_string(),
+                },
+            )))
+        }
+        Op::Export => {
+            let export = Export::new(store, path)
+                .format(OutputFormat::TypedJson)
+                .timeout(PATIENCE);
+            Ok(kinds(&export.write(Vec::new()).await.unwrap().notes))
+        }
+        Op::Sync => Ok(kinds(&store.sync().timeout(PATIENCE).await.unwrap().notes)),
         Op::Update => store
             .update(path, |_: Option<Json>| value.clone())
             .await
@@ -51,6 +122,15 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
             let mut append = store.append_from(path, value);
             if step.op == Op::Insert {
                 append = append.position(position(step));
+            }
+            if step.option("keyed").is_some() {
+                append = append.keyed();
+            }
+            if step.option("list").is_some() {
+                append = append.to_list();
+            }
+            if gives_fact {
+                return append.outcome().await.map(written);
             }
             Ok(last_label(append.await?.path.as_str()).into())
         }
@@ -65,7 +145,7 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
             };
             shift.await.map(done)
         }
-        Op::Remove => store.remove(path).await.map(done),
+        Op::Remove => store.remove(path).outcome().await.map(written),
         Op::Patch | Op::Transaction => transaction(store, step).await,
         Op::Query | Op::Labels | Op::More | Op::RemoveWhere => search(store, step).await,
         Op::Attach => {
@@ -109,6 +189,10 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
     }
 }
 
+fn kinds(notes: &[Note]) -> Json {
+    notes.iter().map(|note| note.kind.name()).collect()
+}
+
 fn done<T>(_: T) -> Json {
     Json::Null
 }
@@ -133,6 +217,9 @@ async fn search(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
         };
     }
     match step.op {
+        Op::Query if step.option("gives").is_some() => {
+            return Ok(kinds(&search.await?.note_details));
+        }
         Op::More => return Ok(search.await?.more.into()),
         Op::RemoveWhere => return search.remove().await.map(|_| Json::Null),
         _ => {}

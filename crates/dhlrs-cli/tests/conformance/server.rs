@@ -1,9 +1,9 @@
-//! One node with a store of each kind.
+//! One node with a store of each kind, and a second replica behind a relay.
 
 use std::process::Command;
 
 use dhlrs_broker_testkit::free_ports;
-use dhlrs_process_testkit::TestNode;
+use dhlrs_process_testkit::{Relay, TestNode};
 use tempfile::TempDir;
 
 use crate::suite::Setup;
@@ -19,23 +19,51 @@ pub(crate) struct Server {
     pub(crate) dir: TempDir,
 }
 
-impl Server {
+pub(crate) struct Servers {
+    pub(crate) main: Server,
+    pub(crate) peer: Server,
+    relay: Relay,
+}
+
+impl Servers {
     pub(crate) fn start() -> Self {
+        let relay = Relay::new().unwrap();
+        let main =
+            Server::start(|url| [vec![format!("--peer={url}")], Setup::read().serve].concat());
+        let peer = Server::start(|_| {
+            [
+                "--name=peer/main",
+                "--data=data",
+                "--store=replicated=replicated",
+                "--connect",
+                &relay.url(),
+            ]
+            .map(str::to_owned)
+            .into()
+        });
+        Self { main, peer, relay }
+    }
+
+    pub(crate) fn meet(&self) {
+        self.relay
+            .open(self.main.url.replace("ws://", "").parse().unwrap());
+    }
+
+    pub(crate) fn part(&self) {
+        self.relay.cut();
+    }
+}
+
+impl Server {
+    /// `options` gets the URL of the node.
+    fn start(options: impl FnOnce(&str) -> Vec<String>) -> Self {
         let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
         let [port] = free_ports().unwrap();
         let url = format!("ws://127.0.0.1:{port}");
         let mut serve = Command::new(PROGRAM);
         serve
-            .args([
-                "serve",
-                "--listen",
-                &url,
-                "--peer",
-                &url,
-                "--http",
-                "127.0.0.1:0",
-            ])
-            .args(Setup::read().serve)
+            .args(["serve", "--listen", &url, "--http", "127.0.0.1:0"])
+            .args(options(&url))
             .current_dir(&dir);
         let process = TestNode::spawn(&mut serve).unwrap();
         let ready = process.listener(1).unwrap();

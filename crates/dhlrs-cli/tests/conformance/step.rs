@@ -51,6 +51,14 @@ pub(crate) enum Op {
     HasDeadline,
     Lock,
     HoursLeft,
+    SetDecimal,
+    SetValue,
+    SetIfRevision,
+    Import,
+    Export,
+    Sync,
+    Part,
+    Meet,
 }
 
 #[derive(Debug, Deserialize)]
@@ -75,6 +83,23 @@ impl Step {
             .iter()
             .filter_map(|name| Some((*name, self.option(name)?)))
             .collect()
+    }
+
+    /// The result of a step with `gives`. `None`: the step has its usual result.
+    pub(crate) fn fact(
+        &self,
+        changed: impl Into<Json>,
+        kinds: impl IntoIterator<Item = impl Into<Json>>,
+    ) -> Option<Json> {
+        Some(match self.option("gives")?.as_str() {
+            "changed" => changed.into(),
+            _ => Json::from_iter(kinds),
+        })
+    }
+
+    /// The value of `set_decimal` as a document.
+    pub(crate) fn decimal(&self) -> String {
+        json!({"$dec": self.value}).to_string()
     }
 
     /// The argument of `expire` as a word.

@@ -1,12 +1,15 @@
 //! Reads the cases, and compares the outcomes of their steps with the expected ones.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 use std::{fs, slice};
 
+use dhlrs::NoteKind;
 use dhlrs_process_testkit::{PATIENCE, poll};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
+use crate::server::{Server, Servers};
 use crate::step::{Failure, Op, Outcome, Step, text};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../conformance");
@@ -18,6 +21,8 @@ type Way<'a> = &'a dyn Fn(&str, &Step) -> Outcome;
 pub(crate) struct Setup {
     pub(crate) serve: Vec<String>,
     stores: Vec<Store>,
+    /// For a need that only some APIs can meet, their names.
+    apis: BTreeMap<String, Vec<String>>,
     mirrored: Vec<Op>,
 }
 
@@ -43,20 +48,66 @@ impl Setup {
     }
 }
 
-pub(crate) fn passes(way: Way<'_>) {
+/// Runs the cases on the stores whose names are chosen.
+pub(crate) fn passes(
+    api: &str,
+    is_chosen: fn(&str) -> bool,
+    servers: &Servers,
+    execute: impl Fn(&Server, &str, &Step) -> Outcome,
+) {
+    let way: Way<'_> = &|store, step| match (step.op, step.option("on").as_deref()) {
+        (Op::Part, _) => {
+            servers.part();
+            Ok(Json::Null)
+        }
+        (Op::Meet, _) => {
+            servers.meet();
+            Ok(Json::Null)
+        }
+        (_, Some("peer")) => execute(&servers.peer, store, step),
+        (_, other) => execute(&servers.main, other.unwrap_or(store), step),
+    };
     let setup = Setup::read();
     let mut failures = Vec::new();
     for (number, case) in cases().iter().enumerate() {
+        let mut limits = case.needs.iter().filter_map(|need| setup.apis.get(need));
+        if !limits.all(|apis| apis.iter().any(|own| own == api)) {
+            continue;
+        }
         let suits = |store: &&Store| case.needs.iter().all(|need| store.has.contains(need));
         let stores = Vec::from_iter(setup.stores.iter().filter(suits));
         assert!(!stores.is_empty(), "no store suits: {}", case.name);
-        for store in stores {
+        for store in stores.into_iter().filter(|store| is_chosen(&store.name)) {
             if let Err(why) = run(way, &setup, store, case, number) {
                 failures.push(format!("{}: {why}", case.name));
             }
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+/// The kinds that need a rig of their own: a store with a derived value, several shards, or an earlier release.
+const TESTED_ELSEWHERE: [NoteKind; 3] = [
+    NoteKind::DerivedLeftOut,
+    NoteKind::OtherShards,
+    NoteKind::Other,
+];
+
+#[test]
+fn each_kind_of_note_has_a_case_and_a_row_in_the_manual() {
+    let manual = fs::read_to_string(format!("{FOLDER}/../docs/reference/notes.md")).unwrap();
+    let steps = Vec::from_iter(cases().into_iter().flat_map(|case| case.steps));
+    for kind in NoteKind::ALL {
+        let expects = |step: &Json| step["gives"] == "notes" && step["expect"][0] == kind.name();
+        assert!(
+            steps.iter().any(expects) || TESTED_ELSEWHERE.contains(kind),
+            "{kind:?}"
+        );
+        assert!(
+            manual.contains(&format!("| `{}` |", kind.name())),
+            "{kind:?}"
+        );
+    }
 }
 
 fn cases() -> Vec<Case> {
