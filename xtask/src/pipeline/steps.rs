@@ -173,7 +173,7 @@ fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         let mut example = Command::new(path);
         example.current_dir(run.workspace.root());
-        let job = |example| Job::new(format!("example {name}"), example);
+        let job = |example| Job::new(format!("example {name}"), example).without_notes();
         if name == WITH_BROKERS {
             example.args(broker_urls(run)?);
             jobs.push(job(example).without_namespace());

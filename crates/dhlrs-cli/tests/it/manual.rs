@@ -25,6 +25,15 @@ use dhlrs_transport_testkit::brokers::{Broker, PrivateBroker};
 
 use crate::world::{Done, World};
 
+/// The pages that show only ordinary, right use.
+const WITHOUT_NOTES: [&str; 3] = ["README.md", "docs/tutorial.md", "docs/guides/recipes.md"];
+/// Notes that point to no mistake: two state the result of their command, and the recipes run on one machine.
+const EXPECTED_NOTES: [&str; 3] = [
+    "nothing was written",
+    "is revoked permanently",
+    "listens only on loopback",
+];
+
 /// The page whose Python programs `cargo xtask topics` runs.
 const BROKERS: &str = "docs/guides/brokers.md";
 
@@ -163,7 +172,13 @@ fn run_section(
     let results = site.run(&commands);
     for (at, (command, done)) in commands.iter().zip(&results).enumerate() {
         let prints_block = outputs.get(&at).is_none_or(|block| *block == done.out);
-        if !(prints_block && does_as_commented(command, done)) {
+        let is_expected = |line: &str| EXPECTED_NOTES.iter().any(|words| line.contains(words));
+        let has_note = WITHOUT_NOTES.contains(&page)
+            && done
+                .err
+                .lines()
+                .any(|line| line.contains("note: ") && !is_expected(line));
+        if has_note || !(prints_block && does_as_commented(command, done)) {
             return Err(format!(
                 "{command}\n{done:?}\nbefore it: {:?}",
                 &results[..at]

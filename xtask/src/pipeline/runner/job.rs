@@ -32,6 +32,8 @@ pub(in crate::pipeline) struct Job {
     limit: Duration,
     /// Whether it gets a network namespace, where the machine allows that.
     is_isolated: bool,
+    /// Whether a note of the library fails the test.
+    refuses_notes: bool,
 }
 
 /// The end of a job.
@@ -51,6 +53,7 @@ impl Job {
             command,
             limit: LIMIT,
             is_isolated: true,
+            refuses_notes: false,
         }
     }
 
@@ -58,6 +61,13 @@ impl Job {
     pub(in crate::pipeline) fn without_namespace(self) -> Self {
         Self {
             is_isolated: false,
+            ..self
+        }
+    }
+
+    pub(in crate::pipeline) fn without_notes(self) -> Self {
+        Self {
+            refuses_notes: true,
             ..self
         }
     }
@@ -126,7 +136,8 @@ impl Job {
             .stderr(file);
         let (status, killed) = wait(command.spawn()?, limit)?;
         let mut text = read(&output)?;
-        let tally = Tally::of_output(&self.name, status.success(), &text);
+        let has_note = self.refuses_notes && text.contains("dhlrs: note: ");
+        let tally = Tally::of_output(&self.name, status.success() && !has_note, &text);
         if let Some(killed) = killed {
             let seconds = limit.as_secs();
             text += &format!(
