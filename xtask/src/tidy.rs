@@ -13,6 +13,7 @@ mod shared_build;
 mod sources;
 mod supply;
 mod tree;
+mod words;
 
 use std::{fmt, path::PathBuf};
 
@@ -87,6 +88,10 @@ pub const RULES: &[(&str, Rule)] = &[
         shared_build::features_agree,
     ),
     ("sources", sources::sources),
+    (
+        "no branch on the words of a message",
+        words::no_branch_on_words,
+    ),
     ("links of pages", links::resolve),
     ("the tree stands alone", tree::stands_alone),
     ("clippy.toml of core crates", clippy_config::up_to_date),
