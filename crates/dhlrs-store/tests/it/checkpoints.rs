@@ -156,7 +156,7 @@ fn a_store_in_memory_has_no_checkpoint() {
         .ask(local(), Request::Checkpoint)
         .unwrap_err();
     assert_eq!(refused.kind(), RefusalKind::Invalid);
-    assert!(refused.message().contains("--data"), "{refused}");
+    assert!(refused.message().contains("data directory"), "{refused}");
 }
 
 #[test]
