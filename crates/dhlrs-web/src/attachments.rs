@@ -39,8 +39,9 @@ pub(crate) async fn attach(writer: Writer<'_>, content: &[u8]) -> Result<Instruc
     if is_refused && is_new {
         delete(store, vec![id]).await?;
     }
+    // As over HTTP, an upload reports only its revision.
     Ok(answer(
-        &written?,
+        &WriteOutcome::at(written?.revision),
         &format!(r#","blob":"{}","size":{}"#, id.hash, id.size_bytes),
     ))
 }
