@@ -138,24 +138,26 @@ async fn writers_do_not_wait_while_a_checkpoint_is_read_to_let_an_older_one_go()
 async fn a_damaged_checkpoint_costs_old_changes_and_nothing_else() {
     let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
     let far = start(node(&mesh, disk.clone())).await;
-    let here = store(&far, "far");
-    let first_segment = Path::new(STORE).join(format!("{:020}.log", 1));
-    let mut last = 0;
-    let mut write = async || {
-        last += 1;
-        let value = vec![last as u8; 100_000];
-        here.set(format!("n{}", last % 7), value).await.unwrap();
-        last
-    };
-    // The log has lost its beginning, and a second checkpoint was just written.
-    while disk.read(&first_segment).is_ok() || checkpoints(&disk).len() == 2 {
-        write().await;
-    }
-    let mut last = write().await;
-    while checkpoints(&disk).len() < 2 {
-        last = write().await;
-    }
+    until_pruned(&store(&far, "far"), &disk).await;
     far.shutdown().await;
+    // A shutdown waits for the checkpoint, so no write can overtake it.
+    let write = async || {
+        let far = start(node(&mesh, disk.clone())).await;
+        let here = store(&far, "far");
+        let n = here.read("").await.unwrap().revision().number + 1;
+        here.set(format!("n{}", n % 7), vec![n as u8; 1_000])
+            .await
+            .unwrap();
+        far.shutdown().await;
+        n
+    };
+    let mut last = 0;
+    for _ in 0..2 {
+        let newest = checkpoints(&disk).pop();
+        while checkpoints(&disk).pop() == newest {
+            last = write().await;
+        }
+    }
 
     let whole = start(node(&mesh, disk.duplicate())).await;
     assert!(
@@ -167,11 +169,15 @@ async fn a_damaged_checkpoint_costs_old_changes_and_nothing_else() {
     );
     whole.shutdown().await;
 
-    let path = checkpoints(&disk).remove(0);
-    let mut bytes = disk.read(&path).unwrap();
-    let middle = bytes.len() / 2;
-    bytes[middle] ^= 1;
-    disk.overwrite(&path, bytes).unwrap();
+    let mut older = checkpoints(&disk);
+    older.pop();
+    for path in &older {
+        let mut bytes = disk.read(path).unwrap();
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        disk.overwrite(path, bytes).unwrap();
+    }
+    let path = older.pop().unwrap();
     listen();
     let far = start(node(&mesh, disk)).await;
     let name = path.file_name().unwrap().to_str().unwrap();
@@ -188,7 +194,7 @@ async fn a_damaged_checkpoint_costs_old_changes_and_nothing_else() {
     let here = store(&far, "far");
     for n in last - 6..=last {
         let kept = value(&here, &format!("n{}", n % 7)).await;
-        assert_eq!(kept, Some(vec![n as u8; 100_000].into()));
+        assert_eq!(kept, Some(vec![n as u8; 1_000].into()));
     }
     let error = here.watch("n1").from(last - 19).await.unwrap_err();
     assert!(
