@@ -86,11 +86,13 @@ class Ordering(unittest.TestCase):
         client = self.enterContext(subprocess.Popen([*command, file, *(one.url for one in relays)]))
         self.addCleanup(client.kill)
 
+        def has_seen(count):
+            return len(seen) >= count or watching.done() or client.poll() is not None
+
         def wait_for(count):
-            wait_until(
-                lambda: len(seen) >= count or watching.done() or client.poll() is not None,
-                "progress",
-            )
+            """The limit applies to each hundred writes, so a busy machine only takes longer."""
+            for step in [*range(0, count, 100), count]:
+                wait_until(lambda step=step: has_seen(step), "progress")
 
         for kill in range(1, KILLS + 1):
             wait_for(WRITES * kill // (KILLS + 2))
@@ -99,7 +101,8 @@ class Ordering(unittest.TestCase):
             self.assertIsNone(client.poll(), "the client has ended before a kill")
             leaders[0].kill()
             leaders[0].start()
-        self.assertEqual(client.wait(3 * WAIT_S_MAX), 0)
+        wait_for(WRITES)
+        self.assertEqual(client.wait(WAIT_S_MAX), 0)
         store.set("records.end", True, reason="end")
         watching.result(WAIT_S_MAX)
 

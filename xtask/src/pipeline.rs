@@ -59,7 +59,7 @@ pub struct Options {
     /// Fails if a test or a step is skipped
     #[arg(long)]
     no_skips: bool,
-    /// Kills a test after so many seconds; by default 600, and six hours for a long form
+    /// Kills a test after so many seconds; by default 1200, and six hours for a long form
     #[arg(long, value_name = "SECONDS")]
     time_limit: Option<u64>,
     /// Lists the steps and runs nothing

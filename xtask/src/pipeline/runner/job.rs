@@ -19,8 +19,8 @@ use crate::pipeline::{
     tally::Tally,
 };
 
-/// The time limit of a test. The longest ones take a minute on an idle machine.
-const LIMIT: Duration = Duration::from_secs(10 * 60);
+/// The time limit of a test. The longest ones take ten minutes on two cores beside four busy processes.
+const LIMIT: Duration = Duration::from_secs(20 * 60);
 /// The time limit of the long form of a test.
 const LONG_LIMIT: Duration = Duration::from_secs(6 * 60 * 60);
 
