@@ -179,7 +179,9 @@ impl Reducer {
         };
         let mut undone = Vec::new();
         while let Some(node) = open.pop().and_then(|id| tree.nodes.get(&id)) {
-            if !node.is_alive() {
+            // A Remove does not apply across a Move that its author had not seen.
+            let last_move = node.rare().edge.as_ref();
+            if !node.is_alive() || last_move.is_some_and(|edge| !is_known(&edge.rank.into())) {
                 continue;
             }
             match self.changed_below(node.home.id(), &is_known) {
