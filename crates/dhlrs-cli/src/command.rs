@@ -275,6 +275,7 @@ impl Command {
         match self {
             Self::Watch(_) | Self::Wait(_) | Self::Meshlog(_) => true,
             Self::Get(args) => args.follow,
+            Self::Export(args) => args.follow,
             Self::Set(args) => args.stdin || args.keep_alive,
             _ => false,
         }

@@ -145,6 +145,14 @@ pub struct ExportArgs {
     /// Writes to this file; it is named FILE.incomplete until the export has finished
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
+    /// Exports now and after each change, and reconnects after a lost connection
+    #[arg(long, conflicts_with_all = ["at", "attachments"])]
+    pub follow: bool,
+    /// With --follow: runs a program for each new document, passing it on stdin; must be the last option
+    ///
+    /// With --output, the program runs after the file was replaced.
+    #[arg(long, requires = "follow", value_names = ["PROGRAM", "ARG"], num_args = 1.., allow_hyphen_values = true)]
+    pub exec: Vec<OsString>,
     /// Exports a replicated store as of this time: RFC 3339, an age (10m), or a timestamp from `dhlrs log`
     #[arg(long, value_name = "STAMP", value_parser = parse_moment)]
     pub at: Option<Stamp>,

@@ -76,7 +76,7 @@ async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Fai
     };
     check_queries(&command)?;
     match &command {
-        Command::Get(args) => follow::check(args)?,
+        Command::Get(args) => follow::check(&args.exec)?,
         Command::Ls(args) => stores::check(args)?,
         Command::Rm(args) => remove_where::check_removal(args)?,
         Command::Set(args) => set::check(args)?,
@@ -211,6 +211,7 @@ async fn run(
         Command::Materialise(args) => resolved::materialise(client, args, json, out).await,
         Command::Watch(args) => watch::watch(client, args, json, out).await,
         Command::Import(args) => import::import(client, args, json, out).await,
+        Command::Export(args) if args.follow => follow::export(client, &args, json, out).await,
         Command::Export(args) => export::export(client, args, json, out).await,
         Command::Transaction(args) => transaction::transaction(client, args, json, out).await,
         Command::Sync(args) => sync::sync(client, &args, json, out).await,

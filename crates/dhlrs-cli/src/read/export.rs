@@ -16,6 +16,7 @@ use crate::render::counted;
 
 /// Rejects options that do not apply to the chosen format.
 pub(crate) fn check(args: &ExportArgs) -> Result<(), Failure> {
+    super::follow::check(&args.exec)?;
     let is_table = args.format == ExportFormat::Csv;
     let (message, hint) = match is_table {
         true if args.typed => (
@@ -100,7 +101,7 @@ pub(crate) async fn export(
     Ok(Exit::Done)
 }
 
-fn with_options(mut export: Export, args: &ExportArgs) -> Export {
+pub(super) fn with_options(mut export: Export, args: &ExportArgs) -> Export {
     if args.decimal_comma {
         export = export.decimal_comma();
     }
@@ -213,7 +214,7 @@ fn remark_name(args: &ExportArgs, json: bool) -> Option<()> {
 }
 
 // Describes the data that the output format dropped or had to convert.
-fn loss_lines(losses: &Losses, json: bool) -> Vec<String> {
+pub(super) fn loss_lines(losses: &Losses, json: bool) -> Vec<String> {
     let Losses {
         attributes,
         resolvers,

@@ -1,25 +1,27 @@
-//! `get --follow`: prints a value as JSON, now and after each change.
+//! `get --follow` and `export --follow`: pass on a value, now and after each change.
 
-use std::{ffi::OsString, io, path::PathBuf, process::ExitStatus};
+use std::{ffi::OsString, io, io::Write, path::PathBuf, process::ExitStatus};
 
+use dhlrs::files::Export;
 use dhlrs::{Follower, RowStream};
 use dhlrs_bag::formats::value_to_json;
 use dhlrs_path::Path;
 use tokio::{process::Command, task::spawn_blocking};
 
 use crate::client::Client;
-use crate::command::GetArgs;
+use crate::command::{ExportArgs, GetArgs};
 use crate::error::{Exit, Failure, FailureKind};
-use crate::output::Output;
-use crate::output::notes::{remark, tell};
+use crate::output::notes::{note, remark, tell};
+use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
 use crate::process::children::{find_program, input_file};
-use crate::read::rows::{bag_json, default_json};
+use crate::read::export::{loss_lines, with_options};
+use crate::read::rows::{ListNote, bag_json, default_json};
 use crate::read::watch::tell_losses;
 use crate::render::query_value;
 
 /// Checks up front that the `--exec` program exists.
-pub(crate) fn check(args: &GetArgs) -> Result<(), Failure> {
-    args.exec.first().map(program).transpose().map(drop)
+pub(crate) fn check(exec: &[OsString]) -> Result<(), Failure> {
+    exec.first().map(program).transpose().map(drop)
 }
 
 pub(crate) async fn follow(
@@ -37,6 +39,85 @@ pub(crate) async fn follow(
     }
 }
 
+pub(crate) async fn export(
+    client: &Client,
+    args: &ExportArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    tokio::select! {
+        result = export_each(client, args, json, out) => result,
+        never = tell_losses(client, json) => match never {},
+    }
+}
+
+/// While the bag is missing or unreadable, the last document stays in place.
+async fn export_each(
+    client: &Client,
+    args: &ExportArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let store = client.store(&args.target.store);
+    let mut follower =
+        Follower::begin(store.clone(), args.target.path.clone(), client.timeout()).await?;
+    let render = async |rows| {
+        drop(rows);
+        let mut document = Vec::new();
+        let export = with_options(
+            Export::new(&store, &args.target.path).timeout(client.timeout()),
+            args,
+        );
+        match export.write(&mut document).await {
+            // The follower retries a failed request.
+            Err(error) => error.request().cloned().map_or(Ok(Err(error)), Err),
+            Ok(report) => Ok(Ok((document, report.losses))),
+        }
+    };
+    let mut last_document = None;
+    let mut last_failure = None;
+    while let Some(read) = follower.next(&render).await {
+        let (document, losses) = match read
+            .map_err(Failure::from)
+            .and_then(|rendered| Ok(rendered?))
+        {
+            Ok(rendered) => rendered,
+            Err(failure) => {
+                if last_failure.replace(failure.to_string()) != last_failure {
+                    tell(&failure, json);
+                }
+                continue;
+            }
+        };
+        last_failure = None;
+        match last_document.replace(document.clone()) {
+            Some(last) if last == document => continue,
+            Some(_) => {}
+            None => loss_lines(&losses, json).iter().for_each(|line| note(line)),
+        }
+        if let Some(path) = args.output.as_ref().filter(|path| !is_stdout(path)) {
+            let mut file = WholeFile::create(path)?;
+            file.out()
+                .write_all(&document)
+                .map_err(|cause| file_failure(file.draft(), cause))?;
+            file.finish()?;
+        } else if args.exec.is_empty() {
+            out.write_all(&document).map_err(stdout_failure)?;
+            out.flush()?;
+        }
+        if let Some((name, arguments)) = args.exec.split_first() {
+            run(
+                name,
+                arguments,
+                String::from_utf8_lossy(&document).into_owned(),
+                json,
+            )
+            .await;
+        }
+    }
+    Ok(Exit::Done)
+}
+
 async fn pass_on(
     mut follower: Follower,
     args: &GetArgs,
@@ -46,7 +127,11 @@ async fn pass_on(
     let path = &args.read.target.path;
     let missing = default_json(args.default.as_deref().unwrap_or("null")).1;
     let (mut last_line, mut last_failure) = (None, None);
-    while let Some(read) = follower.next(|rows| line(rows, path, &missing)).await {
+    let mut lists = ListNote::new(json);
+    while let Some(read) = follower
+        .next(|rows| line(rows, path, &missing, &mut lists))
+        .await
+    {
         let line = match read {
             Ok(line) => line?,
             Err(error) => {
@@ -80,13 +165,14 @@ async fn line(
     mut rows: RowStream,
     path: &Path<'_>,
     missing: &str,
+    lists: &mut ListNote,
 ) -> Result<Result<String, Failure>, dhlrs::Error> {
     let line = match rows.next().await? {
         None => None,
         Some(top) if path.query().is_some() => query_value(&top, path.query()),
         Some(top) => match &top.value {
             Some(value) => Some(value_to_json(value)),
-            None => return bag_json(&mut rows, &top).await,
+            None => return bag_json(&mut rows, &top, lists).await,
         },
     };
     Ok(Ok(line.unwrap_or_else(|| missing.to_owned())))

@@ -5,6 +5,7 @@ use std::io::Write;
 use dhlrs::RowStream;
 use dhlrs_bag::Row;
 use dhlrs_bag::formats::{PlainJsonWriter, attributes_to_json, text_to_json, value_to_json};
+use dhlrs_bag::marks::Shape;
 use dhlrs_path::{Address, DEPTH_MAX};
 use dhlrs_wire::{ReadRow, RefusalCause, RefusalKind, View};
 
@@ -12,7 +13,7 @@ use crate::client::Client;
 use crate::command::{GetArgs, ListArgs, QueryArgs, ReadArgs, ViewArgs};
 use crate::error::refusal::{OTHER_VERSION_HINT, history_failure};
 use crate::error::{Exit, Failure, FailureKind};
-use crate::output::notes::remark_all;
+use crate::output::notes::{remark, remark_all};
 use crate::output::{Output, stdout_failure};
 use crate::read::reports::remark_reports;
 use crate::read::search::remark_notes;
@@ -78,6 +79,7 @@ async fn print(
         changed: top.revision,
         revision: rows.revision(),
     };
+    let mut lists = ListNote::new(json);
     match view.text() {
         // A missing attribute is an error only if exactly one was requested. Otherwise missing attributes are omitted.
         None if asks_attributes => {
@@ -90,14 +92,16 @@ async fn print(
         Some(text) if !json => out.line(&text)?,
         None if !json => {
             let mut bag = plain_bag(&mut *out)?;
+            lists.check(&top);
             while let Some(row) = rows.next().await? {
+                lists.check(&row);
                 bag.row(&branch_row(row)?).map_err(stdout_failure)?;
             }
             bag.finish(&top.attributes).map_err(stdout_failure)?;
         }
         _ => {
             let bag = match &top.value {
-                None if !asks_attributes => bag_json(&mut rows, &top).await??,
+                None if !asks_attributes => bag_json(&mut rows, &top, &mut lists).await??,
                 _ => format!(r#"{{"$branch":{}}}"#, top.children),
             };
             out.line(&view.json(&bag))?;
@@ -254,13 +258,45 @@ async fn why_unresolved(client: &Client, args: &ViewArgs, address: &Address) -> 
     says_why.then(|| refusal.message().to_owned())
 }
 
+/// The note on a list that `get` prints as an object.
+pub(crate) struct ListNote {
+    json: bool,
+    is_printed: bool,
+}
+
+impl ListNote {
+    pub(crate) const fn new(json: bool) -> Self {
+        Self {
+            json,
+            is_printed: false,
+        }
+    }
+
+    fn check(&mut self, row: &ReadRow) {
+        if row.value.is_none()
+            && Shape::of(&row.attributes) == Some(Shape::List)
+            && !std::mem::replace(&mut self.is_printed, true)
+        {
+            remark(
+                "list_as_object",
+                "a list is printed as an object, with the labels of its items as keys",
+                "`dhlrs export` prints lists, also with --follow",
+                self.json,
+            );
+        }
+    }
+}
+
 /// Formats a bag as one line of JSON. An error in the outer `Result` means that the read failed.
 pub(crate) async fn bag_json(
     rows: &mut RowStream,
     top: &ReadRow,
+    lists: &mut ListNote,
 ) -> Result<Result<String, Failure>, dhlrs::Error> {
     let mut bag = plain_bag(Vec::new());
+    lists.check(top);
     while let Some(row) = rows.next().await? {
+        lists.check(&row);
         bag = bag.and_then(|mut bag| {
             bag.row(&branch_row(row)?).map_err(stdout_failure)?;
             Ok(bag)

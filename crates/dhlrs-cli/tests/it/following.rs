@@ -136,3 +136,33 @@ fn a_query_says_when_further_records_begin_to_match() {
     assert_eq!(query.line(), rows);
     assert!(query.note().contains("further records match"));
 }
+
+#[test]
+fn a_followed_export_waits_for_its_bag_and_renders_lists() {
+    let world = World::new();
+    let server = world.serve(&["--name", "m/p"]);
+    let words = [
+        "export",
+        "--follow",
+        "//main/hosts",
+        "--output=hosts.json",
+        "--exec",
+        "sh",
+        "-c",
+        "tr -d '\\n' < hosts.json; echo",
+    ];
+    let mut follower = Running::of(world.command(&server.words(&words)).spawn().unwrap());
+    assert!(follower.note().contains("hosts"));
+    for list in [r#"[{"n":1}]"#, r#"[{"n":1},{"n":2}]"#] {
+        server
+            .dhlrs(&world, &["set", "//main/hosts", list, "--type=json"])
+            .ok();
+        assert_eq!(follower.line(), list);
+    }
+    assert!(
+        server
+            .dhlrs(&world, &["get", "//main/hosts"])
+            .err
+            .contains("`dhlrs export` prints lists")
+    );
+}
