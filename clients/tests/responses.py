@@ -195,11 +195,18 @@ def replicate(call: Caller, node: Node, van: Node) -> None:
     for own in (node, van):
         call("PUT", f"{own.url}/v2/stores/field/both", own.url)
         call("PUT", f"{own.url}/v2/stores/field/photo?attachment", own.url)
+        for record in ("kept", "lost"):
+            call("PUT", f"{own.url}/v2/stores/field/{record}", {"by": own.url})
+            if own is node:
+                call("DELETE", f"{own.url}/v2/stores/field/{record}")
     van.kill()
     van.start("--connect", node.ws_url)
     field = f"{node.url}/v2/stores/field"
     token = call("GET", f"{van.url}/v2/stores/field?token")["token"]
     assert call("GET", f"{field}?conflicts&reach={token}")
+    call("POST", f"{field}/kept?restore")
+    call("POST", f"{field}/lost?dismiss")
+    call("PUT", f"{field}/kept?base", {"base": {"by": van.url}, "value": {"by": "both"}})
     for method in ("PUT", "PATCH", "POST", "DELETE"):
         call(method, f"{field}/late?reach={token}", {"a": 1}, 201 if method == "POST" else 200)
     stamp = call("GET", f"{field}/both?history&siblings")[0]["stamp"]

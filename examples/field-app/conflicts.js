@@ -8,7 +8,7 @@ import { thumbnailOf } from "./photos.js";
 
 /** @import { FileDescription, Replica } from "./dhlrs/index.js" */
 /** @typedef {{ value: unknown, file?: FileDescription, byline: string }} Version */
-/** @typedef {{ path: string, kind: string, record: any, versions: Version[] }} Conflict */
+/** @typedef {{ path: string, kind: string, record: any, isGone: boolean, versions: Version[] }} Conflict */
 
 /** The others show as these end. */
 const SHOWN_CONFLICTS_MAX = 10;
@@ -20,8 +20,8 @@ export async function showConflicts(field) {
   const open = all.filter(({ path, attr }) => path.startsWith("surveys.") && (!attr || attr === "blob"));
   /** @type {(value: any) => Version} */
   const versionOf = (write) => ({ value: write.value, file: write.file, byline: bylineOf(write, teams) });
-  const shown = await Promise.all(open.slice(0, SHOWN_CONFLICTS_MAX).map(async ({ path, kind, values }) =>
-    ({ path, kind, record: await field.get(recordAround(path)), versions: values.map(versionOf).reverse() })));
+  const shown = await Promise.all(open.slice(0, SHOWN_CONFLICTS_MAX).map(async ({ path, kind, values, record }) =>
+    ({ path, kind, record: record ?? (await field.get(recordAround(path))), isGone: record !== undefined, versions: values.map(versionOf).reverse() })));
   showEach(find("#conflicts > div"), shown, (conflict) => cardOf(field, conflict));
   find("#conflicts").hidden = open.length === 0;
   find("#conflicts h2").textContent = `${counted(open.length, "conflict")} to settle`;
@@ -34,13 +34,14 @@ const recordAround = (path) => pathOf(labelsOf(path).slice(0, 2));
 
 /** @type {(field: Replica, conflict: Conflict) => HTMLElement} */
 function cardOf(field, conflict) {
-  const { path, kind, record, versions } = conflict;
+  const { path, kind, record, isGone, versions } = conflict;
   const subject = labelsOf(path).slice(2).join(".");
   const isHalfRecord = kind === "removed" && subject === "";
-  const question = isHalfRecord ? "One team removed this record while another edited it."
+  const question = isGone || isHalfRecord ? "One team removed this record while another edited it."
     : `Teams disagree on the ${subject || "record"}.${kind === "concurrent" ? "" : " Settle it on the server."}`;
   const joined = versions.map(({ value }) => textOf(value)).join("\n");
-  const actions = isHalfRecord ? [button("Complete it", () => edit(path, record)), button("Remove it", () => field.remove(path))]
+  const actions = isGone ? [button("Restore it", () => field.restoreRecord(path)), button("Keep it removed", () => field.dismissRecords(path))]
+    : isHalfRecord ? [button("Complete it", () => edit(path, record)), button("Remove it", () => field.remove(path))]
     : kind === "concurrent" && subject === "notes" && [button("Keep all", () => field.settle(path, joined))];
   return element("article", { className: "card conflict" },
     element("h3", {}, placeOf(record)),

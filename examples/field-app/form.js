@@ -12,7 +12,7 @@ const FIELDS = ["place", "water", "people", "notes"];
 const KEPT = "field-form";
 
 const form = find("#survey");
-/** @type {{ path: string, before: Answers, isPartial?: boolean } | undefined} `isPartial`: the record has lost its team and time. */
+/** @type {{ path: string, before: Answers, base?: object, isPartial?: boolean } | undefined} `base`: the stored answers. `isPartial`: the record has lost its team and time. */
 let edited;
 /** @type {File | undefined} */
 let photo;
@@ -45,20 +45,37 @@ async function save(field, team) {
   const changed = Object.entries(entered()).filter(([name, text]) => text !== edited?.before[name]);
   const values = Object.fromEntries(changed.map(([name, text]) => [name, name === "people" ? Number(text) : text]));
   const whole = { ...values, team, time: new Date() };
-  if (edited) await field.patch(edited.path, edited.isPartial ? whole : values);
+  if (edited) await saveChanges(field, edited, edited.isPartial ? whole : values);
   const path = edited?.path ?? (await field.append("surveys", whole, { keyed: true })).path;
   // If the photo fails, a second try does not make a second record.
-  edited = { path, before: entered() };
+  edited = { path, before: entered(), base: { ...edited?.base, ...values } };
   keep();
   if (photo) await field.attach(`${path}.photo`, photo, { name: photo.name });
   await field.add("visits", 1);
   await begin();
 }
 
+/** @type {(field: Replica, record: NonNullable<typeof edited>, values: object) => Promise<void>} After a refusal, the input stays. */
+async function saveChanges(field, record, values) {
+  try {
+    await field.set(record.path, { ...record.base, ...values }, { base: record.base ?? {} });
+  } catch (/** @type {any} */ error) {
+    if (error.kind !== "precondition_failed") throw error;
+    const before = Object(record.base);
+    const stored = (record.base = answersOf((await field.get(record.path)) ?? {}));
+    keep();
+    const others = FIELDS.filter((name) => name in values && stored[name] !== before[name]).map((name) => `the ${name} to “${textOf(stored[name])}”`);
+    throw new Error(`Another team has changed ${others.join(", ") || "this record"}. Save again to keep your input.`, { cause: error });
+  }
+}
+
+/** @param {Record<string, unknown>} record */
+const answersOf = (record) => Object.fromEntries(FIELDS.filter((name) => name in record).map((name) => [name, record[name]]));
+
 /** @type {(path?: string, record?: any) => Promise<void>} Without a record, the form is empty. */
 async function begin(path, record = {}) {
   fill(record);
-  edited = path ? { path, before: entered(), isPartial: !record.time } : undefined;
+  edited = path ? { path, before: entered(), base: answersOf(record), isPartial: !record.time } : undefined;
   await choosePhoto(undefined);
 }
 

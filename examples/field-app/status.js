@@ -18,7 +18,7 @@ const CAUSES = {
   other_base: "A different server answers at this address.",
 };
 /** The problems that the page shows in its own words. */
-const EXPLAINED = ["link_down", "feed_awaited"];
+const EXPLAINED = ["link_down", "feed_awaited", "edits_overruled"];
 const EXPLAINED_IF_CUT_OFF = ["control_forked", "key_revoked", "root_mismatch", "key_changed", "shut_out", "join_incomplete", "not_granted"];
 
 /** @type {(field: Replica, status: Status, unsent: UnsentRecord[]) => Promise<void>} */

@@ -13,7 +13,7 @@ import { Turns } from "./turns.js";
 /** @type {Record<string, string>} */
 const OPS = { GET: "get", PUT: "set", PATCH: "patch", POST: "append", DELETE: "remove" };
 /** The options that choose another call. */
-const FLAGS = ["add", "children", "conflicts", "history", "items", "move", "token", "why"];
+const FLAGS = ["add", "children", "conflicts", "dismiss", "history", "items", "move", "restore", "token", "why"];
 
 export class Endpoint {
   answerBytesMax = Infinity;

@@ -69,7 +69,7 @@ test("two phones work offline, meet at the base, and settle a conflict", async (
   assert.deepEqual(await base.field.conflicts(), []);
 });
 
-test("after Marks, a phone keeps the losing photo and both notes, and completes a half record", async (t) => {
+test("after Marks, a phone keeps the losing photo and both notes, and restores a removed record", async (t) => {
   const base = await Base.start(t, { hasRoot: true });
   const phone = await base.phone("anna");
   const page = await app(phone);
@@ -96,13 +96,23 @@ test("after Marks, a phone keeps the losing photo and both notes, and completes 
   await press(page, "Keep all");
   await shows(page, "#conflicts", /^1 conflict/);
   await shows(page, "#records", /Fenced\.\nBoil it\./);
-  await press(page, "Complete it");
-  await page.locator("[name=place]:focus").waitFor();
-  await save(page, { place: "Old pond" });
+  await press(page, "Restore it");
   await page.locator("#conflicts").waitFor({ state: "hidden" });
   await base.meets(page);
   assert.deepEqual(await base.field.conflicts(), []);
   assert.deepEqual([await contentAt(base, `${spring}.photo`), await base.field.get(`${pond}.team`)], [losing, "anna"]);
+  assert.equal(await base.field.get(`${pond}.people`), 8);
+
+  await itemOf(page, "Pond").getByRole("button", { name: "Edit" }).click();
+  await page.locator("[name=place]:focus").waitFor();
+  await page.locator("[name=notes]").fill("Muddy.");
+  await base.field.patch(pond, { notes: "Clear.", people: 9 });
+  await base.meets(page);
+  await press(page, "Save changes");
+  await shows(page, "body", /changed the notes to “Clear\.”/);
+  await press(page, "Save changes");
+  await eventually(async () => assert.equal(await base.field.get(`${pond}.notes`), "Muddy."));
+  assert.equal(await base.field.get(`${pond}.people`), 9);
 });
 
 test("the form presets no answer and survives reloads, and an attached document gets no URL", async (t) => {

@@ -143,11 +143,12 @@ export class BaseStore {
    * @template T
    * @param {Path} path
    * @param {Request["query"]} query The options of the read.
-   * @param {(json: any) => Promise<[T, Request]>} change Returns the new value and its write.
+   * @param {(json: any, more?: any) => Promise<[T, Request]>} change Returns the new value and its write.
    * @param {Omit<WriteOptions, "if"> & { attemptsMax?: number }} options
    * @returns {Promise<Written & { value: T }>}
+   * @param {(json: any, read: (query: Request["query"]) => Promise<any>) => Promise<any>} [readMore] Reads the second argument of `change`.
    */
-  async _update(path, query, change, { attemptsMax = UPDATE_ATTEMPTS_MAX, ttlMs, reason, signal, ...others }) {
+  async _update(path, query, change, { attemptsMax = UPDATE_ATTEMPTS_MAX, ttlMs, reason, signal, ...others }, readMore) {
     if (Object(others).if?.holder) throw new TypeError("`update` takes no lock: use `get`, and `set` with `if`");
     if (attributesNamed(path)) throw new DhlrsError("usage", "`update` takes a bag node, not an attribute");
     const url = this._url(path);
@@ -155,10 +156,12 @@ export class BaseStore {
     return this.#order.inTurn(this.#tree, attributed([{ op: "update", path, readsFirst: true }]), signal, async (leave) => {
       const turn = new UpdateTurn(pathOf(path), leave);
       for (let attempt = 1; ; attempt++) {
-        const before = await this.#order.inSlot(signal, () => this._read(path, { query, signal, calledAtMs, isInTurn: true }));
+        const read = (/** @type {Request["query"]} */ query) => this.#order.inSlot(signal, () => this._read(path, { query, signal, calledAtMs, isInTurn: true }));
+        const before = await read(query);
+        const more = await readMore?.(before?.json, read);
         // Without its revision, the write would have no condition.
         if (before?.revision === "") throw new DhlrsError("bad_answer", "the answer has no ETag");
-        const [value, request] = await turn.run(() => change(before?.json));
+        const [value, request] = await turn.run(() => change(before?.json, more));
         const write = withOptions(request, { if: before?.revision ?? "missing", ttlMs, reason, signal });
         try {
           return { ...writtenOf(await this.#order.inSlot(signal, () => this._http.json(url, write))), value };

@@ -7,6 +7,7 @@ import { checkedChange, warnOfCallback, warnOfQuery } from "./mistakes.js";
 import { OwnWrites } from "./own-writes.js";
 import { isPattern, pathOf } from "./paths.js";
 import { ROWS, foundOf, optionsOf } from "./queries.js";
+import { RowFiles, mayHaveRowFiles } from "./row-files.js";
 import { listingOf } from "./rows.js";
 import { View } from "./view.js";
 import { warn, warnOfQueryNotes } from "./warnings.js";
@@ -162,14 +163,19 @@ export class DocumentStore extends BaseStore {
   }
 
   /**
-   * Replaces the document at a path.
+   * Replaces the document at a path. With `base`, the document that a form has read, it writes only the difference from it. It then
+   * fails with `precondition_failed` if the record is gone, or if a changed field has got a third value.
    *
    * @param {Path} path
    * @param {unknown} value
-   * @param {WriteOptions & FileOptions & { parts?: boolean }} [options] With `parts`, a large document may take several transactions.
+   * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown }} [options] With `parts`, a large document may take several transactions.
    * @returns {Promise<Written>}
    */
-  async set(path, value, { parts, files, ...options } = {}) {
+  async set(path, value, { parts, files, base, ...options } = {}) {
+    if (base !== undefined) {
+      const body = `{"base":${formatDocument(base)},"value":${formatDocument(value)}}`;
+      return this._write(this._url(path), { method: "PUT", query: { base: true, parts, files }, body }, options);
+    }
     return this.#edit("set", path, { method: "PUT", query: { parts, files }, body: formatDocument(value) }, options);
   }
 
@@ -240,10 +246,16 @@ export class DocumentStore extends BaseStore {
    */
   async update(path, change, { files, ...options } = {}) {
     const checked = checkedChange(change);
-    return this._update(path, { files }, async (before) => {
-      const value = await checked(decode(before));
-      return [value, { method: "PUT", query: { update: true, files }, body: formatDocument(value) }];
-    }, options);
+    return this._update(path, { files }, async (before, described) => {
+      const document = decode(before);
+      const rows = new RowFiles();
+      if (described) rows.mark(document, decode(described.json));
+      const value = await checked(document);
+      const body = formatDocument(rows.hasAny ? rows.describe(value) : value);
+      return [value, { method: "PUT", query: { update: true, files: files || rows.hasAny }, body }];
+      // A node of 0.1.1 does not know the option `files`.
+    }, options, async (before, read) =>
+      !files && mayHaveRowFiles(before) && read({ files: true }).catch((error) => error.kind !== "usage" && Promise.reject(error)));
   }
 
   /**
@@ -321,6 +333,24 @@ export class DocumentStore extends BaseStore {
   async conflicts(path = "", { signal } = {}) {
     const { json, incompleteUntil } = await this._http.json(this._url(path), { query: { conflicts: true }, signal });
     return listingOf(decode(json), incompleteUntil);
+  }
+
+  /**
+   * Writes back the `record` of a conflict with its files, and closes the conflict on all replicas.
+   *
+   * @type {(path: Path, options?: Pick<WriteOptions, "reason" | "signal">) => Promise<Written>}
+   */
+  async restoreRecord(path, options) {
+    return this._write(this._url(path), { method: "POST", query: { restore: true } }, options);
+  }
+
+  /**
+   * Closes the conflicts of the removed records at and below a path on all replicas. The records stay removed.
+   *
+   * @type {(path: Path, options?: Pick<WriteOptions, "reason" | "signal">) => Promise<Written>}
+   */
+  async dismissRecords(path, options) {
+    return this._write(this._url(path), { method: "POST", query: { dismiss: true } }, options);
   }
 
   /**

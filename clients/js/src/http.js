@@ -104,6 +104,7 @@ export class Http {
         mayHaveActed &&= answer.status !== 401;
         return answer;
       }, { isRepeatable, signal: stop.signal });
+      if (response.status === 404) notesOf(response);
       if (!response.ok) throw await refusalOf(response, isWrite);
       return await read(response);
     } catch (cause) {

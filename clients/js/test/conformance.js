@@ -18,6 +18,9 @@ export function execute(store, { op, path, value, gives, ...options }, Decimal) 
   const verbs = {
     get: () => store.get(path),
     set: () => store.set(path, value),
+    save: () => store.set(path, value, options),
+    restore: () => store.restoreRecord(path),
+    dismiss: () => store.dismissRecords(path),
     set_decimal: () => store.set(path, new Decimal(value)),
     update: () => store.update(path, () => value),
     patch: () => store.patch(path, value),

@@ -36,12 +36,17 @@ export async function editBoard(store = globalThis.field) {
   const { rows: found } = await store.query("board.todo.*", { where: "size == 3", files: true });
   const types = [card, found[0].value, await store.get(path, { files: true })].map(({ photo }) => photo.$file.type);
   const removed = (await store.patch(path, { photo: null })).removed_files.map((file) => file.replace(label, "C"));
-  return { seen, types, removed, board: await store.get("board") };
+  await store.set("scans", [{}, {}, {}]);
+  for (const at of "012") await store.attach(`scans.#${at}.file`, at, { name: at });
+  const { value } = await store.update("scans", (scans) => [{ ...scans[2], shown: scans[2].file }, scans[1]]);
+  const scans = [value, (await store.get("scans", { files: true })).map(({ file }) => file.$file.name)];
+  return { seen, types, removed, scans, board: await store.get("board") };
 }
 
 export const EDITED_BOARD = {
   seen: ["c a b", "b c a", "b c", "b a c", "b a c.png"],
   types: ["image/png", "image/png", "image/png"],
   removed: ["board.todo.C.photo"],
+  scans: [[{ file: null, shown: null }, { file: null }], ["2", "1"]],
   board: { todo: [{ id: "b" }, { id: "a" }, { id: "c", size: 3 }], done: [{ id: "d" }] },
 };

@@ -98,13 +98,14 @@ export class BaseStore {
      * @template T
      * @param {Path} path
      * @param {Request["query"]} query The options of the read.
-     * @param {(json: any) => Promise<[T, Request]>} change Returns the new value and its write.
+     * @param {(json: any, more?: any) => Promise<[T, Request]>} change Returns the new value and its write.
      * @param {Omit<WriteOptions, "if"> & { attemptsMax?: number }} options
      * @returns {Promise<Written & { value: T }>}
+     * @param {(json: any, read: (query: Request["query"]) => Promise<any>) => Promise<any>} [readMore] Reads the second argument of `change`.
      */
-    protected _update<T>(path: Path, query: Request["query"], change: (json: any) => Promise<[T, Request]>, { attemptsMax, ttlMs, reason, signal, ...others }: Omit<WriteOptions, "if"> & {
+    protected _update<T>(path: Path, query: Request["query"], change: (json: any, more?: any) => Promise<[T, Request]>, { attemptsMax, ttlMs, reason, signal, ...others }: Omit<WriteOptions, "if"> & {
         attemptsMax?: number;
-    }): Promise<Written & {
+    }, readMore?: (json: any, read: (query: Request["query"]) => Promise<any>) => Promise<any>): Promise<Written & {
         value: T;
     }>;
     /**

@@ -98,15 +98,17 @@ export class DocumentStore extends BaseStore {
         items?: boolean;
     }): AsyncGenerator<Change, void>;
     /**
-     * Replaces the document at a path.
+     * Replaces the document at a path. With `base`, the document that a form has read, it writes only the difference from it. It then
+     * fails with `precondition_failed` if the record is gone, or if a changed field has got a third value.
      *
      * @param {Path} path
      * @param {unknown} value
-     * @param {WriteOptions & FileOptions & { parts?: boolean }} [options] With `parts`, a large document may take several transactions.
+     * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown }} [options] With `parts`, a large document may take several transactions.
      * @returns {Promise<Written>}
      */
-    set(path: Path, value: unknown, { parts, files, ...options }?: WriteOptions & FileOptions & {
+    set(path: Path, value: unknown, { parts, files, base, ...options }?: WriteOptions & FileOptions & {
         parts?: boolean;
+        base?: unknown;
     }): Promise<Written>;
     patch(path: Path, patch: unknown, options?: WriteOptions & FileOptions): Promise<Written & {
         removed_files?: string[];
@@ -194,6 +196,8 @@ export class DocumentStore extends BaseStore {
         note_details?: import("./warnings.js").Note[];
     }>;
     conflicts(path?: Path, options?: ReadOptions): Promise<Listing<Record<string, any>>>;
+    restoreRecord(path: Path, options?: Pick<WriteOptions, "reason" | "signal">): Promise<Written>;
+    dismissRecords(path: Path, options?: Pick<WriteOptions, "reason" | "signal">): Promise<Written>;
     why(path: Path, options?: ReadOptions): Promise<Record<string, any>[]>;
     token(path?: Path, options?: ReadOptions): Promise<string>;
     #private;

@@ -24,6 +24,9 @@ def execute(store, op, path=None, value=None, gives=None, **options):
     verbs = {
         "get": lambda: store.get(path),
         "set": lambda: store.set(path, value),
+        "save": lambda: store.set(path, value, **options),
+        "restore": lambda: store.restore_record(path),
+        "dismiss": lambda: store.dismiss_records(path),
         "set_decimal": lambda: store.set(path, Decimal(value)),
         "update": lambda: store.update(path, lambda _: value),
         "patch": lambda: store.patch(path, value),

@@ -192,6 +192,15 @@ class Lists(Case):
         store.update("cart", lambda cart: [{**cart[1], "n": 2}])
         self.assertEqual(store.fetch("cart.1"), b"photo")
 
+    def test_an_update_follows_the_files_of_equal_rows(self):
+        store = self.store(self.node())
+        store.set("scans", [{"note": ""}] * 3)
+        for index in range(3):
+            store.attach(f"scans.#{index}.file", b"%d" % index)
+        value = store.update("scans", lambda rows: [{**rows[2], "note": "x"}, rows[1]])
+        self.assertEqual(value, [{"note": "x", "file": None}, {"note": "", "file": None}])
+        self.assertEqual([store.fetch(f"scans.#{index}.file") for index in (0, 1)], [b"2", b"1"])
+
     def test_copies_that_were_apart_keep_the_changes_of_both(self):
         nodes = [
             self.node("--name", f"{name}/main", "--data=data", "--store=main=replicated")

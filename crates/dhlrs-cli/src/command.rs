@@ -38,7 +38,7 @@ pub use expiry::{ExpireArgs, LockArgs, LockedArgs};
 pub use forward::{ForwardAction, ForwardArgs};
 pub use groups::grouped;
 pub use http::HttpArgs;
-pub use merging::{AddArgs, AppendArgs, PolicyAction, PolicyArgs};
+pub use merging::{AddArgs, AppendArgs, ConflictsArgs, PolicyAction, PolicyArgs};
 pub use meshlog::MeshlogArgs;
 pub use radio::{RadioAction, RadioArgs};
 pub use read::{
@@ -202,9 +202,9 @@ pub enum Command {
     /// Prints the history of a bag node in a replicated store, newest first
     #[command(after_help = examples::LOG)]
     Log(LogArgs),
-    /// Lists conflicts: concurrent or hidden values, label clashes, partly removed records
+    /// Lists conflicts: concurrent or hidden values, label clashes, edits of removed records
     #[command(after_help = examples::CONFLICTS)]
-    Conflicts(EditArgs),
+    Conflicts(ConflictsArgs),
     /// Sets, removes or lists the policies that merge concurrent values
     #[command(after_help = examples::POLICY)]
     Policy(PolicyArgs),

@@ -6,7 +6,7 @@ pub(crate) mod edit;
 pub(crate) mod expiry;
 pub(crate) mod import;
 pub(crate) mod lock;
-mod outcome;
+pub(crate) mod outcome;
 pub(crate) mod remove_where;
 pub(crate) mod set;
 pub(crate) mod stream;

@@ -10,7 +10,7 @@ use std::io::Write;
 
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::{
     JsonDocumentWriter, PlainJsonWriter, TypedJsonWriter, attributes_to_json, value_to_json,
 };
@@ -195,7 +195,7 @@ pub(crate) async fn get(
     )
     .await?;
     if !found.is_there {
-        return Err(missing(target));
+        return Ok(with_notes(missing(target).into_response(), &found.notes));
     }
     found.notes.extend(note);
     let noted_answer =

@@ -6,9 +6,10 @@ use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use dhlrs_policy::Sibling;
-use dhlrs_reducer::{ConflictKind, FILE_ATTRIBUTES};
+use dhlrs_reducer::{ConflictKind, FILE_ATTRIBUTES, NodeConflict, RemovedRecord};
 use dhlrs_wire::{ReadRow, views};
 
+use crate::document::content_json;
 use crate::{Names, time_text};
 
 /// One conflict of a bag node.
@@ -27,6 +28,8 @@ pub struct FoundConflict {
     /// The attachment attributes (`blob`, `size`, `mime` and `file`) of each conflicting value. Empty unless the
     /// conflicting attribute is `blob`.
     pub files: Vec<Attributes>,
+    /// A record that was removed during a concurrent edit, with that edit. `None`: the bag node exists.
+    pub record: Option<RemovedRecord>,
 }
 
 impl FoundConflict {
@@ -34,7 +37,45 @@ impl FoundConflict {
     #[doc(hidden)]
     #[must_use]
     pub fn arguments() -> Attributes {
-        marks::attribute(views::REMOVED_ARGUMENT, true)
+        [views::REMOVED_ARGUMENT, views::RECORDS_ARGUMENT]
+            .into_iter()
+            .flat_map(|name| marks::attribute(name, true))
+            .collect()
+    }
+
+    pub(crate) fn new((path, conflict): (Path<'static>, NodeConflict)) -> Self {
+        Self {
+            path,
+            attribute: conflict.attribute,
+            kind: conflict.kind,
+            values: conflict.values,
+            files: conflict.files,
+            record: conflict.record,
+        }
+    }
+
+    /// Returns the path and the attributes of the conflicting files, and of the files in the removed record.
+    #[must_use]
+    pub fn attachments(&self) -> Vec<(Path<'static>, Attributes)> {
+        let conflicting = self
+            .files
+            .iter()
+            .map(|file| (self.path.clone(), file.clone()));
+        conflicting
+            .chain(
+                self.record
+                    .iter()
+                    .flat_map(|record| record.files(&self.path)),
+            )
+            .collect()
+    }
+
+    /// Returns the removed record as a document that describes its files.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn record_json(&self) -> Option<String> {
+        let record = self.record.as_ref()?;
+        Some(content_json(&record.content, &record.attributes, true))
     }
 
     /// Reads the rows of the view `conflicts`. `None`: they are malformed.
@@ -42,11 +83,22 @@ impl FoundConflict {
     #[must_use]
     pub fn of_rows(rows: &[ReadRow]) -> Option<Vec<Self>> {
         let of_one = |a: &ReadRow, b: &ReadRow| {
-            let names = [views::PATH, views::KIND, views::ATTRIBUTE];
-            names.iter().all(|name| text(a, name) == text(b, name))
+            let names = [views::PATH, views::KIND, views::ATTRIBUTE, views::ENTRY];
+            names
+                .iter()
+                .all(|name| a.attributes.get(name) == b.attributes.get(name))
         };
         let conflicts = rows.chunk_by(of_one).map(|rows| {
             let first = rows.first()?;
+            let (rows, parts) = rows
+                .split_at(rows.partition_point(|row| row.attributes.get(views::RECORD).is_none()));
+            let encoded = Vec::from_iter(
+                parts
+                    .iter()
+                    .filter_map(|row| row.value.as_ref()?.as_bytes()),
+            )
+            .concat();
+            let record = (!parts.is_empty()).then(|| dhlrs_codec::decode(&encoded, encoded.len()));
             let is_file = text(first, views::ATTRIBUTE) == Some(FILE_ATTRIBUTES[0]);
             Some(Self {
                 path: text(first, views::PATH)?.parse().ok()?,
@@ -57,6 +109,7 @@ impl FoundConflict {
                 kind: ConflictKind::named(text(first, views::KIND)?)?,
                 values: rows.iter().map(sibling).collect::<Option<_>>()?,
                 files: rows.iter().filter(|_| is_file).map(file).collect(),
+                record: record.transpose().ok()?,
             })
         });
         conflicts.collect::<Option<_>>()
@@ -80,11 +133,14 @@ impl FoundConflict {
             )
         });
         format!(
-            r#"{{"path":{},"attr":{},"kind":"{}","values":[{}]}}"#,
+            r#"{{"path":{},"attr":{},"kind":"{}","values":[{}]{}}}"#,
             text_to_json(self.path.as_str()),
             or_null(self.attribute.as_ref().map(|name| name.as_str())),
             self.kind.name(),
             values.collect::<Vec<_>>().join(","),
+            self.record_json()
+                .map(|record| format!(r#","record":{record}"#))
+                .unwrap_or_default(),
         )
     }
 }

@@ -1,5 +1,7 @@
 //! JSON documents that round-trip through a store. `JsonDocumentWriter` reads them from a tree.
 
+mod base;
+mod cached_reads;
 mod driver;
 mod files;
 mod matching;
@@ -17,7 +19,10 @@ mod updating;
 use std::collections::BTreeSet;
 
 pub use crate::transaction::{parse_step, parse_steps, position_at, position_of};
-use dhlrs_bag::formats::{FormatError, FormatErrorKind, JsonToken, JsonTokens, number_from_json};
+pub use base::Base;
+use dhlrs_bag::formats::{
+    DocumentRules, FormatError, FormatErrorKind, JsonToken, JsonTokens, number_from_json,
+};
 use dhlrs_bag::{BagNode, Label, List, Text, Value, marks};
 use dhlrs_path::DEPTH_MAX;
 pub use driver::{DocumentDriver, DocumentOutcome, PlannedWrite, StepError, WriteTarget};
@@ -27,6 +32,12 @@ pub use planning::{by_places, check_items};
 pub use printing::{content_json, flat_items, item_members, last_label, record_json, value_json};
 pub use step::{Action, NewItem, Placement, WriteOptions, WriteStep};
 pub use typed::Basis;
+
+/// The rules of [`Document::parse`], for a streaming reader.
+pub const RULES: DocumentRules = DocumentRules {
+    label_of,
+    typed_value: dhlrs_store::typed_value,
+};
 
 /// A JSON value. It nests at most [`DEPTH_MAX`] deep, which bounds each recursion over it.
 #[derive(Clone, Debug, PartialEq)]

@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 use dhlrs_bag::{Bag, BagNode, Value, marks};
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_reducer::TestReplica;
-use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Revision, WriteOutcome};
+use dhlrs_wire::{Extra, Incarnation, Refusal, RefusalKind, Revision, WriteOutcome};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
@@ -79,6 +79,22 @@ pub trait TestDocuments: sealed::Sealed {
 
     /// Returns the conflicts of the whole tree.
     fn conflicts(&self) -> Vec<FoundConflict>;
+}
+
+/// Restores removed records at a [`TestReplica`].
+pub trait TestRecords: sealed::Sealed {
+    /// Writes back a record that was removed during a concurrent edit, and closes its conflict.
+    ///
+    /// # Errors
+    ///
+    /// No such record is listed at the path, or the path is in use.
+    fn restore_record(&mut self, path: &str) -> Outcome<()>;
+}
+
+impl TestRecords for TestReplica {
+    fn restore_record(&mut self, path: &str) -> Outcome<()> {
+        write(self, path, Action::Restore).map(drop)
+    }
 }
 
 mod sealed {
@@ -152,19 +168,8 @@ impl TestDocuments for TestReplica {
     }
 
     fn conflicts(&self) -> Vec<FoundConflict> {
-        let root = self.bag().root();
-        let nodes = std::iter::once(root).chain(root.walk().map(|visited| visited.node));
-        let found = nodes.flat_map(|node| {
-            let conflicts = self.reducer().conflicts_of(node.id()).into_iter();
-            conflicts.map(move |conflict| FoundConflict {
-                path: node.path(),
-                attribute: conflict.attribute,
-                kind: conflict.kind,
-                values: conflict.values,
-                files: conflict.files,
-            })
-        });
-        found.collect()
+        let conflicts = self.reducer().conflicts_below(self.bag(), &Path::ROOT);
+        conflicts.into_iter().map(FoundConflict::new).collect()
     }
 }
 
@@ -217,6 +222,13 @@ impl OldContent<Refused> for ReplicaStore<'_> {
         Box::pin(ready(old.transpose().map_err(Refused::from)))
     }
 
+    fn conflicts<'a>(
+        &'a self,
+        _path: &'a Path<'static>,
+    ) -> Pending<'a, Vec<FoundConflict>, Refused> {
+        Box::pin(ready(Ok(self.replica().conflicts())))
+    }
+
     fn is_replica(&self) -> Pending<'_, bool, Refused> {
         Box::pin(ready(Ok(true)))
     }
@@ -234,12 +246,20 @@ impl OldContent<Refused> for ReplicaStore<'_> {
 impl WriteTarget<Refused> for ReplicaStore<'_> {
     fn send(&self, write: PlannedWrite) -> Pending<'_, WriteOutcome, Refused> {
         let mut replica = self.replica();
-        let written = replica.write_edits(&write.edits, self.is_update).map(|()| {
-            WriteOutcome::at(Revision {
-                incarnation: Incarnation(0),
-                number: replica.bag().revision(),
+        let written = replica
+            .write_edits(&write.edits, self.is_update)
+            .and_then(|()| {
+                write.extras.iter().try_for_each(|extra| match extra {
+                    Extra::Settle { path, is_all } => replica.settle(path, *is_all),
+                    _ => Ok(()),
+                })
             })
-        });
+            .map(|()| {
+                WriteOutcome::at(Revision {
+                    incarnation: Incarnation(0),
+                    number: replica.bag().revision(),
+                })
+            });
         Box::pin(ready(written.map_err(|error| Refused(error.to_string()))))
     }
 }

@@ -44,6 +44,9 @@ impl Reducer {
         };
         comparison.compare_trees();
         comparison.list_other_events();
+        comparison
+            .missing
+            .extend(old.unshared_records(|dot| comparison.overlap.is_shared(dot)));
         comparison.missing
     }
 

@@ -17,6 +17,7 @@ use crate::log::control::{Control, MarkPoint, Opened};
 use crate::log::packed::Packed;
 use crate::log::recents::{Recent, Recents};
 use crate::log::tail::{Branch, Tail};
+use crate::records::overruled::Overruled;
 use crate::tree::Remove;
 use crate::tree::kept_conflicts::KeptConflicts;
 use crate::tree::move_log::LoggedMove;
@@ -91,6 +92,8 @@ enum Part {
     /// The conflicts that were preserved across compaction. The compacted snapshot and the current state share this
     /// table. Omitted if blank.
     Kept(Box<KeptConflicts>),
+    /// A removed record of that table. It follows `Kept`.
+    Overruled(Box<Overruled>),
 }
 
 /// For each stored event of a part: `WAITS`, `COUNTS` or `VOID`.
@@ -201,12 +204,18 @@ impl ReducerImage {
         });
         let [base, _] = &self.worlds;
         let kept = (!base.kept.is_blank()).then(|| Ok(Part::Kept(Box::new((*base.kept).clone()))));
+        let overruled = base
+            .kept
+            .records
+            .iter()
+            .map(|entry| Ok(Part::Overruled(Box::new((**entry).clone()))));
         std::iter::once(head)
             .chain(records)
             .chain(released)
             .map(Ok)
             .chain(worlds)
             .chain(kept)
+            .chain(overruled)
             .chain(events)
             .chain(std::iter::once(Ok(Part::End)))
     }
@@ -435,6 +444,12 @@ impl ReducerReader {
                 let kept = Arc::new(*kept);
                 for world in &mut self.worlds {
                     world.kept = kept.clone();
+                }
+            }
+            Part::Overruled(entry) => {
+                let entry: Arc<Overruled> = entry.into();
+                for world in &mut self.worlds {
+                    Arc::make_mut(&mut world.kept).records.push(entry.clone());
                 }
             }
             Part::End => self.is_ended = true,

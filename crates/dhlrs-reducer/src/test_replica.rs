@@ -59,7 +59,7 @@ impl TestReplica {
         self.attempt(|attempt| Ok(attempt.take_add(&ops, &amount, false).map(drop)?))
     }
 
-    /// Removes a bag node and its subtree. Concurrent writes in the subtree survive.
+    /// Removes a bag node and its subtree. Concurrent writes survive, unless they are in a record.
     pub fn remove(&mut self, path: &str) -> Edited {
         self.edit(Edit::Remove {
             path: path.parse()?,
@@ -97,6 +97,11 @@ impl TestReplica {
             }
             Ok(())
         })
+    }
+
+    #[doc(hidden)]
+    pub fn settle(&mut self, path: &Path<'_>, is_all: bool) -> Edited {
+        self.write(self.reducer.settling_ops(path, is_all))
     }
 
     /// Merges in all events of `other` that this replica lacks.

@@ -1,6 +1,6 @@
 //! The calls of an application. Their options and results match `/v2/` of the HTTP API.
 
-use dhlrs_json::document::by_places;
+use dhlrs_json::document::{Action, by_places};
 use dhlrs_path::Path;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 use dhlrs_wire::{AnyReply, AnyRequest, DraftsRequest, RefusalKind};
@@ -28,6 +28,8 @@ pub(crate) struct Call {
     pub(crate) condition: Option<String>,
     pub(crate) reason: Option<String>,
     pub(crate) update: bool,
+    /// Whether the body of a `set` is an object with `base` and `value`.
+    pub(crate) base: bool,
     pub(crate) parts: bool,
     pub(crate) confirm: bool,
     /// Whether an append needs a list.
@@ -121,6 +123,8 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
         "move" => writer.shift().await,
         "add" => writer.add().await,
         "remove" => writer.remove().await,
+        "restore" => writer.write(call.path.parse()?, Action::Restore).await,
+        "dismiss" => writer.write(call.path.parse()?, Action::Dismiss).await,
         "transaction" => writer.transaction().await,
         "applyDrafts" => writer.decide(DraftsRequest::Apply { newer: false }).await,
         "dropDrafts" => writer.decide(DraftsRequest::Drop).await,

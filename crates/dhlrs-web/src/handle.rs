@@ -7,11 +7,13 @@ use std::task::Poll;
 use dhlrs_bag::{Attributes, BranchBuilder, Content, Name};
 use dhlrs_engine::port::Input;
 use dhlrs_engine::{CallId, Write};
+use dhlrs_json::FoundConflict;
 use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_store::Recovered;
 use dhlrs_wire::{
     AnyReply, AnyRequest, Extra, Page, Read, ReadRow, ReadTree, Selection, View, WriteOutcome,
+    views,
 };
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
@@ -324,6 +326,18 @@ impl OldContent<Failure> for Handle {
 
     fn is_replica(&self) -> Pending<'_, bool, Failure> {
         Box::pin(async { Ok(true) })
+    }
+
+    fn conflicts<'a>(
+        &'a self,
+        path: &'a Path<'static>,
+    ) -> Pending<'a, Vec<FoundConflict>, Failure> {
+        Box::pin(async move {
+            let rows = self
+                .view(views::CONFLICTS, path, FoundConflict::arguments())
+                .await?;
+            FoundConflict::of_rows(&rows).ok_or_else(Failure::unexpected)
+        })
     }
 
     fn new_label(&self) -> Uuid {

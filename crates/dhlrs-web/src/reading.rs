@@ -4,12 +4,12 @@ use dhlrs_bag::{Attributes, Bytes, Name, Value};
 use dhlrs_feed::{Epoch, EventDot, FeedId};
 use dhlrs_identity::PublicKey;
 use dhlrs_json::document::{
-    Document, content_json, flat_items, item_members, last_label, record_json,
+    Document, OldContent, content_json, flat_items, item_members, last_label, record_json,
 };
 use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more, summary_members};
 use dhlrs_json::{
-    FoundConflict, Listing, Names, asked, chosen, draft_json, event_json, match_json, moment,
-    query_value, row_json,
+    Listing, Names, asked, chosen, draft_json, event_json, match_json, moment, query_value,
+    row_json,
 };
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{
@@ -211,18 +211,9 @@ impl Reader<'_> {
     }
 
     pub(crate) async fn conflicts(self) -> Result<Instruction> {
-        let rows = self
-            .store
-            .view(
-                views::CONFLICTS,
-                &self.call.bag_node(self.store).await?,
-                FoundConflict::arguments(),
-            )
-            .await?;
-        let (conflicts, names) = (
-            FoundConflict::of_rows(&rows).ok_or_else(Failure::unexpected)?,
-            self.names(),
-        );
+        let path = self.call.bag_node(self.store).await?;
+        let conflicts = self.store.conflicts(&path).await?;
+        let names = self.names();
         let rows = conflicts.iter().map(|conflict| conflict.to_json(&names));
         self.with_cut(rows.collect(), views::CONFLICTS_CUT, Attributes::new())
             .await

@@ -29,6 +29,14 @@ impl Writer<'_> {
         if self.call.parts {
             self.refuse_condition("a write in parts is not a transaction")?;
         }
+        if self.call.base {
+            return self
+                .write(
+                    self.call.path.parse()?,
+                    Action::parse_save(&self.call.body)?,
+                )
+                .await;
+        }
         let document = Document::parse(&self.call.body)?;
         let action = match self.call.update && !self.call.parts {
             true => Action::Update(document, None),
@@ -121,7 +129,7 @@ impl Writer<'_> {
         Ok(outcome.map_err(|(_, failure)| failure)?.written)
     }
 
-    async fn write(self, path: Path<'static>, action: Action) -> Result<Instruction> {
+    pub(crate) async fn write(self, path: Path<'static>, action: Action) -> Result<Instruction> {
         if self.needs_present_content(&action) && self.is_drafted(path.as_str()) {
             let message = format!(
                 "`{path}` has drafts, which this call cannot see: retry it when the server has given this replica a new feed"
@@ -142,7 +150,7 @@ impl Writer<'_> {
                 files,
                 parts,
                 confirm,
-                is_typed: false,
+                ..WriteOptions::default()
             },
         }
     }
@@ -153,7 +161,11 @@ impl Writer<'_> {
         self.call.condition.is_some()
             || matches!(
                 action,
-                Action::Remove | Action::Move(..) | Action::Update(..)
+                Action::Remove
+                    | Action::Move(..)
+                    | Action::Update(..)
+                    | Action::Save(..)
+                    | Action::Restore
             )
             || matches!(action, Action::Patch(_)) && self.is_drafted("") && removes_fields()
     }

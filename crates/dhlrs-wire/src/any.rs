@@ -287,16 +287,10 @@ impl AnyRequest {
             Self::OpenSession => (Store, 1, OpensSession, NoPath),
             Self::CloseSession { .. } => (Store, 1, ClosesSession, NoPath),
             Self::Write { intent, extras } => {
-                let levels = extras.iter().map(|extra| {
-                    if let Extra::Lead(_)
-                    | Extra::Once(_)
-                    | Extra::Expire { .. }
-                    | Extra::Locked(_) = extra
-                    {
-                        5
-                    } else {
-                        4
-                    }
+                let levels = extras.iter().map(|extra| match extra {
+                    Extra::Unchanged { .. } | Extra::Confirm | Extra::Add { .. } => 4,
+                    Extra::Lead(_) | Extra::Once(_) | Extra::Expire { .. } | Extra::Locked(_) => 5,
+                    Extra::Settle { .. } => 7,
                 });
                 let level = levels.max().unwrap_or(1);
                 (

@@ -117,6 +117,14 @@ pub enum Extra {
     /// path.
     #[doc(hidden)]
     Locked(#[serde(with = "text")] Path<'static>),
+    /// Closes the conflict of a removed record on all replicas. This option has no effect in other stores.
+    #[doc(hidden)]
+    Settle {
+        #[serde(with = "text")]
+        path: Path<'static>,
+        /// Whether all such conflicts at and below the path are closed, and not only the newest one at the path.
+        is_all: bool,
+    },
 }
 
 /// The time to live (TTL) of a bag node.
@@ -304,7 +312,10 @@ impl Extra {
     #[doc(hidden)]
     #[must_use]
     pub const fn has_effect(&self) -> bool {
-        matches!(self, Self::Add { .. } | Self::Expire { .. })
+        matches!(
+            self,
+            Self::Add { .. } | Self::Expire { .. } | Self::Settle { .. }
+        )
     }
 
     /// Refuses more extras than a process can decode.

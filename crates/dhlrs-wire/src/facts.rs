@@ -178,6 +178,7 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         Extra::Unchanged { path, .. }
         | Extra::Add { path, .. }
         | Extra::Expire { path, .. }
+        | Extra::Settle { path, .. }
         | Extra::Locked(path) => Some(path.borrowed()),
         Extra::Confirm | Extra::Lead(_) | Extra::Once(_) => None,
     }

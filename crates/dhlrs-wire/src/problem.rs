@@ -275,6 +275,10 @@ kinds! {
     JwksFailing, "jwks_failing", "check the provider and the `jwks` line; this node uses the keys that it already has, and retries automatically";
     /// A replica has little or no room for the open conflicts of compacted history.
     ConflictsFull, "conflicts_full", "resolve the conflicts that `dhlrs conflicts '//STORE'` lists; the next compaction frees their space";
+    /// Another replica has removed records while this replica edited them.
+    EditsOverruled, "edits_overruled", "`dhlrs conflicts '//STORE'` lists the records; its options --restore and --dismiss settle them";
+    /// A replica removes only the parts of a record that it has seen, so a concurrent edit leaves part of the record.
+    PartialRemovals, "partial_removals", "upgrade that replica and connect it; a replica that is revoked, or away for 30 days, does not count";
     /// A replica that is configured to fetch all attachments cannot fetch some of them.
     AttachmentsMissing, "attachments_missing",
         "`dhlrs attachments missing '//STORE'` lists the files; connect a replica that has them, attach them again, or remove their bag nodes";

@@ -39,6 +39,12 @@ pub const TOKEN_ARGUMENT: &str = "token";
 /// If this argument is present with any value, [`CONFLICTS`] includes conflicts of the kind `removed`. This is opt-in
 /// because releases up to 47a1107 fail on unknown kinds.
 pub const REMOVED_ARGUMENT: &str = "removed";
+/// If this argument is present with any value, [`CONFLICTS`] includes removed records and the kind `duplicate`.
+pub const RECORDS_ARGUMENT: &str = "records";
+/// The number of a conflict in [`CONFLICTS`]. Several removed records can have one path.
+pub const ENTRY: &str = "entry";
+/// Marks a child of [`CONFLICTS`] whose bytes are the next part of an encoded record.
+pub const RECORD: &str = "record";
 /// A path or a pattern, as text.
 pub const PATH: &str = "path";
 /// In `POLICIES`, whether the process has the policy's function. In [`UNCONFIRMED`], whether a peer has confirmed a

@@ -79,7 +79,7 @@ pub use dhlrs_bag::{
     NodeId, Position, Precondition, ResolverRef, Row, Shown, Snapshot, Value,
 };
 pub use dhlrs_clock::Stamp;
-pub use dhlrs_json::TestDocuments;
+pub use dhlrs_json::{TestDocuments, TestRecords};
 pub use dhlrs_node::{
     Appended, Attached, BlobHash, BlobId, BoundPolicy, DefinitionError, DefinitionErrorKind,
     DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow, FollowedSearch,
@@ -93,7 +93,7 @@ pub use dhlrs_node::{
 pub use dhlrs_node::{FileChange, FileWatch, Follower, join_with, joined_name};
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
 pub use dhlrs_policy::Sibling;
-pub use dhlrs_reducer::{ConflictKind, TestReplica};
+pub use dhlrs_reducer::{ConflictKind, RemovedRecord, TestReplica};
 pub use dhlrs_resolver::{Call, ResolveError, ResolveErrorKind, ResolverOptions};
 pub use dhlrs_trigger::{Event, Flow, Reactions, Subscription, Target};
 pub use dhlrs_wire::{

@@ -82,6 +82,8 @@ class AsyncDocumentStore(DrivenStore):
     append = writing(_document_plans.append)
     insert = writing(_document_plans.insert)
     move = writing(_document_plans.move)
+    restore_record = writing(_document_plans.restore_record)
+    dismiss_records = writing(_document_plans.dismiss_records)
     add = writing(_document_plans.add)
     update = writing(_document_plans.update)
     transaction = writing(_document_plans.transaction)

@@ -106,6 +106,8 @@ class DocumentStore:
     append = _method(_document_plans.append)
     insert = _method(_document_plans.insert)
     move = _method(_document_plans.move)
+    restore_record = _method(_document_plans.restore_record)
+    dismiss_records = _method(_document_plans.dismiss_records)
     add = _method(_document_plans.add)
     update = _method(_document_plans.update)
     transaction = _method(_document_plans.transaction)

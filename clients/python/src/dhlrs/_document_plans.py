@@ -9,6 +9,7 @@ from decimal import Decimal
 from typing import Any
 
 from ._documents import decode, encode
+from ._errors import Error
 from ._notes import notes_of, query_notes_of
 from ._paths import Address, Path, text_of
 from ._plans import UPDATE_S, duration_of, found, revision_of, until_written, write, written_of
@@ -26,6 +27,7 @@ from ._records import (
     Revision,
     with_outcome,
 )
+from ._row_files import marked, may_have_row_files, with_and_without_files
 from ._steps import Step
 
 _DEFAULT_ROWS_MAX = 1_000
@@ -150,6 +152,16 @@ def conflicts(store: Address, /, path: Path = "") -> Plan[Listing]:
     return Listing(decode(answer.json), answer.incomplete_until)
 
 
+def restore_record(store: Address, /, path: Path, *, reason: str | None = None) -> Plan[Revision]:
+    """Writes back the `record` of a conflict, and closes the conflict on all replicas."""
+    return written_of((yield write("POST", store.url(path), "restore", None, None, reason)).json)
+
+
+def dismiss_records(store: Address, /, path: Path, *, reason: str | None = None) -> Plan[Revision]:
+    """Closes the conflicts of the removed records at and below a path. They stay removed."""
+    return written_of((yield write("POST", store.url(path), "dismiss", None, None, reason)).json)
+
+
 def why(store: Address, /, path: Path) -> Plan[list[dict[str, Any]]]:
     """Lists the rules and facts behind a conclusion."""
     return list((yield Request("GET", store.url(path), {"why": ""})).json)
@@ -171,12 +183,18 @@ def replace(
     ttl_s: float | None = None,
     parts: bool = False,
     files: bool = False,
+    base: Any = None,
 ) -> Plan[Revision]:
-    """Replaces a document. With `parts`, a large one may take several transactions."""
+    """Replaces a document. With `parts`, a large one may take several transactions.
+
+    With `base`, the document that a form has read, it writes only the difference from it. It fails
+    with `precondition_failed` if the record is gone, or if a changed field has got a third value.
+    """
     flag = "parts" if parts else None
-    answer = yield write(
-        "PUT", store.url(path), flag, encode(value), only_if, reason, ttl_s, files=_flag(files)
-    )
+    body = encode(value if base is None else {"base": base, "value": value})
+    request = write("PUT", store.url(path), flag, body, only_if, reason, ttl_s, files=_flag(files))
+    request.options["base"] = _flag(base is not None)
+    answer = yield request
     return written_of(answer.json)
 
 
@@ -342,13 +360,30 @@ def update(
     gets a copy of `default`. Records keep their attributes and attachments.
     """
 
-    def change(old: Answer | None, only_if: Condition) -> tuple[Any, Request]:
+    def change(old: Answer | None, only_if: Condition) -> Plan[tuple[Any, Request]]:
         before = copy.deepcopy(default) if old is None else decode(old.json)
+        row_files: list[Any] = []
+        if old is not None and not files and may_have_row_files(before):
+            before = marked(before, (yield from _described(store, path)), row_files)
         value = function(before)
         if value is None and isinstance(before, dict | list):
             raise TypeError("the function has returned None: return the changed value")
+        body = value
+        if row_files:
+            body, value = with_and_without_files(value, row_files)
+        flag = _flag(files or bool(row_files))
         return value, write(
-            "PUT", store.url(path), "update", encode(value), only_if, reason, files=_flag(files)
+            "PUT", store.url(path), "update", encode(body), only_if, reason, files=flag
         )
 
     return (yield from until_written(store, path, {"files": _flag(files)}, change, timeout_s))
+
+
+def _described(store: Address, path: Path) -> Plan[Any]:
+    try:
+        return (yield from get(store, path, files=True))
+    except Error as error:
+        # A node of 0.1.1 does not know the option.
+        if error.kind != "usage":
+            raise
+        return None

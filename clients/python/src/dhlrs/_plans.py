@@ -215,7 +215,8 @@ def update(
     is missing, `function` gets a copy of `default`. Each bag node that stays keeps its attributes.
     """
 
-    def change(old: Answer | None, only_if: Condition) -> tuple[Any, Request]:
+    def change(old: Answer | None, only_if: Condition) -> Plan[tuple[Any, Request]]:
+        yield from ()
         before = None if old is None else old.json
         value = function(copy.deepcopy(default) if old is None else decode(before))
         if value is None and old is not None and isinstance(decode(before), dict):
@@ -229,7 +230,7 @@ def until_written(
     store: Address,
     path: Path,
     options: dict[str, str | int | None],
-    change: Callable[[Answer | None, Condition], tuple[Any, Request]],
+    change: Callable[[Answer | None, Condition], Plan[tuple[Any, Request]]],
     timeout_s: float,
 ) -> Plan[Any]:
     """The loop of `update`. `change` turns the old value into the new value and its write."""
@@ -240,7 +241,8 @@ def until_written(
     while True:
         began = time.monotonic()
         old = yield from found(store, path, options)
-        value, request = change(old, "missing" if old is None else Revision.parse(old.etag))
+        only_if: Condition = "missing" if old is None else Revision.parse(old.etag)
+        value, request = yield from change(old, only_if)
         try:
             written_of((yield request).json)
             return value

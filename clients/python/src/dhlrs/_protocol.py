@@ -153,6 +153,8 @@ def body_of(value: Any) -> bytes:
 def answer_of(request: Request, response: httpx.Response) -> Answer:
     """Parses a response whose body has been read, or raises its error."""
     if not response.is_success:
+        if response.status_code == httpx.codes.NOT_FOUND:
+            notes_of(json.loads(response.headers.get("dhlrs-notes", "[]")))
         raise refusal(request, response)
     # A proxy that compresses an answer marks its tag as weak.
     etag = response.headers.get("etag", "").removeprefix("W/").strip('"').partition(";")[0]

@@ -17,7 +17,7 @@ mod value;
 
 pub use document_writer::{JsonDocumentWriter, file_to_json};
 pub use lines::JsonLines;
-pub use plain_reader::PlainJsonReader;
+pub use plain_reader::{DocumentRules, PlainJsonReader};
 pub use plain_writer::PlainJsonWriter;
 pub use tokens::{JSON_DEPTH_MAX, JSON_STRING_BYTES_MAX, JsonToken, JsonTokens};
 pub use typed_reader::TypedJsonReader;

@@ -441,11 +441,14 @@ Kinds:
   concurrent  different values were written, and no policy merged them; `set` replaces them all
   hidden      the bag node's children hide its value; remove them, or set the value again
   label       two children claim the same label; rename or remove one of them
-  removed     a concurrent write kept part of a removed bag; remove it again, or rewrite it in full
+  removed     a record was removed during an edit; --restore writes it back, and --dismiss does not.
+              If a part of it is still there, remove that part, or rewrite the record in full
+  duplicate   two replicas added items with the same id to a list; remove one of them
 
 Examples:
   dhlrs conflicts '//field'
-  dhlrs conflicts '//field/wells.w7' --json";
+  dhlrs conflicts '//field/wells.w7' --json
+  dhlrs conflicts --restore '//field/wells.w7'";
 
 pub(super) const POLICY: &str = "\
 A policy decides the result of concurrent writes in a replicated store:

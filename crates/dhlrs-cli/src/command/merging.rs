@@ -76,6 +76,23 @@ pub struct AppendArgs {
     pub client: ClientArgs,
 }
 
+/// Arguments of `conflicts`.
+#[derive(Debug, clap::Args)]
+pub struct ConflictsArgs {
+    /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'
+    #[arg(value_name = "ADDRESS")]
+    pub target: PathTarget,
+    /// Writes back the record that was removed at ADDRESS during an edit, with that edit
+    #[arg(long)]
+    pub restore: bool,
+    /// Gives up the edits of the removed records at and below ADDRESS, on all replicas
+    #[arg(long, conflicts_with = "restore")]
+    pub dismiss: bool,
+    /// The connection options.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
 /// Arguments of `policy`.
 #[derive(Debug, clap::Args)]
 pub struct PolicyArgs {

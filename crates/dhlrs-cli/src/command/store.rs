@@ -51,10 +51,10 @@ impl Command {
             Self::Restore(args) => &args.target.store,
             Self::Append(args) => &args.target.store,
             Self::Rm(args) => args.target.store(),
-            Self::Invalidate(args)
-            | Self::Refresh(args)
-            | Self::Materialise(args)
-            | Self::Conflicts(args) => &args.target.store,
+            Self::Invalidate(args) | Self::Refresh(args) | Self::Materialise(args) => {
+                &args.target.store
+            }
+            Self::Conflicts(args) => &args.target.store,
             Self::Mv(args) => &args.target.store,
             Self::Rename(args) => &args.target.store,
             Self::Wait(args) => &args.target.as_ref()?.store,

@@ -51,6 +51,11 @@ pub struct SetArgs {
     /// With --type json: writes only the differences; unchanged entries keep their labels, TTLs and attributes
     #[arg(long, requires = "value_type", conflicts_with_all = ["stdin", "parts", "position", "overwrite"])]
     pub update: bool,
+    /// With --type json: the document that was read; writes only the difference from it, and keeps other changes
+    ///
+    /// The write is refused if the bag node is gone, or if a changed field has got a third value.
+    #[arg(long, value_name = "JSON", requires = "value_type", conflicts_with_all = ["stdin", "parts", "position", "overwrite", "update"])]
+    pub base: Option<String>,
     /// The position of a new bag node among its siblings: first, last, at:N, before:LABEL, after:LABEL; by default last
     #[arg(long, value_name = "P", value_parser = parse_position)]
     pub position: Option<Position>,
@@ -236,6 +241,9 @@ pub struct TransactionArgs {
     /// Records a reason with the changes; `dhlrs watch --json` shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
+    /// In a replicated store: labels the records of a new list uniquely, and not 0, 1, 2
+    #[arg(long)]
+    pub unique_labels: bool,
     /// The `--if-locked` precondition.
     #[command(flatten)]
     pub locked: super::LockedArgs,

@@ -7,13 +7,14 @@ use dhlrs_path::{Pattern, PatternStep};
 
 use crate::client::Client;
 use crate::client::reports::status_of;
-use crate::command::{EditArgs, PolicyAction, StoreArgs};
+use crate::command::{ConflictsArgs, PolicyAction, StoreArgs};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::remark;
 use crate::render::{Names, conflict_lines, written};
 use crate::replicated::names::learn;
 use crate::values::target::{PatternTarget, StoreTarget};
+use crate::write::outcome;
 
 /// The maximum number of paths that the command checks in order to warn that a new policy's pattern matches a bag. The
 /// node checks all matching paths, and logs its own warning.
@@ -134,13 +135,30 @@ fn remark_unknown(name: &str, json: bool) {
 
 pub(crate) async fn conflicts(
     client: &Client,
-    args: &EditArgs,
+    args: &ConflictsArgs,
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let conflicts = client
-        .store(&args.target.store)
-        .conflicts(args.target.path.clone());
+    let store = client.store(&args.target.store);
+    let path = &args.target.path;
+    if args.restore || args.dismiss {
+        let write = if args.restore {
+            store.restore_record(path)
+        } else {
+            store.dismiss_records(path)
+        };
+        let done = write
+            .timeout(client.timeout())
+            .outcome()
+            .await
+            .map_err(|cause| match cause.refusal() {
+                Some(RefusalKind::Missing | RefusalKind::Exists) => Failure::from(cause)
+                    .hint("`dhlrs conflicts '//STORE' --json` shows the removed records"),
+                _ => cause.into(),
+            })?;
+        return outcome::print(&client.address(&args.target).to_string(), &done, json, out);
+    }
+    let conflicts = store.conflicts(path);
     let listing = conflicts
         .timeout(client.timeout())
         .listing()
@@ -159,6 +177,14 @@ pub(crate) async fn conflicts(
             true => conflict.to_json(&names),
             false => conflict_lines(conflict, &names),
         })?;
+    }
+    if !json && conflicts.iter().any(|conflict| conflict.record.is_some()) {
+        remark(
+            "removed_records",
+            "records were removed during an edit",
+            "--json shows them whole; with the address of one, --restore writes it back, and --dismiss gives it up",
+            json,
+        );
     }
     if let Some(time) = listing.cut_time() {
         remark_lacking_conflicts(&time, json);

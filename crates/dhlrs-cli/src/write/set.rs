@@ -3,7 +3,7 @@
 use dhlrs::Error;
 use dhlrs::builders::SetBuilder;
 use dhlrs_bag::VALUE_BYTES_MAX;
-use dhlrs_json::document::{Action, WriteOptions};
+use dhlrs_json::document::{Action, Base, WriteOptions};
 use dhlrs_wire::{RefusalCause, WriteOutcome};
 use tokio::io::AsyncReadExt;
 
@@ -59,6 +59,10 @@ pub(crate) fn check(args: &SetArgs) -> Result<(), Failure> {
             "--type json cannot be combined with --keep-branch",
         )
         .hint("to avoid replacing existing data, use --if-missing"));
+    }
+    if args.base.is_some() && !is_document {
+        return Err(Failure::new(FailureKind::Usage, "--base needs --type json")
+            .hint("write both values as JSON"));
     }
     if args.update && !is_document {
         return Err(
@@ -154,16 +158,21 @@ pub(crate) fn request(
         ..WriteOptions::default()
     };
     let path = target.path.clone();
-    let mut set = match is_document {
-        true if args.update => store.set_document(
-            path,
-            Action::Update(literal::document(text)?, None),
-            options,
-        ),
-        true => store.set_document(path, Action::set(literal::document(text)?), options),
-        false => store.set(path, literal::parse(text, args.value_type)?),
-    }
-    .timeout(client.timeout());
+    let set = if is_document {
+        let document = literal::document(text)?;
+        let action = match &args.base {
+            Some(base) => Action::Save(
+                document,
+                Base::new(literal::document(base).map_err(|failure| failure.at("--base"))?),
+            ),
+            None if args.update => Action::Update(document, None),
+            None => Action::set(document),
+        };
+        store.set_document(path, action, options)
+    } else {
+        store.set(path, literal::parse(text, args.value_type)?)
+    };
+    let mut set = set.timeout(client.timeout());
     if let Some(position) = args.position.clone() {
         set = set.position(position);
     }

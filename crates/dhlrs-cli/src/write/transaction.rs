@@ -64,6 +64,7 @@ pub(crate) async fn transaction(
         // Keep numeric paths such as `list.0` valid for the items of written lists, as the Rust API does.
         options: WriteOptions {
             is_typed: true,
+            unique_labels: args.unique_labels,
             ..WriteOptions::default()
         },
     };

@@ -76,6 +76,26 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::Sync => ask(&["sync", &format!("//{store}")], ""),
         Op::Get if gives_fact => ask(&["get", at], ""),
         Op::Get => ask(&["export", at], "").or_else(Failure::null_if_missing),
+        Op::Save => ask(
+            &[
+                "set",
+                at,
+                "-",
+                "--type=json",
+                "--base",
+                &step.options["base"].to_string(),
+            ],
+            &value,
+        ),
+        Op::Restore => ask(&["conflicts", "--restore", at], ""),
+        Op::Dismiss => ask(&["conflicts", "--dismiss", at], ""),
+        Op::Removed => {
+            let conflicts = values(&run(server, &["conflicts", at], "")?.stdout);
+            Ok(conflicts
+                .iter()
+                .filter_map(|conflict| conflict.get("record").cloned())
+                .collect())
+        }
         Op::Set => set(&value),
         Op::Update => ask(&["set", at, "-", "--type=json", "--update"], &value),
         Op::Append | Op::Insert => {

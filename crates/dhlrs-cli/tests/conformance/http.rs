@@ -77,6 +77,22 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::Append if gives_fact => ask("POST", "", &value),
         Op::Query if gives_fact => ask("GET", "args=%7B%7D", ""),
         Op::Get => ask("GET", "", "").or_else(Failure::null_if_missing),
+        Op::Save => ask(
+            "PUT",
+            "base",
+            &format!(r#"{{"base":{},"value":{value}}}"#, step.options["base"]),
+        ),
+        Op::Restore => ask("POST", "restore", ""),
+        Op::Dismiss => ask("POST", "dismiss", ""),
+        Op::Removed => {
+            let conflicts = ask("GET", "conflicts", "")?;
+            Ok(conflicts
+                .as_array()
+                .unwrap()
+                .iter()
+                .filter_map(|conflict| conflict.get("record").cloned())
+                .collect())
+        }
         Op::Set => ask("PUT", "", &value),
         Op::Update => ask("PUT", "update", &value),
         Op::Patch => ask("PATCH", "", &value),

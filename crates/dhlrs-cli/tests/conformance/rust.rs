@@ -72,6 +72,27 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
         Op::Part | Op::Meet => unreachable!("the suite does this"),
         Op::Get if gives_fact => Ok(kinds(store.read(path).view(View::Resolve).await?.notes())),
         Op::Get => get(path).await,
+        Op::Save => store
+            .set_from(path, value)
+            .base(&step.options["base"])
+            .await
+            .map(done),
+        Op::Restore => store.restore_record(path).await.map(done),
+        Op::Dismiss => store.dismiss_records(path).await.map(done),
+        Op::Removed => {
+            let conflicts = store.conflicts(path).await?;
+            Ok(conflicts
+                .iter()
+                .filter_map(|conflict| conflict.record.as_ref())
+                .map(|record| record.to_type::<Json>().unwrap())
+                .collect())
+        }
+        Op::Set if step.option("unique_labels").is_some() => store
+            .set_from(path, value)
+            .unique_labels()
+            .outcome()
+            .await
+            .map(written),
         Op::Set => store.set_from(path, value).outcome().await.map(written),
         Op::SetDecimal => store
             .set(path, text(value).parse::<Decimal>().unwrap())

@@ -59,6 +59,10 @@ pub(crate) enum Op {
     Sync,
     Part,
     Meet,
+    Save,
+    Restore,
+    Dismiss,
+    Removed,
 }
 
 #[derive(Debug, Deserialize)]

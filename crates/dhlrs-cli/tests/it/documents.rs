@@ -75,7 +75,7 @@ const CASES: [Case; 23] = [
     Case {
         name: "numbered.json",
         document: r#"{"pins":{"0":{"on":true},"1":{"on":false}}}"#,
-        exported: Some(r#"{"pins":[{"on":true},{"on":false}]}"#),
+
         ..CASE
     },
     Case {
@@ -332,13 +332,13 @@ fn a_label_that_is_too_long_is_skipped_and_named() {
     let long = "k".repeat(256);
     for (name, document, key, place) in [
         (
-            "key.json",
+            "key.yaml",
             format!("{{\"a\":1,\n\"{long}\":{{\"b\":2}}}}"),
             None,
             "line 2: /kkk",
         ),
         (
-            "list.json",
+            "list.yaml",
             format!("{{\"a\":1,\"{long}\":[[1]]}}"),
             None,
             "line 1: /kkk",

@@ -581,8 +581,8 @@ fn what_a_node_refuses() {
 fn what_a_file_or_a_node_says_is_shown_and_not_obeyed() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
-    world.file("red.json", "{\"\\u001b[31mred\":1}");
-    let done = server.dhlrs(&world, &["import", "//main", "red.json"]);
+    world.file("red.yaml", "{\"\\u001b[31mred\":1}");
+    let done = server.dhlrs(&world, &["import", "//main", "red.yaml"]);
     assert!(done.fails(1).contains("\\u001b[31mred"), "{done:?}");
     assert!(!done.err.contains('\u{1b}'), "{done:?}");
 }

@@ -113,7 +113,7 @@ fn a_broken_file_or_a_late_guard_replaces_nothing() {
         &["b.json"],
     );
     says(
-        &desk.import("b.json", r#"{"":1,"a":2}"#, "//main/app --replace"),
+        &desk.import("b.yaml", r#"{"":1,"a":2}"#, "//main/app --replace"),
         2,
         &["nothing was replaced"],
     );

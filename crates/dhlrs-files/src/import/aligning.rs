@@ -84,6 +84,8 @@ struct OpenBag {
     /// The number of the bag's children so far. `None`: in the file, the bag is an object or has keys.
     places: Option<usize>,
     is_in_item: bool,
+    /// The mark that the bag gets if it has the label 0. `None`: it keeps its stored shape.
+    shape: Option<Shape>,
     stored: Option<StoredBag>,
 }
 
@@ -199,10 +201,17 @@ impl<'a> Aligner<'a> {
         while self.open.len() > level
             && let Some(bag) = self.open.pop()
         {
-            if let (true, Some(places), Some(mut stored)) = (merges, bag.places, bag.stored)
-                // A numbered list that gets items has the note on merged records.
-&& (stored.kind == BagKind::MarkedList || stored.kind == BagKind::NumberedList && places == 0) && stored.children.next(&self.source).await?.is_some()
-            {
+            let (true, Some(places), Some(mut stored)) = (merges, bag.places, bag.stored) else {
+                continue;
+            };
+            // A numbered list that gets records has the note on merged records.
+            let is_told = places > 0 && stored.is_numbered && self.merged_records > 0;
+            let is_due = match stored.kind {
+                BagKind::MarkedList => !is_told,
+                BagKind::NumberedList => places == 0,
+                _ => false,
+            };
+            if is_due && stored.children.next(&self.source).await?.is_some() {
                 self.doubts.add(DoubtKind::ItemsKept, || {
                     format!(
                         "the list `{}` keeps items that are not in the file",
@@ -302,6 +311,12 @@ impl<'a> Aligner<'a> {
             .places
             .filter(|place| !is_keyed && is_place(&row.label, *place));
         bag.places = place.map(|place| place + 1);
+        if let Some(shape) = bag
+            .shape
+            .filter(|shape| is_place(&row.label, 0) && (*shape == Shape::Object || place.is_some()))
+        {
+            mark(&mut self.rows[bag.at], marks::SHAPE, shape.name());
+        }
         let is_counted = place.is_some() && row.value.is_none() && !bag.is_in_item && key.is_none();
         let Some(stored) = &mut bag.stored else {
             self.has_numbered |= is_counted && place == Some(0);
@@ -420,6 +435,22 @@ impl<'a> Aligner<'a> {
                 |bag| bag.stored.as_ref()?.children.path.child(&row.label).ok(),
             );
             let is_in_item = is_item || around.is_some_and(|bag| bag.is_in_item);
+            let is_new = stored.as_ref().is_none_or(|stored| {
+                stored.own.value.is_some() || stored.is_whole && stored.below.is_empty()
+            });
+            let shape = match self.form {
+                PlainForm::Table => None,
+                _ if is_list => (is_new || Shape::of(&row.attributes) == Some(Shape::Object))
+                    .then_some(Shape::List),
+                _ => (is_new || self.options.replace).then_some(Shape::Object),
+            };
+            if shape == Some(Shape::Object)
+                && stored.is_none()
+                && below.is_empty()
+                && !self.open.is_empty()
+            {
+                mark(&mut row, marks::SHAPE, Shape::Object.name());
+            }
             let file = if items.is_empty() { below } else { &items };
             let stored = match stored.zip(path) {
                 Some((stored, path)) => Some(self.meet(&mut row, file, stored, path, kind).await),
@@ -430,6 +461,7 @@ impl<'a> Aligner<'a> {
                 at: self.rows.len(),
                 places: is_list.then_some(0),
                 is_in_item,
+                shape,
                 stored,
             });
         }

@@ -7,6 +7,7 @@ use dhlrs_bag::formats::{
     TypedJsonReader, Utf8Reader, XmlReader, XmlRoot,
 };
 use dhlrs_bag::{Attributes, Name, Value};
+use dhlrs_json::document::RULES;
 use tokio::sync::mpsc;
 
 use super::ImportOptions;
@@ -18,7 +19,7 @@ use super::report::SkippedNodes;
 use super::table::Table;
 use super::titles;
 use crate::export::ROOT_NAME;
-use crate::note::doubts::{DoubtKind, Doubts};
+use crate::note::doubts::{Doubt, DoubtKind, Doubts};
 
 /// A message from the reader to the writer.
 pub(super) enum Piece {
@@ -145,9 +146,27 @@ pub(super) fn read(
                 .map_err(|cause| form::of_other_assignments(options, &text, cause))?;
             cutter.cut(document.items(top, key)?)
         }
-        InputFormat::Jsonl => {
-            cutter.cut(PlainJsonReader::new(JsonLines::new(text), key).marking_lists())
-        }
-        InputFormat::Json => cutter.cut(PlainJsonReader::new(text, key).marking_lists()),
+        InputFormat::Jsonl => cut_json(cutter, JsonLines::new(text), key, doubts),
+        InputFormat::Json => cut_json(cutter, text, key, doubts),
     }
+}
+
+fn cut_json(
+    cutter: Cutter<'_>,
+    text: impl Read,
+    key: Option<String>,
+    doubts: &mut Doubts,
+) -> Result<(), FormatError> {
+    let mut reader = PlainJsonReader::new(text, key)
+        .marking_lists()
+        .with_rules(RULES);
+    cutter.cut(reader.by_ref())?;
+    doubts
+        .0
+        .extend(reader.invalid_tags().map(|(first, others)| Doubt {
+            kind: DoubtKind::InvalidTag,
+            message: format!("an invalid type tag is stored as an object: {first}"),
+            others: *others,
+        }));
+    Ok(())
 }

@@ -59,6 +59,8 @@ pub enum DoubtKind {
     DottedField,
     /// A new or changed cell begins with the apostrophe that an export puts before a formula.
     ApostropheKept,
+    /// An object has a type tag such as `$dec` with an invalid value, and was kept as an object.
+    InvalidTag,
 }
 
 /// The first occurrence of each kind, and the number of further occurrences.

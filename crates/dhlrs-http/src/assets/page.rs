@@ -65,6 +65,7 @@ const FILES: &[(&str, &str)] = files![
     "own-writes.js",
     "paths.js",
     "queries.js",
+    "row-files.js",
     "rows.js",
     "sse.js",
     "store.js",

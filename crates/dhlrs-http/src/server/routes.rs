@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use dhlrs_json::document::by_places;
+use dhlrs_json::document::{Action, by_places};
 use dhlrs_node::NodeHandle;
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
@@ -397,6 +397,16 @@ async fn write(
         Method::DELETE => writer.delete().await,
         _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
         _ if target.is_v2 && parameters.flag("move")? => DocumentWriter(&writer).shift().await,
+        _ if target.is_v2 && parameters.flag("restore")? => {
+            DocumentWriter(&writer)
+                .settle("restore", Action::Restore)
+                .await
+        }
+        _ if target.is_v2 && parameters.flag("dismiss")? => {
+            DocumentWriter(&writer)
+                .settle("dismiss", Action::Dismiss)
+                .await
+        }
         _ if parameters.flag("add")? => writer.add().await,
         _ => writer.append().await,
     }

@@ -44,6 +44,7 @@ impl<'a> DocumentWriter<'a> {
             "reason",
             "attachment",
             "update",
+            "base",
             "parts",
             "files",
             "ttl",
@@ -58,9 +59,12 @@ impl<'a> DocumentWriter<'a> {
             parameters.only(&["reason", "parts", "files"])?;
         }
         let path = target.path()?;
-        let action = match parameters.flag("update")? {
-            true => Action::Update(Document::parse(body)?, None),
-            false => Action::set(Document::parse(body)?),
+        let action = if parameters.flag("base")? {
+            Action::parse_save(body)?
+        } else if parameters.flag("update")? {
+            Action::Update(Document::parse(body)?, None)
+        } else {
+            Action::set(Document::parse(body)?)
         };
         match self.answer(path, action).await {
             Err(failure) if failure.is(RefusalKind::TooLarge) && !may_split => Err(failure.hint(
@@ -125,6 +129,12 @@ impl<'a> DocumentWriter<'a> {
             self.position()?.unwrap_or(Position::Last),
         );
         self.answer(target.bag_node()?, action).await
+    }
+
+    /// Restores or dismisses a removed record.
+    pub(crate) async fn settle(&self, flag: &str, action: Action) -> Result<Response, Failure> {
+        self.0.parameters.only(&[flag, "reason"])?;
+        self.answer(self.0.target.bag_node()?, action).await
     }
 
     pub(crate) async fn transaction(&self, steps: &[&RawValue]) -> Result<Response, Failure> {

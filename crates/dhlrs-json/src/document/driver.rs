@@ -1,10 +1,13 @@
 //! Converts a document write into tree edits (a plan), and sends them. If a concurrent write interferes, the edits are
 //! computed again. All APIs write documents through this module.
 
-use dhlrs_bag::{Edit, GuardedEdit, Precondition};
+use dhlrs_bag::{Branch, Edit, GuardedEdit, Precondition};
 use dhlrs_path::Path;
 use dhlrs_wire::{EDITS_MAX, Extra, Note, NoteKind, Receipt, Refusal, RefusalKind, WriteOutcome};
 
+use futures_util::future::join_all;
+
+use super::cached_reads::CachedReads;
 use super::old::{OldContent, Pending, PlanError};
 use super::plan::{OnFailure, Plan};
 use super::planning::Planner;
@@ -13,6 +16,8 @@ use crate::check_edit;
 
 /// The maximum number of attempts to compute and send the edits of a write under contention.
 const PLANS_MAX: usize = 64;
+/// The maximum number of steps whose reads are in flight together.
+const READ_AHEAD_STEPS_MAX: usize = 64;
 
 /// Sends writes with the options of one call, such as its reason and its idempotency key.
 pub trait WriteTarget<E>: Sync {
@@ -131,7 +136,13 @@ impl<E: PlanError> DocumentDriver<'_, E> {
             ] => Receipt::Sum,
             _ => Receipt::Nothing,
         };
-        let may_split = self.options.parts
+        let may_split = matches!(
+            steps,
+            [WriteStep {
+                action: Action::Restore,
+                ..
+            }]
+        ) || self.options.parts
             && matches!(
                 steps,
                 [WriteStep {
@@ -153,13 +164,7 @@ impl<E: PlanError> DocumentDriver<'_, E> {
             };
             let mut error = match self.send(write, &plan, may_split).await {
                 Ok(mut written) => {
-                    // The planner's own checks of revisions are no mistakes.
-                    let has_revision = |step: &WriteStep| {
-                        matches!(step.precondition, Some(Precondition::Revision(_)))
-                    };
-                    written.notes.retain(|note| {
-                        note.kind != NoteKind::FieldsUnchecked || steps.iter().any(has_revision)
-                    });
+                    written.notes.retain(|note| is_about_steps(note, steps));
                     return Ok(outcome(written, receipt, plan));
                 }
                 Err(error) => error,
@@ -205,8 +210,9 @@ impl<E: PlanError> DocumentDriver<'_, E> {
         attempt: usize,
         is_lean: bool,
     ) -> Result<Plan, StepError<E>> {
-        let mut planner = Planner {
-            store: self.store,
+        let reads = CachedReads::new(self.store);
+        let new_planner = || Planner {
+            store: if steps.len() > 1 { &reads } else { self.store },
             target: self.target,
             options: self.options,
             attempt,
@@ -217,12 +223,26 @@ impl<E: PlanError> DocumentDriver<'_, E> {
                 ..Plan::default()
             },
         };
+        let mut planner = new_planner();
+        let mut read_upto = 1;
         for (index, step) in steps.iter().enumerate() {
+            let sent = reads.sent();
             planner.plan.step = index;
             planner
                 .step(step)
                 .await
                 .map_err(|error| (Some(index), error))?;
+            if index >= read_upto && reads.sent() > sent {
+                // The next steps probably read too. Trial plans fill the cache in one round trip, and the real plan reports errors.
+                let ahead = steps.iter().skip(index + 1).take(READ_AHEAD_STEPS_MAX);
+                join_all(
+                    ahead
+                        .map(|step| async { new_planner().step(step).await.is_ok() })
+                        .collect::<Vec<_>>(),
+                )
+                .await;
+                read_upto = index + 1 + READ_AHEAD_STEPS_MAX;
+            }
         }
         Ok(planner.plan)
     }
@@ -240,6 +260,8 @@ impl<E: PlanError> DocumentDriver<'_, E> {
             RefusalKind::Missing,
             RefusalKind::BadPosition,
             RefusalKind::Invalid,
+            RefusalKind::PreconditionFailed,
+            RefusalKind::Exists,
         ];
         let is_of_content = kinds.into_iter().any(|kind| error.1.is_refusal(kind));
         let Some(step) = steps
@@ -288,8 +310,21 @@ impl<E: PlanError> DocumentDriver<'_, E> {
         }
         let mut emptying = write_of(plan);
         let parts = parts::split(&mut emptying.edits)?;
-        let mut written = self.target.send(emptying).await?;
         let path = &plan.subject;
+        // This tells a replica that the content returns.
+        let refill = Edit::Merge {
+            path: path.clone(),
+            branch: Branch::new(),
+        };
+        emptying
+            .edits
+            .extend((!parts.is_empty()).then(|| refill.into()));
+        let settling = Vec::from_iter(
+            emptying
+                .extras
+                .extract_if(.., |extra| matches!(extra, Extra::Settle { .. })),
+        );
+        let mut written = self.target.send(emptying).await?;
         let incomplete = |why: &str| {
             let message =
                 format!("`{path}` has only a part of the document, so write it again: {why}");
@@ -323,8 +358,25 @@ impl<E: PlanError> DocumentDriver<'_, E> {
             written.revision = merged.revision;
             written.changed = merged.changed;
         }
+        if !settling.is_empty() {
+            self.target
+                .send(PlannedWrite {
+                    extras: settling,
+                    ..PlannedWrite::default()
+                })
+                .await?;
+        }
         Ok(written)
     }
+}
+
+/// The planner's own checks of revisions, and the labels that it has looked up, are no mistakes.
+fn is_about_steps(note: &Note, steps: &[WriteStep]) -> bool {
+    steps.iter().any(|step| match note.kind {
+        NoteKind::FieldsUnchecked => matches!(step.precondition, Some(Precondition::Revision(_))),
+        NoteKind::NumberIsLabel => step.path.starts_with(&note.path),
+        _ => true,
+    })
 }
 
 fn write_of(plan: &Plan) -> PlannedWrite {
@@ -333,14 +385,10 @@ fn write_of(plan: &Plan) -> PlannedWrite {
         .iter()
         .cloned()
         .map(|(path, revision)| Extra::Unchanged { path, revision });
-    let adds = plan
-        .adds
-        .iter()
-        .cloned()
-        .map(|(path, amount)| Extra::Add { path, amount });
+
     PlannedWrite {
         edits: plan.edits.iter().map(|edit| edit.guarded.clone()).collect(),
-        extras: guards.chain(adds).collect(),
+        extras: guards.chain(plan.extras.iter().cloned()).collect(),
         subject: plan.subject.clone(),
         ..PlannedWrite::default()
     }

@@ -10,6 +10,10 @@ pub(super) fn is_file(node: BagNode<'_>) -> bool {
     marks::file_fields(node.value(), node.attributes()).is_some()
 }
 
+pub(super) fn has_file(row: BagNode<'_>) -> bool {
+    is_file(row) || row.walk().any(|visited| is_file(visited.node))
+}
+
 pub(super) fn description(node: BagNode<'_>) -> Option<Document> {
     let fields = marks::file_fields(node.value(), node.attributes())?;
     let fields = fields.map(|(name, value)| (name.into(), Document::Scalar(value)));
@@ -46,4 +50,19 @@ pub(super) fn check(
 /// Returns whether a part of a document may represent a stored file.
 pub(super) fn may_be_file(document: &Document) -> bool {
     *document == Document::Scalar(Value::Null) || is_description(document)
+}
+
+/// Returns the document as it reads without the option `files`.
+pub(super) fn undescribed(document: &Document) -> Document {
+    match document {
+        _ if is_description(document) => Document::Scalar(Value::Null),
+        Document::Scalar(_) => document.clone(),
+        Document::List(items) => Document::List(items.iter().map(undescribed).collect()),
+        Document::Object(members) => Document::Object(
+            members
+                .iter()
+                .map(|(key, member)| (key.clone(), undescribed(member)))
+                .collect(),
+        ),
+    }
 }

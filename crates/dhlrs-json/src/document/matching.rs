@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use dhlrs_bag::formats::value_to_json;
 use dhlrs_bag::{Value, longest_rising};
 
-use super::Document;
+use super::{Document, files};
 
 /// The maximum number of unmatched old items that an edited item is compared with.
 const CANDIDATES_MAX: usize = 32;
@@ -13,11 +13,19 @@ const CANDIDATES_MAX: usize = 32;
 pub(super) type Digest = [u8; 32];
 
 /// Returns the index of the matching old item for each new item. Prefers an equal item, then an item with the same
-/// `id`, then a similar item.
+/// `id`, then the only item with the same file or text, then a similar item.
 #[must_use]
 pub fn sources(old: &[&Document], new: &[Document]) -> Vec<Option<usize>> {
+    sources_and_guesses(old, new).0
+}
+
+/// Like [`sources`], and also returns the old items whose match, or lack of one, is a guess.
+pub(super) fn sources_and_guesses(
+    old: &[&Document],
+    new: &[Document],
+) -> (Vec<Option<usize>>, BTreeSet<usize>) {
     if old.is_empty() {
-        return vec![None; new.len()];
+        return (vec![None; new.len()], BTreeSet::new());
     }
     let new = &Vec::from_iter(new)[..];
     let mut pairs = Pairs {
@@ -39,9 +47,50 @@ pub fn sources(old: &[&Document], new: &[Document]) -> Vec<Option<usize>> {
     pairs.join_equal(&old_digests, &new_digests);
     let [old_ids, new_ids] = [old, new].map(|items| Vec::from_iter(items.iter().copied().map(id)));
     pairs.join_equal(&old_ids, &new_ids);
+    pairs.join_by_feature(old, new, files::is_description);
+    if !pairs.free.is_empty() && old.iter().any(|item| item.has(files::is_description)) {
+        return pairs.join_undescribed(old, new);
+    }
     pairs.free.retain(|from| old_ids[*from].is_none());
+    let edited = pairs.free.clone();
+    pairs.join_by_feature(old, new, |part| {
+        matches!(part, Document::Scalar(Value::Text(_)))
+    });
+    // Two rows may have exchanged a text, and not their positions.
+    let shared = |from: usize, to: usize| {
+        new.get(to)
+            .map(|item| fields(item).intersection(&fields(old[from])).count())
+    };
+    let joined = pairs
+        .sources
+        .iter()
+        .enumerate()
+        .filter_map(|(to, from)| Some(((*from)?, to)));
+    let doubtful =
+        Vec::from_iter(joined.filter(|(from, to)| {
+            edited.contains(from) && shared(*from, *from) > shared(*from, *to)
+        }));
+    let mut guessed = pairs.free.clone();
+    let unmatched = pairs.sources.iter().filter(|from| from.is_none()).count();
+    // Of equal items, any may be the one that was removed or edited.
+    let changed = BTreeSet::from_iter(guessed.iter().map(|from| old_digests[*from]));
+    let twins = Vec::from_iter(
+        pairs
+            .sources
+            .iter()
+            .flatten()
+            .copied()
+            .filter(|from| changed.contains(&old_digests[*from])),
+    );
     pairs.join_similar(old, new);
-    pairs.sources
+    let is_one_edit = (guessed.len(), unmatched, pairs.free.len()) == (1, 1, 0);
+    if is_one_edit || unmatched == 0 && twins.is_empty() {
+        guessed.clear();
+    } else {
+        guessed.extend(twins);
+    }
+    guessed.extend(doubtful.into_iter().map(|(from, _)| from));
+    (pairs.sources, guessed)
 }
 
 struct Pairs {
@@ -65,6 +114,64 @@ impl Pairs {
             if self.sources[to].is_none()
                 && let Some(from) = by_digest.get_mut(digest).and_then(VecDeque::pop_front)
             {
+                self.join(from, to);
+            }
+        }
+    }
+
+    /// Matches the remaining items as if they had no descriptions of files: a new item may have null for its file.
+    fn join_undescribed(
+        mut self,
+        old: &[&Document],
+        new: &[&Document],
+    ) -> (Vec<Option<usize>>, BTreeSet<usize>) {
+        let mut old = Vec::from_iter(old.iter().map(|item| files::undescribed(item)));
+        let mut new = Vec::from_iter(new.iter().map(|item| files::undescribed(item)));
+        // Each matched pair gets a content of its own, and so stays between its neighbours.
+        for (to, from) in self.sources.drain(..).enumerate() {
+            if let Some(from) = from {
+                new[to] = Document::Scalar(format!("\0{from}").into());
+                old[from] = new[to].clone();
+            }
+        }
+        sources_and_guesses(&Vec::from_iter(&old), &new)
+    }
+
+    /// Matches items that share a feature which no other old item has, if neither has another such partner.
+    fn join_by_feature(
+        &mut self,
+        old: &[&Document],
+        new: &[&Document],
+        is_feature: fn(&Document) -> bool,
+    ) {
+        if self.free.is_empty() || !self.sources.contains(&None) {
+            return;
+        }
+        let mut owners = BTreeMap::new();
+        for (from, item) in old.iter().enumerate() {
+            for feature in features(item, is_feature) {
+                owners
+                    .entry(feature)
+                    .and_modify(|owner| *owner = None)
+                    .or_insert(Some(from));
+            }
+        }
+        // For each old item, its only partner. `None`: it has several, or its partner has.
+        let mut partners = BTreeMap::new();
+        for to in (0..new.len()).filter(|to| self.sources[*to].is_none()) {
+            let found = features(new[to], is_feature)
+                .into_iter()
+                .filter_map(|feature| *owners.get(&feature)?);
+            let found = BTreeSet::from_iter(found.filter(|from| self.free.contains(from)));
+            for from in &found {
+                partners
+                    .entry(*from)
+                    .and_modify(|partner| *partner = None)
+                    .or_insert((found.len() == 1).then_some(to));
+            }
+        }
+        for (from, partner) in partners {
+            if let Some(to) = partner {
                 self.join(from, to);
             }
         }
@@ -108,6 +215,23 @@ impl Pairs {
     }
 }
 
+/// Returns the chosen parts of an item at any depth, each with its key.
+fn features(item: &Document, is_feature: fn(&Document) -> bool) -> BTreeSet<(&str, Digest)> {
+    let mut features = BTreeSet::new();
+    let mut open = vec![("", item)];
+    while let Some((key, part)) = open.pop() {
+        match part {
+            _ if is_feature(part) => _ = features.insert((key, digest(part))),
+            Document::Object(members) => {
+                open.extend(members.iter().map(|(key, member)| (key.as_str(), member)))
+            }
+            Document::List(items) => open.extend(items.iter().map(|item| (key, item))),
+            Document::Scalar(_) => {}
+        }
+    }
+    features
+}
+
 /// Returns the members of a record, each with its weight. A string identifies a record more often than a number does.
 fn fields(item: &Document) -> BTreeSet<(Digest, usize)> {
     let Document::Object(members) = item else {
@@ -128,6 +252,11 @@ fn fields(item: &Document) -> BTreeSet<(Digest, usize)> {
         .iter()
         .map(|(key, member)| field(key, member))
         .collect()
+}
+
+/// Identifies an item in any list: by its `id`, or else by a file that it describes.
+pub(super) fn identity(item: &Document) -> Option<Digest> {
+    id(item).or_else(|| Some(features(item, files::is_description).first()?.1))
 }
 
 pub(super) fn id(item: &Document) -> Option<Digest> {

@@ -7,6 +7,8 @@ use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Revision};
 use uuid::Uuid;
 
+use crate::FoundConflict;
+
 /// The future result of a store request.
 pub type Pending<'a, T, E> = Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'a>>;
 
@@ -16,6 +18,11 @@ pub trait OldContent<E>: Sync {
     fn read<'a>(&'a self, path: &'a Path<'_>, levels: u16) -> Pending<'a, Option<Old>, E>;
     /// Returns whether the store is replicated.
     fn is_replica(&self) -> Pending<'_, bool, E>;
+    /// Returns the conflicts at and below a path of a replicated store.
+    fn conflicts<'a>(&'a self, _path: &'a Path<'static>) -> Pending<'a, Vec<FoundConflict>, E> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     /// Returns a unique label that sorts after all labels generated earlier.
     fn new_label(&self) -> Uuid;
 }

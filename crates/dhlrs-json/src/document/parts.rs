@@ -21,7 +21,15 @@ pub(super) fn split(edits: &mut [GuardedEdit]) -> Result<Vec<Branch>, Refusal> {
         ..
     }) = edits
         .iter_mut()
-        .find(|edit| edit.precondition.is_none())
+        .rfind(|guarded| {
+            matches!(
+                guarded.edit,
+                Edit::Set {
+                    content: Some(_),
+                    ..
+                }
+            )
+        })
         .map(|set| &mut set.edit)
     else {
         return Ok(Vec::new());

@@ -1,8 +1,8 @@
 //! A plan: the edits for one attempt at a document write, and the content that the store will have after these edits.
 
-use dhlrs_bag::{Bag, Edit, GuardedEdit, Precondition, Value, marks};
+use dhlrs_bag::{Bag, Edit, GuardedEdit, Precondition, marks};
 use dhlrs_path::{Path, Step};
-use dhlrs_wire::{Note, Refusal, RevisionFrom};
+use dhlrs_wire::{Extra, Note, Refusal, RevisionFrom};
 
 use super::old::{Old, OldContent, PlanError, copy_to};
 use super::updating::paths_of;
@@ -17,7 +17,8 @@ pub(super) struct Plan {
     pub(super) guards: Vec<(Path<'static>, RevisionFrom)>,
     /// The revision of a precondition that the planner has added itself.
     pub(super) own_guard: Option<u64>,
-    pub(super) adds: Vec<(Path<'static>, Value)>,
+    /// The adds, and the conflicts that the write closes.
+    pub(super) extras: Vec<Extra>,
     /// The bag node that the last step writes: for an insertion or a move, the item.
     pub(super) subject: Path<'static>,
     pub(super) removed_files: Vec<Path<'static>>,

@@ -4,11 +4,13 @@ mod content;
 mod items;
 mod patch;
 mod paths;
+mod removed;
 
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_path::Path;
+use dhlrs_wire::Extra;
 
 use super::old::{Old, OldContent, PlanError};
 use super::plan::{OnFailure, Plan};
@@ -34,7 +36,11 @@ pub(super) struct Planner<'a, E> {
 impl<E: PlanError> Planner<'_, E> {
     pub(super) async fn step(&mut self, step: &WriteStep) -> Result<(), E> {
         let path = match &step.action {
-            Action::Edit(_) | Action::Move(..) | Action::Update(_, Some(_)) => step.path.clone(),
+            Action::Edit(_)
+            | Action::Move(..)
+            | Action::Update(_, Some(_))
+            | Action::Restore
+            | Action::Dismiss => step.path.clone(),
             _ => paths::placed(&mut self.plan, self.store, &step.path).await?,
         };
         if let Action::Edit(Edit::Move { to, .. }) = &step.action {
@@ -48,6 +54,7 @@ impl<E: PlanError> Planner<'_, E> {
         self.plan.subject = path.clone();
         if step.action.may_create_path() {
             self.plan.note(crate::dots_note(&step.path));
+            self.note_key_zero(&path, &step.action).await?;
         }
         match (&step.action, step.precondition) {
             (Action::Edit(edit), precondition) => self.plan.push(GuardedEdit {
@@ -68,6 +75,9 @@ impl<E: PlanError> Planner<'_, E> {
                 self.require_items(&path, Reach::Below).await?;
                 self.update(&path, document).await?;
             }
+            Action::Save(document, base) => self.save(&path, document, base).await?,
+            Action::Restore => self.restore(path).await?,
+            Action::Dismiss => self.dismiss(path).await?,
             Action::Patch(patch) => {
                 self.require_items(&path, Reach::Below).await?;
                 self.patch(&path, patch, true).await?;
@@ -82,7 +92,10 @@ impl<E: PlanError> Planner<'_, E> {
             }
             Action::Add(amount) => {
                 self.require_items(&path, Reach::Below).await?;
-                self.plan.adds.push((path, amount.clone()));
+                self.plan.extras.push(Extra::Add {
+                    path,
+                    amount: amount.clone(),
+                });
             }
         }
         Ok(())

@@ -7,7 +7,7 @@ use dhlrs_bag::{
     Attributes, BagNode, Branch, Content, Label, List, NodeId, Row, Text, VALUE_BYTES_MAX, Value,
 };
 use dhlrs_path::Path;
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_wire::{Note, NoteKind, Refusal, RefusalKind};
 use uuid::Uuid;
 
 use super::matching::{self, Digest};
@@ -41,7 +41,7 @@ impl Planted {
         document: &Document,
         old: Option<BagNode<'a>>,
         seen: &'a Seen<'a>,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<(Self, Vec<Note>), Refusal> {
         let needs_bag = path.is_root() && path.query().is_none();
         let label = label_of(&last_label(path));
         let mut first = Planter::new(style, seen, BTreeMap::new());
@@ -49,11 +49,11 @@ impl Planted {
         // Only a complete pass reveals which items have moved between lists.
         let moved = first.moved_items();
         if moved.is_empty() {
-            return first.refusal.map_or(Ok(planted), Err);
+            return first.finish(path, planted);
         }
         let mut second = Planter::new(style, seen, moved);
         let planted = second.node(&label, document, old, needs_bag)?;
-        second.refusal.map_or(Ok(planted), Err)
+        second.finish(path, planted)
     }
 
     pub(super) fn content(&self) -> Result<Content, Refusal> {
@@ -94,6 +94,10 @@ struct Planter<'a> {
     newcomers: BTreeMap<Digest, usize>,
     /// The error for a described file that is not stored at its path.
     refusal: Option<Refusal>,
+    /// Whether a list of records in a replica has got numbers as its labels.
+    has_numbered: bool,
+    /// Whether a row with a file was matched by a guess.
+    has_guessed: bool,
 }
 
 impl<'a> Planter<'a> {
@@ -105,7 +109,26 @@ impl<'a> Planter<'a> {
             claimed: BTreeSet::new(),
             newcomers: BTreeMap::new(),
             refusal: None,
+            has_numbered: false,
+            has_guessed: false,
         }
+    }
+
+    fn finish(self, path: &Path<'_>, planted: Planted) -> Result<(Planted, Vec<Note>), Refusal> {
+        let mut notes = Vec::new();
+        if self.has_numbered {
+            let message = format!(
+                "the records of a list in `{path}` are numbered, so they mix with those that another replica writes there first"
+            );
+            notes.push(Note::new(NoteKind::NumberedRecords, path, message));
+        }
+        if self.has_guessed {
+            let message = format!(
+                "rows with files in `{path}` cannot be told apart, so a file may be lost or on another row"
+            );
+            notes.push(Note::new(NoteKind::FileOwnerUnclear, path, message));
+        }
+        self.refusal.map_or(Ok((planted, notes)), Err)
     }
 
     /// Returns the items that the new document has moved. An item has moved if its `id` has disappeared from one
@@ -115,7 +138,7 @@ impl<'a> Planter<'a> {
         for (node, document) in self.seen.values() {
             if !self.claimed.contains(&node.id())
                 && let Some(Document::List(_)) = self.seen_of(node.parent())
-                && let Some(id) = matching::id(document)
+                && let Some(id) = matching::identity(document)
             {
                 gone.entry(id).or_default().push(*node);
             }
@@ -334,7 +357,21 @@ impl<'a> Planter<'a> {
         let mut children = Vec::new();
         let mut ranks = Vec::new();
         let mut taken = BTreeSet::new();
-        for (item, source) in items.iter().zip(matching::sources(&documents, items)) {
+        let (sources, guessed) = matching::sources_and_guesses(&documents, items);
+        // A Rust type may lack the field of the file.
+        let may_keep_files = self.style.options.is_typed
+            || items
+                .iter()
+                .any(|item| item.has(|part| *part == Document::Scalar(Value::Null)));
+        self.has_guessed |= may_keep_files
+            && guessed
+                .iter()
+                .filter_map(|from| nodes.get(*from))
+                .any(|row| files::has_file(*row));
+        self.has_numbered |= is_numbered
+            && self.style.is_replica
+            && items.iter().any(|item| matches!(item, Document::Object(_)));
+        for (item, source) in items.iter().zip(sources) {
             let node = source.map_or_else(|| self.newcomer(item), |from| nodes.get(from).copied());
             let kept = match (source, node) {
                 _ if is_numbered => Some(children.len().to_string()),
@@ -369,7 +406,7 @@ impl<'a> Planter<'a> {
 
     /// Records an item that is new in its list. Returns the item's old bag node if the item moved from another list.
     fn newcomer(&mut self, item: &Document) -> Option<BagNode<'a>> {
-        let id = matching::id(item).filter(|_| !self.seen.is_empty())?;
+        let id = matching::identity(item).filter(|_| !self.seen.is_empty())?;
         *self.newcomers.entry(id).or_default() += 1;
         self.moved.remove(&id)
     }
@@ -385,7 +422,9 @@ impl<'a> Planter<'a> {
         } = self.style;
         match old.filter(|old| old.is_bag()) {
             // With numeric labels, identical first writes on two replicas merge into one list without duplicates.
-            _ if is_replica => options.is_typed && !is_update && old.is_none(),
+            _ if is_replica => {
+                options.is_typed && !is_update && !options.unique_labels && old.is_none()
+            }
             Some(bag) if is_update => {
                 let labels = || marks::children(bag).map(|item| item.label());
                 options.is_typed

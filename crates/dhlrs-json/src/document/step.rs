@@ -8,7 +8,7 @@ use dhlrs_path::Path;
 use dhlrs_wire::RevisionFrom;
 use uuid::Uuid;
 
-use super::{Basis, Document};
+use super::{Base, Basis, Document};
 
 /// One write, or one step of a transaction.
 #[derive(Clone, Debug)]
@@ -39,6 +39,12 @@ pub enum Action {
     /// Writes only the difference from the stored document. If a `Basis` is given, the difference is computed from the
     /// basis instead, and the caller sets the precondition.
     Update(Document, Option<Arc<Basis>>),
+    /// Writes only the difference from the document that the caller has read, and keeps the changes made since then.
+    Save(Document, Base),
+    /// Writes back a record that was removed during a concurrent edit, and closes its conflict.
+    Restore,
+    /// Closes the conflicts of the removed records at and below the path.
+    Dismiss,
     /// A JSON Merge Patch.
     Patch(Document),
     /// Adds a child with the given label, or with a generated label. With a position, the bag must be a list, or
@@ -77,7 +83,13 @@ impl Action {
             Self::Set(..) | Self::Update(..) | Self::Patch(_) | Self::Insert(..) | Self::Add(_) => {
                 true
             }
-            Self::Edit(_) | Self::Move(..) | Self::Remove | Self::Check => false,
+            Self::Edit(_)
+            | Self::Move(..)
+            | Self::Remove
+            | Self::Check
+            | Self::Save(..)
+            | Self::Restore
+            | Self::Dismiss => false,
         }
     }
 
@@ -134,4 +146,6 @@ pub struct WriteOptions {
     pub confirm: bool,
     /// Whether the documents are values of Rust types. Their writers may address list items by numeric labels.
     pub is_typed: bool,
+    /// Whether a new list of such a writer gets unique labels in a replica.
+    pub unique_labels: bool,
 }

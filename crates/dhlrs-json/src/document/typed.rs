@@ -52,7 +52,14 @@ pub struct Basis {
     pub(super) old: Old,
     /// The old content as the type sees it.
     pub seen: Document,
-    see: fn(BagNode<'_>) -> Option<Document>,
+    pub(super) see: See,
+}
+
+/// Returns stored content as a Rust type sees it. `None`: the content does not have that type.
+pub(super) type See = fn(BagNode<'_>) -> Option<Document>;
+
+pub(super) fn see_as<T: Serialize + DeserializeOwned>(node: BagNode<'_>) -> Option<Document> {
+    Document::from_type(&node.to_type::<T>().ok()?).ok()
 }
 
 impl Basis {
@@ -65,7 +72,7 @@ impl Basis {
         Ok(Self {
             old,
             seen: Document::from_type(value)?,
-            see: |node| Document::from_type(&node.to_type::<T>().ok()?).ok(),
+            see: see_as::<T>,
         })
     }
 
@@ -94,6 +101,6 @@ fn has_more(read: &Document, wanted: &Document, with_items: bool) -> bool {
     }
 }
 
-fn by_key(members: &[(Text, Document)]) -> BTreeMap<&Text, &Document> {
+pub(super) fn by_key(members: &[(Text, Document)]) -> BTreeMap<&Text, &Document> {
     members.iter().map(|(key, member)| (key, member)).collect()
 }

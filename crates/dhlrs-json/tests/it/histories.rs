@@ -201,7 +201,19 @@ impl History {
             assert!(found.contains(id.as_str()), "{id} is lost\n{trace}");
         }
         assert!(halves <= self.removed.len(), "{trace}");
-        let kinds = Vec::from_iter(conflicts.iter().map(|conflict| conflict.kind));
+        for conflict in &conflicts {
+            assert!(
+                conflict
+                    .record
+                    .as_ref()
+                    .is_none_or(|record| format!("{record:?}").contains("by0")),
+                "{conflict:?} is not whole\n{trace}"
+            );
+        }
+        let partial = conflicts
+            .iter()
+            .filter(|conflict| conflict.record.is_none());
+        let kinds = Vec::from_iter(partial.map(|conflict| conflict.kind));
         assert_eq!(
             kinds,
             vec![ConflictKind::Removed; halves],

@@ -1,7 +1,7 @@
 //! Single pairs of concurrent writes, and the conflicts that they leave.
 
 use dhlrs_bag::Value;
-use dhlrs_json::TestDocuments;
+use dhlrs_json::{TestDocuments, TestRecords};
 use dhlrs_reducer::{ConflictKind, TestReplica};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -26,8 +26,8 @@ fn a_number_names_a_pushed_item() {
 }
 
 #[test]
-fn half_a_record_is_a_conflict_until_it_is_removed_or_saved_whole() {
-    let [mut one, mut two] = replicas(&json!({"x": 0, "y": 0}));
+fn half_a_plain_tree_is_a_conflict_until_it_is_removed_or_saved_whole() {
+    let [mut one, mut two] = plain_trees();
     one.remove("doc").unwrap();
     two.set("doc.y", 1).unwrap();
     one.merge(&two);
@@ -54,7 +54,7 @@ fn half_a_record_is_a_conflict_until_it_is_removed_or_saved_whole() {
 
 #[test]
 fn a_replica_acts_on_events_that_it_has_got_through_another() {
-    let [mut one, mut two] = replicas(&json!({"x": 0, "y": 0}));
+    let [mut one, mut two] = plain_trees();
     let mut three = TestReplica::new(3);
     two.set("other", 1).unwrap();
     three.merge(&two);
@@ -90,9 +90,37 @@ fn a_move_beside_a_removal_keeps_an_item_whole_only_in_another_list() {
     two.move_item("doc.a.1", "doc.a", 0).unwrap();
     two.move_item("doc.a.2", "doc.b", 0).unwrap();
     one.merge(&two);
-    assert_eq!(read(&one), json!({"a": [{}, {"id": 0}], "b": [{"id": 2}]}));
+    assert_eq!(read(&one), json!({"a": [{"id": 0}], "b": [{"id": 2}]}));
+    assert_eq!(one.conflicts(), []);
+}
+
+#[test]
+fn a_removed_record_is_listed_with_the_records_that_were_added_to_it() {
+    let [mut one, mut two] = replicas(&json!({"name": "dam", "checks": [{"n": 1}]}));
+    one.remove("doc").unwrap();
+    two.append_from("doc.checks", &json!({"n": 2})).unwrap();
+    one.merge(&two);
+    assert_eq!(one.get_into::<Json>("doc").unwrap(), None);
+    one.restore_record("doc").unwrap();
+    two.merge(&one);
+    assert_eq!(
+        read(&two),
+        json!({"name": "dam", "checks": [{"n": 1}, {"n": 2}]})
+    );
+    assert_eq!(two.conflicts(), []);
+}
+
+#[test]
+fn two_items_with_one_id_are_a_conflict() {
+    let [mut one, mut two] = replicas(&json!([{"id": 1}]));
+    for replica in [&mut one, &mut two] {
+        replica.append_from("doc", &json!({"id": 2})).unwrap();
+    }
+    one.merge(&two);
     let [conflict] = one.conflicts().try_into().unwrap();
-    assert_eq!(conflict.path.as_str(), "doc.a.1");
+    assert_eq!(conflict.kind, ConflictKind::Duplicate);
+    one.remove(conflict.path.as_str()).unwrap();
+    assert_eq!(one.conflicts(), []);
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -121,6 +149,14 @@ fn replicas_read_the_same_one_of_two_concurrent_variants_and_can_update_it() {
         two.set("doc.other", 1).unwrap();
         assert!(two.get_into::<State>("doc").is_err());
     }
+}
+
+fn plain_trees() -> [TestReplica; 2] {
+    let [mut one, mut two] = [1, 2].map(TestReplica::new);
+    one.set("doc.x", 0).unwrap();
+    one.set("doc.y", 0).unwrap();
+    two.merge(&one);
+    [one, two]
 }
 
 fn replicas(json: &Json) -> [TestReplica; 2] {

@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use dhlrs_json::FoundConflict;
 use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::Path;
 use dhlrs_wire::{AnyReply, AnyRequest, RefusalCause, RefusalKind, View, views};
@@ -112,6 +113,14 @@ impl<E: From<Error>> OldContent<E> for Documents<'_> {
                 }
                 Err(error) => Err(error.into()),
             }
+        })
+    }
+
+    fn conflicts<'a>(&'a self, path: &'a Path<'static>) -> Pending<'a, Vec<FoundConflict>, E> {
+        Box::pin(async move {
+            Ok(self
+                .retrying(|| self.store.conflicts(path).timeout(self.timeout))
+                .await?)
         })
     }
 

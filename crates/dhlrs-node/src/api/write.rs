@@ -12,7 +12,7 @@ use dhlrs_bag::{
     Value, marks,
 };
 use dhlrs_json::document::{
-    Action, Document, Placement, PlanError, PlannedWrite, WriteOptions, position_at,
+    Action, Base, Document, Placement, PlanError, PlannedWrite, WriteOptions, position_at,
 };
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path, Step};
 use dhlrs_wire::{
@@ -21,6 +21,7 @@ use dhlrs_wire::{
 };
 use futures_util::future::BoxFuture;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::api::conversions::IntoPath;
 use crate::api::store_handle::StoreHandle;
@@ -188,6 +189,31 @@ impl SetBuilder {
         self
     }
 
+    /// Makes [`set_from`](StoreHandle::set_from) write only the difference from `base`, the value that the caller has read.
+    /// Other changes since then stay. The write is refused as `PreconditionFailed` if the bag node is gone, or if a changed
+    /// field has got a third value. The items of a list are matched by their `id`; any other list counts as one field.
+    pub fn base<T: Serialize + DeserializeOwned>(mut self, base: &T) -> Self {
+        match (self.action.take(), Base::from_type(base)) {
+            (Some(Action::Set(document, _)), Ok(base)) => {
+                self.action = Some(Action::Save(document, base))
+            }
+            (_, Err(error)) => self.path = Err(error.into()),
+            _ => {
+                let refusal =
+                    Refusal::new(RefusalKind::Invalid, "`base` is an option of `set_from`");
+                self.path = self.path.and(Err(refusal.into()));
+            }
+        }
+        self
+    }
+
+    /// In a replicated store, gives the records of a new list unique labels instead of 0, 1, 2 … If two replicas each write
+    /// a first list, the result then has the records of both.
+    pub fn unique_labels(mut self) -> Self {
+        self.envelope.options.unique_labels = true;
+        self
+    }
+
     /// Makes this a planned write. The builder's options are applied to the action.
     pub(crate) fn planned(mut self, action: Action, options: WriteOptions) -> Self {
         self.action = Some(action);
@@ -230,6 +256,13 @@ impl SetBuilder {
                 overwrite,
             }
             .into(),
+            Some(Action::Save(..)) if attributes.is_some() => {
+                return Err(Refusal::new(
+                    RefusalKind::Invalid,
+                    "a write with a base cannot replace attributes",
+                )
+                .into());
+            }
             Some(mut action) => {
                 if let Action::Set(_, placement) | Action::Insert(_, _, placement) = &mut action {
                     *placement = Placement {
@@ -538,6 +571,12 @@ impl WriteBuilder {
             Ok(path) => self.envelope.extras.push(Extra::Expire { path, ttl }),
             Err(error) => self.edits = Err(error.into()),
         }
+        self
+    }
+
+    /// Like [`SetBuilder::unique_labels`], for each `set_from` of a transaction.
+    pub fn unique_labels(mut self) -> Self {
+        self.envelope.options.unique_labels = true;
         self
     }
 

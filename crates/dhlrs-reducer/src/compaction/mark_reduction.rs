@@ -10,6 +10,7 @@ use crate::compaction::open_conflicts::OpenConflicts;
 use crate::fault::Fault;
 use crate::log::control::MarkPoint;
 use crate::log::delivery::{Delivery, Parked};
+use crate::records::table::RecordTable;
 use crate::view::previous_head::Reset;
 
 impl Reducer {
@@ -91,7 +92,10 @@ impl Reducer {
         // These invalid events were already reported when they were applied to the current state.
         self.base.void.clear();
         self.base.tree.settle(&self.base.causality);
-        let open = OpenConflicts::of(&self.base);
+        let open = OpenConflicts::of(
+            &self.base,
+            RecordTable::candidates(&self.base, self.policies()),
+        );
         let planted = self.base.tree.planted;
         let quiet_below = match planted.has(Fault::MarkUnacknowledged) {
             true => quiet_below.or(Some(Stamp::ZERO)),

@@ -24,7 +24,7 @@ impl MarkTrial {
         &self.ends
     }
 
-    /// Returns the copy of the reducer as it was when the dry run was prepared. The copy has no merge policies.
+    /// Returns the copy of the reducer as it was when the dry run was prepared. The copy has no merged values.
     #[must_use]
     pub const fn before(&self) -> &Reducer {
         &self.before
@@ -68,6 +68,7 @@ impl Reducer {
     pub fn mark_trial(&self, ends: Vec<(FeedId, FeedEnd)>) -> MarkTrial {
         let mut before = Self::of(true, self.base.clone(), self.base_control.clone());
         before.base_before.clone_from(&self.base_before);
+        before.merged.policies = self.policies().clone();
         before.tail = self.tail.clone();
         before.head = self.head.clone();
         before.control = self.control.clone();

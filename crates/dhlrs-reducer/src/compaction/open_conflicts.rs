@@ -10,6 +10,7 @@ use dhlrs_feed::{Cell, FeedId};
 use crate::Reducer;
 use crate::log::causality::Causality;
 use crate::log::rank::Rank;
+use crate::records::table::RecordTable;
 use crate::tree::kept_conflicts::{KeptConflicts, Losers};
 use crate::tree::world::World;
 use crate::view::conflicts::{differ, is_data};
@@ -23,6 +24,7 @@ pub(crate) struct OpenConflicts {
     causality: Causality,
     reduced: VersionVector<FeedId>,
     kept: Arc<KeptConflicts>,
+    records: RecordTable,
 }
 
 struct OpenCell {
@@ -33,7 +35,7 @@ struct OpenCell {
 
 impl OpenConflicts {
     /// The tree must be settled. Costs O(bag nodes).
-    pub(crate) fn of(world: &World) -> Self {
+    pub(crate) fn of(world: &World, records: RecordTable) -> Self {
         let mut cells: BTreeSet<_> = world.kept.cells.keys().cloned().collect();
         let mut removals = Vec::new();
         for node in world.tree.nodes.nodes() {
@@ -60,6 +62,7 @@ impl OpenConflicts {
             removals,
             reduced: world.reduced(),
             kept: world.kept.clone(),
+            records,
         }
     }
 
@@ -76,6 +79,7 @@ impl OpenConflicts {
             marked: base.reduced(),
             lacks_upto: self.kept.lacks_upto,
             dropped: self.kept.dropped,
+            records: self.records.missing_from(base),
             ..KeptConflicts::default()
         };
         for OpenCell { id, cell, writes } in self.cells {

@@ -60,6 +60,7 @@ impl Tree {
             causality.settle(last);
         }
         self.settle(causality);
+        self.find_all_overruled(causality);
     }
 
     /// The effect of [`Fault::EagerRemove`]: applies all Removes at once and forgets them.
@@ -85,7 +86,7 @@ impl Tree {
         }
         for id in self.nodes.ids_where(|_| true) {
             let mut covering = Covering::whole(self, causality, id);
-            covering.restrict(dropped);
+            covering.restrict(|remove| dropped.contains(remove));
             if covering.is_empty() {
                 continue;
             }

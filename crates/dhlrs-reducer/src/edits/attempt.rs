@@ -55,6 +55,10 @@ pub struct Attempt<'a> {
     pub(crate) confirmed: Vec<(NodeId, Cell, Value)>,
     /// The partly removed records that the next ops confirm as existing.
     pub(crate) confirmed_bags: Vec<NodeId>,
+    /// The Moves in place by which the next edit confirms its records.
+    pub(crate) confirmed_places: Vec<TreeOp>,
+    /// Whether records are removed whole.
+    pub(crate) removes_whole: bool,
     /// Whether the edits write unchanged values too.
     pub(crate) confirms: bool,
     /// Whether replacing a bag writes only the diff between its old and new content.
@@ -77,6 +81,8 @@ pub(crate) struct Notes {
     /// The existing bag nodes that this attempt targets with a Create or Move. Each is identified by the id of its
     /// `HomePath`.
     pub(crate) asserted: BTreeSet<NodeId>,
+    /// The records that this attempt has removed whole.
+    pub(crate) retired: BTreeSet<NodeId>,
     /// The bag nodes that gained children in this attempt, hiding a Null value. The ids are those of the working copy.
     pub(crate) hidden_nulls: BTreeSet<NodeId>,
     pub(crate) shares: WrittenShares,
@@ -110,6 +116,7 @@ impl Notes {
         self.stands.extend(fresh.stands);
         self.keys.extend(fresh.keys);
         self.asserted.extend(fresh.asserted);
+        self.retired.extend(fresh.retired);
         self.hidden_nulls.extend(fresh.hidden_nulls);
         self.shares.extend(fresh.shares);
         (self.replacements.by_difference).extend(fresh.replacements.by_difference);
@@ -142,6 +149,8 @@ impl Reducer {
             capability: None,
             confirmed: Vec::new(),
             confirmed_bags: Vec::new(),
+            confirmed_places: Vec::new(),
+            removes_whole: false,
             confirms: false,
             writes_differences: false,
             sharing: Sharing::default(),
@@ -472,8 +481,7 @@ impl<'a> Attempt<'a> {
             }
             Op::Remove { id } => {
                 self.keep_bag_of(*id)?;
-                let (node, unseen) = (self.home(*id)?, self.unseen);
-                self.push(TreeOp::Remove { node, unseen })
+                self.remove(*id)
             }
             Op::Move {
                 id,
@@ -543,16 +551,42 @@ impl<'a> Attempt<'a> {
         label: &Label,
     ) -> Result<HomePath, IntentError> {
         self.check_label(parent, label)?;
-        let mut incarnation = 0;
-        loop {
-            let slot = bag
-                .child(label.clone(), incarnation)
-                .map_err(|_| IntentError::too_deep(self.path(parent)))?;
-            match self.stands(&slot) {
-                Some((at, name)) if at != bag.id() || name != *label => incarnation += 1,
-                _ => return Ok(slot),
+        let slot = |incarnation| {
+            bag.child(label.clone(), incarnation)
+                .map_err(|_| IntentError::too_deep(self.path(parent)))
+        };
+        let is_free = |slot: &HomePath| {
+            self.stands(slot)
+                .is_none_or(|(at, name)| at == bag.id() && name == *label && !self.is_retired(slot))
+        };
+        let first = slot(0)?;
+        if is_free(&first) {
+            return Ok(first);
+        }
+        // A path that is removed and written each minute has many incarnations, so this is a binary search.
+        let mut free: u32 = 1;
+        while !is_free(&slot(free)?) {
+            free = free
+                .checked_mul(2)
+                .ok_or_else(|| IntentError::stale(self.path(parent)))?;
+        }
+        let mut taken = free / 2;
+        while taken + 1 < free {
+            let middle = taken.midpoint(free);
+            if is_free(&slot(middle)?) {
+                free = middle;
+            } else {
+                taken = middle;
             }
         }
+        slot(free)
+    }
+
+    fn is_retired(&self, slot: &HomePath) -> bool {
+        let id = slot.id();
+        self.fresh.retired.contains(&id)
+            || self.noted.retired.contains(&id)
+            || self.reducer.is_retired(id)
     }
 
     fn check_label(&self, parent: NodeId, label: &Label) -> Result<(), IntentError> {

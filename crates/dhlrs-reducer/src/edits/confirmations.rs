@@ -38,6 +38,9 @@ impl Attempt<'_> {
                 known.is_some_and(|bag| self.reducer.remains(bag).is_some())
             };
             self.confirmed_bags = nodes.map(|node| node.id()).filter(is_half).collect();
+            if node.is_bag() {
+                self.confirmed_places = self.moves_in_place(node);
+            }
         }
         let mut writes = Vec::new();
         let mut given: Vec<(Name, &Value)> = (attributes.into_iter().flat_map(Attributes::iter))
@@ -97,6 +100,9 @@ impl Attempt<'_> {
                 self.push(create)?;
                 self.fresh.asserted.insert(id);
             }
+        }
+        for op in std::mem::take(&mut self.confirmed_places) {
+            self.push(op)?;
         }
         for (id, cell, value) in std::mem::take(&mut self.confirmed) {
             let node = self.home(id)?;

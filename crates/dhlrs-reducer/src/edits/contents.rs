@@ -86,6 +86,7 @@ impl Attempt<'_> {
             Content::Value(value) => {
                 let clears = is_bag && !is_empty;
                 if clears {
+                    self.remove_records_in(id)?;
                     self.clear(id)?;
                 }
                 self.write_value((id, &node), value, clears)
@@ -99,7 +100,9 @@ impl Attempt<'_> {
                 }
             }
             Content::Branch(branch) => {
-                if !branch.is_empty() {
+                if branch.is_empty() {
+                    self.remove_records_in(id)?;
+                } else {
                     self.note_cleared_for_branch(id);
                 }
                 self.clear(id)?;

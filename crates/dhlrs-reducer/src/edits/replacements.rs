@@ -27,7 +27,7 @@ pub struct Replacements {
 }
 
 impl Reducer {
-    /// Starts an attempt under the merge rules of a store: concurrent writes survive a removal, merge policies apply,
+    /// Starts an attempt under the merge rules of a store: records are removed whole, merge policies apply,
     /// and a replaced bag is written as a diff. If the diff is too large, the write is retried without
     /// `writes_differences`.
     #[doc(hidden)]
@@ -40,6 +40,7 @@ impl Reducer {
     ) -> Attempt<'_> {
         self.attempt(bag, OnConcurrentWrite::Keep)
             .sharing(shares)
+            .removing_whole(true)
             .writing_differences(writes_differences)
     }
 
@@ -77,6 +78,7 @@ impl Attempt<'_> {
         after.apply(ops, after.revision());
         let difference = self.bag.diff_at(&after, id, TRANSACTION_EVENTS_MAX)?;
         let (start, confirmed) = (self.savepoint(), self.confirmed.clone());
+        let places = self.confirmed_places.clone();
         match self.write_difference(id, &after, &difference) {
             Some(changes) if self.is_granted_since(&start) => {
                 self.keep(&start);
@@ -85,6 +87,7 @@ impl Attempt<'_> {
             _ => {
                 self.roll_back(start);
                 self.confirmed = confirmed;
+                self.confirmed_places = places;
                 None
             }
         }

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_clock::{Dot, Stamp};
-use dhlrs_feed::{Epoch, Event, EventDot, EventId, FeedId, HomePath, Payload, TreeOp};
+use dhlrs_feed::{Epoch, Event, EventDot, EventId, FeedId, HomePath, HomeStep, Payload, TreeOp};
 use dhlrs_identity::PublicKey;
 
 use crate::Reducer;
 use crate::log::block::StoredEvent;
 use crate::log::delivery::{Delivery, Parked};
 use crate::log::rank::Rank;
+use crate::tree::Tree;
 
 /// A stored event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -167,7 +168,7 @@ impl Reducer {
             open.extend(last(&dot.feed, dot.seq).map(|stored| Logged::of(stored.event)));
             Some(stored)
         });
-        all.filter(|stored| concerns(&stored.event.payload, node))
+        all.filter(|stored| concerns(&self.head.tree, &stored.event.payload, node))
     }
 
     /// Like [`Reducer::log_of`], but returns copies of the events. Keeps only one block per feed unpacked at a time,
@@ -206,7 +207,7 @@ impl Reducer {
             );
             Some(newest)
         });
-        all.filter(|event| concerns(&event.payload, node))
+        all.filter(|event| concerns(&self.head.tree, &event.payload, node))
     }
 
     /// Returns the reducer as of `stamp`, built from the locally applied events with timestamps up to `stamp`. Forks
@@ -258,7 +259,7 @@ impl Reducer {
     }
 }
 
-fn concerns(payload: &Payload, node: &HomePath) -> bool {
+fn concerns(tree: &Tree, payload: &Payload, node: &HomePath) -> bool {
     let op = match payload {
         Payload::Tree(op) => op,
         // These events target no bag node, so they appear in the history of the tree's root.
@@ -267,11 +268,39 @@ fn concerns(payload: &Payload, node: &HomePath) -> bool {
     };
     let is_within = |at: &HomePath| {
         let mut way = std::iter::successors(Some(at), |at| at.home().map(|(parent, _)| parent));
-        way.any(|at| at == node)
+        way.any(|at| is_same_path(tree, at, node))
     };
     is_within(op.node())
         || match op {
             TreeOp::Move { parent, .. } => is_within(parent),
             _ => false,
         }
+}
+
+/// Whether two creation paths are equal, or differ only because a record was removed and created again.
+fn is_same_path(tree: &Tree, mut one: &HomePath, mut other: &HomePath) -> bool {
+    let has_left = |home: &HomePath| {
+        tree.nodes.find(home).is_some_and(|node| {
+            node.parent() != node.home_parent() || node.rare().renamed.is_some()
+        })
+    };
+    while one != other {
+        let (
+            Some((bag, HomeStep::Labelled { label, .. })),
+            Some((
+                other_bag,
+                HomeStep::Labelled {
+                    label: other_label, ..
+                },
+            )),
+        ) = (one.home(), other.home())
+        else {
+            return false;
+        };
+        if label != other_label || has_left(one) || has_left(other) {
+            return false;
+        }
+        (one, other) = (bag, other_bag);
+    }
+    true
 }

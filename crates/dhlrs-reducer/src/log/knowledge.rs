@@ -213,6 +213,8 @@ impl Tree {
             let remove = self.removes.get(dot);
             Rank::new(remove.map_or(Stamp::ZERO, |remove| remove.stamp), *dot)
         });
+        // A Move in place only confirms a record.
+        let edge = edge.filter(|_| !node.rare().orders.is_empty());
         removes.chain(edge.map(|edge| edge.rank)).chain(places)
     }
 }

@@ -12,6 +12,7 @@ use dhlrs_feed::{Cell, EventDot, FeedId};
 use serde::{Deserialize, Serialize};
 
 use crate::log::rank::Rank;
+use crate::records::table::RecordTable;
 
 /// The maximum number of conflicts that a replica keeps across compaction. At the limit, new conflicts replace the
 /// oldest.
@@ -35,6 +36,9 @@ pub(crate) struct KeptConflicts {
     pub(crate) dropped: u64,
     /// Usage of the limit that is closest to being reached, in percent.
     pub(crate) fill_percent: usize,
+    /// Each entry is a separate part of an image, so the encoding above stays that of release 0.1.2.
+    #[serde(skip)]
+    pub(crate) records: RecordTable,
 }
 
 /// The compacted writes of one cell.

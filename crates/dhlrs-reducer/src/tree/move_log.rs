@@ -146,6 +146,9 @@ impl Tree {
             .entry(id)
             .or_insert_with(|| replaced.clone());
         if from != to {
+            // The bag node may take an overruled edit out of a removed record.
+            self.touched
+                .extend(from.filter(|_| !self.overruled.is_empty()));
             for (bag, stands_there) in [(from, false), (to, true)] {
                 let Some(bag) = bag else { continue };
                 match stands_there {

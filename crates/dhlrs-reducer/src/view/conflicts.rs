@@ -3,6 +3,7 @@
 use dhlrs_bag::{Attributes, Name, NodeId, Value, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::Cell;
+use dhlrs_path::Path;
 use dhlrs_policy::Sibling;
 
 use crate::log::rank::Rank;
@@ -10,7 +11,7 @@ use crate::tree::node::Node;
 use crate::tree::shares::sibling;
 use crate::tree::world::World;
 use crate::tree::{Covering, last_stamp};
-use crate::{Logged, Reducer};
+use crate::{Logged, Reducer, RemovedRecord};
 
 /// The attributes that describe an attachment. The first, `blob`, contains the content hash.
 #[doc(hidden)]
@@ -26,12 +27,14 @@ pub enum ConflictKind {
     Hidden,
     /// A sibling has won the label, so this bag node appears as `label~ID`.
     Label,
-    /// The bag was removed, but part of it survives because of a concurrent write.
+    /// The bag was removed during a concurrent write. Either the conflict has its whole record, or the written part survives.
     Removed,
+    /// Another replica has given the `id` of this item to an earlier item of the list.
+    Duplicate,
 }
 
 impl ConflictKind {
-    /// The name of the kind: `concurrent`, `hidden`, `label` or `removed`.
+    /// The name of the kind: `concurrent`, `hidden`, `label`, `removed` or `duplicate`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -39,13 +42,20 @@ impl ConflictKind {
             Self::Hidden => "hidden",
             Self::Label => "label",
             Self::Removed => "removed",
+            Self::Duplicate => "duplicate",
         }
     }
 
     /// The kind with this [name](Self::name).
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        let all = [Self::Concurrent, Self::Hidden, Self::Label, Self::Removed];
+        let all = [
+            Self::Concurrent,
+            Self::Hidden,
+            Self::Label,
+            Self::Removed,
+            Self::Duplicate,
+        ];
         all.into_iter().find(|kind| kind.name() == name)
     }
 }
@@ -65,6 +75,20 @@ pub struct NodeConflict {
     /// For a conflict on the attribute `blob`, the attributes `blob`, `size`, `mime` and `file` of each conflicting
     /// attachment. Empty for other conflicts.
     pub files: Vec<Attributes>,
+    /// The record that was removed whole. `None`: the bag node is visible.
+    pub record: Option<RemovedRecord>,
+}
+
+impl NodeConflict {
+    pub(crate) const fn new(kind: ConflictKind, values: Vec<Sibling>) -> Self {
+        Self {
+            kind,
+            attribute: None,
+            values,
+            files: Vec::new(),
+            record: None,
+        }
+    }
 }
 
 impl Reducer {
@@ -82,9 +106,8 @@ impl Reducer {
                 let hashes = values.iter().filter(|_| is_file);
                 conflicts.push(NodeConflict {
                     files: hashes.map(|hash| self.file_of(node, hash)).collect(),
-                    kind,
                     attribute,
-                    values,
+                    ..NodeConflict::new(kind, values)
                 });
             }
         };
@@ -125,13 +148,35 @@ impl Reducer {
         conflicts
     }
 
-    /// Returns a version number that changes whenever an attachment conflict may have appeared. O(1).
+    /// Returns a version number that changes whenever an attachment conflict may have appeared. O(overruled edits).
     #[doc(hidden)]
     #[must_use]
     pub fn file_conflicts_version(&self) -> u64 {
         // Installing a peer's checkpoint can add conflicts without delivering their events.
         let begun = self.lacks_conflicts_upto().map_or(0, Stamp::to_bits);
-        self.head.tree.concurrent_files.wrapping_add(begun)
+        let tree = &self.head.tree;
+        let edits = tree
+            .overruled
+            .values()
+            .flat_map(|editors| editors.values())
+            .map(|stamp| stamp.to_bits());
+        let kept = self.head.kept.records.iter().count() as u64;
+        edits
+            .chain([begun, kept])
+            .fold(tree.concurrent_files, u64::wrapping_add)
+    }
+
+    /// The hashes of the files in removed records that have conflicts, each with its path.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overruled_hashes(&self) -> Vec<(Path<'static>, Value)> {
+        let conflicts = self.overruled_near(&Path::ROOT).into_iter();
+        let files = conflicts
+            .filter_map(|(path, conflict)| Some(conflict.record?.files(&path)))
+            .flatten();
+        files
+            .filter_map(|(path, file)| Some((path, file.get(FILE_ATTRIBUTES[0])?.clone())))
+            .collect()
     }
 
     /// The hashes in all conflicts of attachments, each with its bag node. O(bag nodes).
@@ -204,6 +249,19 @@ impl Reducer {
     /// record adds such bag nodes, without writing an event for the bag itself.
     pub(crate) fn remains(&self, bag: &Node) -> Option<Vec<Sibling>> {
         let head = &self.head;
+        let removal = self.removal_of(bag).or_else(|| head.nulling(bag))?;
+        let written = head
+            .subtree(bag)
+            .flat_map(|node| self.live_siblings(node, &Cell::Scalar));
+        let latest = written.max_by_key(|value| value.stamp);
+        let mut values = vec![sibling(&removal, &Value::Null)];
+        values.extend(latest);
+        values.sort_by_key(|value| value.stamp);
+        Some(values)
+    }
+
+    fn removal_of(&self, bag: &Node) -> Option<Rank> {
+        let head = &self.head;
         let has_removals = !head.tree.removes.is_empty() || !head.kept.removals.is_empty();
         if !has_removals || !bag.shows.is_shown || self.value_of(bag).is_some() {
             return None;
@@ -214,17 +272,7 @@ impl Reducer {
             Some(_) => *rank > removal && head.causality.follows(&rank.dot(), &removal.dot()),
             None => !head.kept.marked.contains(&rank.dot()),
         };
-        if head.has_assertion(bag, follows_removal) {
-            return None;
-        }
-        let written = head
-            .subtree(bag)
-            .flat_map(|node| self.live_siblings(node, &Cell::Scalar));
-        let latest = written.max_by_key(|value| value.stamp);
-        let mut values = vec![sibling(&removal, &Value::Null)];
-        values.extend(latest);
-        values.sort_by_key(|value| value.stamp);
-        Some(values)
+        (!head.has_assertion(bag, follows_removal)).then_some(removal)
     }
 
     /// Returns the two sides of a label conflict: the latest event that gave the label to this bag node, and the latest
@@ -293,6 +341,32 @@ impl World {
             latest = latest.max(Some(killers.max()?));
         }
         latest
+    }
+
+    /// Returns the Write of a null that has replaced a bag, if a concurrent write has kept a field. A later Create of the bag
+    /// or of a field settles this conflict.
+    fn nulling(&self, bag: &Node) -> Option<Rank> {
+        if !bag.has_children() || bag.cells.get(&Cell::Scalar).is_empty() {
+            return None;
+        }
+        let id = bag.home.id();
+        let (null, _) = self
+            .concurrent_writes(id, &Cell::Scalar)
+            .pop()
+            .filter(|(_, value)| value.is_null())?;
+        let nodes = self
+            .tree
+            .children(id)
+            .chain([id])
+            .filter_map(|id| self.tree.nodes.get(&id));
+        let is_refilled = nodes
+            .flat_map(|node| node.origin.assertions())
+            .any(|rank| *rank > null);
+        let has_remnant = self
+            .tree
+            .children(id)
+            .any(|field| !self.tree.is_asserted(&self.causality, field));
+        (has_remnant && !is_refilled).then_some(null)
     }
 
     /// Whether a bag or one of its visible descendants has a Create or Move that satisfies `is_wanted`.

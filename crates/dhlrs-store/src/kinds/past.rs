@@ -101,6 +101,8 @@ impl PastReader {
         Ok(PastStore {
             concurrent_hashes: replica
                 .map_or_else(Vec::new, |replica| replica.reducer.concurrent_hashes()),
+            overruled_hashes: replica
+                .map_or_else(Vec::new, |replica| replica.reducer.overruled_hashes()),
             kind: self.state.kind.name(),
             head: self.state.head,
             last_with_path: self.last_with_path,
@@ -170,6 +172,7 @@ pub struct PastStore {
     pub wall_ms: Option<u64>,
     head: Head,
     concurrent_hashes: Vec<(NodeId, Value)>,
+    overruled_hashes: Vec<(Path<'static>, Value)>,
     kind: KindName,
     last_with_path: Option<u64>,
     trail: Trail,
@@ -202,10 +205,13 @@ impl PastStore {
 
     /// Returns the files involved in the unresolved conflicts of a replica.
     pub fn concurrent_files(&self) -> impl Iterator<Item = (Path<'static>, BlobHash)> {
-        self.concurrent_hashes.iter().filter_map(|(id, hash)| {
-            let node = self.head.bag.node_by_id(*id)?;
-            Some((node.path(), hash.as_text()?.parse().ok()?))
-        })
+        let concurrent = self
+            .concurrent_hashes
+            .iter()
+            .filter_map(|(id, hash)| Some((self.head.bag.node_by_id(*id)?.path(), hash.clone())));
+        concurrent
+            .chain(self.overruled_hashes.clone())
+            .filter_map(|(path, hash)| Some((path, hash.as_text()?.parse().ok()?)))
     }
 
     /// Returns the writes to the reader's path after the checkpoint.

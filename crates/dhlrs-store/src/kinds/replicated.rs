@@ -20,6 +20,7 @@ pub(crate) mod old_copy;
 mod own;
 mod plan;
 mod problems;
+mod removals;
 pub(crate) mod replica;
 mod returning;
 pub(crate) mod salvage;

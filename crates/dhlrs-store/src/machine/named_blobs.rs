@@ -14,7 +14,7 @@ use crate::machine::Store;
 const BLOB: &str = "blob";
 
 impl Store {
-    /// Returns the hashes referenced by any bag node, concurrent value, draft, waiting event or field record. Trees
+    /// Returns the hashes referenced by any bag node, conflict, draft, waiting event or field record. Trees
     /// that are not on disk yet are included, because any of them may survive a crash. `O(bag nodes + events)`.
     ///
     /// # Errors
@@ -48,6 +48,12 @@ impl Store {
         let (reducer, blob) = (&replica.reducer, Cell::Attribute(blob));
         named.extend(reducer.live_values(&blob).filter_map(|value| hash(&value)));
 
+        named.extend(
+            reducer
+                .overruled_hashes()
+                .iter()
+                .filter_map(|(_, value)| hash(value)),
+        );
         let mut views = state.config.views.iter_mut();
         let records = views.find(|view| view.name().as_str() == FieldRecords::VIEW);
         let records = records.and_then(|view| view.tree(reducer, None));

@@ -41,7 +41,7 @@ impl Guards<'_> {
             Extra::Confirm
             | Extra::Add { .. }
             | Extra::Expire { .. }
-            | Extra::Locked(_)
+            | Extra::Locked(_) | Extra::Settle { .. }
             | Extra::Lead(_)
             | Extra::Once(_) => Ok(()),
             // `Unsupported` would tell the caller that the write has not consumed its session counter.

@@ -1,5 +1,8 @@
 //! The notes on an accepted edit. They are made before it is applied, and cost no more than the edit itself.
 
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
 use dhlrs_bag::{
     Attributes, BagNode, Branch, Content, Edit, GuardedEdit, NodeId, Op, Precondition, Row, Value,
     marks,
@@ -7,6 +10,7 @@ use dhlrs_bag::{
 use dhlrs_path::Path;
 use dhlrs_wire::{Note, NoteKind};
 
+use crate::serving::resolve::notes::number_note;
 use crate::write::order::{Edits, Ground};
 
 /// The maximum number of steps that are joined in the search for a label with dots.
@@ -63,6 +67,16 @@ impl<G: Ground> EditReview<'_, G> {
             _ => {}
         }
         notes
+    }
+
+    /// `given` is the edit before its numbers were resolved. An update and a batch know the labels that they use.
+    pub(super) fn number_note(&self, given: &GuardedEdit) -> Option<Note> {
+        let path = given.edit.path();
+        let removes = matches!(given.edit, Edit::Remove { .. }) && given.precondition.is_none();
+        if !self.edits.atomic || self.edits.is_update_of(path) {
+            return None;
+        }
+        number_note(self.ground.bag(), path, removes)
     }
 
     fn node(&self, path: &Path<'_>) -> Option<BagNode<'_>> {
@@ -153,12 +167,26 @@ impl<G: Ground> EditReview<'_, G> {
         let mut metadata = None;
         let mut types = None;
         let mut way = vec![Some(old)];
+        // A file may have moved to another label with its row.
+        let hashes = LazyCell::new(|| {
+            BTreeSet::from_iter(
+                new.rows()
+                    .iter()
+                    .filter_map(|row| row.attributes.get("blob")?.as_text()),
+            )
+        });
         for row in new.rows() {
             way.truncate(usize::from(row.depth) + 1);
             let old = way.last().and_then(|bag| bag.as_ref()?.child(&row.label));
             way.push(old);
             if let Some(old) = old {
-                metadata = metadata.or_else(|| self.dropped_metadata(old, row));
+                if old
+                    .attribute("blob")
+                    .and_then(Value::as_text)
+                    .is_none_or(|hash| !hashes.contains(hash))
+                {
+                    metadata = metadata.or_else(|| self.dropped_metadata(old, row));
+                }
                 types = types.or_else(|| lost_type(old, row));
             }
         }

@@ -302,6 +302,10 @@ pub(crate) fn order(
                     guarded: &edit,
                 };
                 notes = review.notes(&ops);
+                notes.extend(review.number_note(match part {
+                    Part::Edit(given) => given,
+                    Part::Add(..) => &edit,
+                }));
             }
             let changes = ground.take(&ops, stands, revision, &mut ordered.lost)?;
             Note::merge(&mut ordered.notes, notes);

@@ -75,6 +75,7 @@ mod stranger;
 mod topic_checkpoints;
 mod translation;
 mod watches;
+mod whole_records;
 mod wide_bags;
 mod withdrawn;
 mod withdrawn_adversity;

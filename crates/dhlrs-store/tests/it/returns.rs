@@ -284,3 +284,18 @@ fn a_root_continues_after_a_fork_once_it_is_adopted() {
         assert!(status.may_write && status.forked_at.is_some());
     }
 }
+
+#[test]
+fn an_overruled_edit_that_the_backup_lacks_returns_as_a_draft_of_its_record() {
+    let mut mesh = cut_off(|mesh| {
+        let tank = std::collections::BTreeMap::from([("level", 1), ("size", 9)]);
+        mesh.nodes[0]
+            .write(vec![Edit::set_from(path("tank"), &tank).unwrap().into()])
+            .unwrap();
+        mesh.settle();
+        mesh.nodes[2].remove("tank");
+        mesh.nodes[1].set("tank.level", 2);
+    });
+    let anna = mesh.bring_back(1);
+    assert_eq!(mesh.drafted(anna), ["tank.level", "tank.size"]);
+}

@@ -7,7 +7,6 @@ use dhlrs_wire::{Extra, Request};
 use proptest::prelude::*;
 
 use crate::bench::{Bench, config, intent, local, path, resolvers, set};
-use crate::counters::assert_met;
 use crate::feeds::feeds;
 use crate::forwards::{answer_session, sent};
 use crate::mesh::Mesh;
@@ -103,7 +102,7 @@ fn one_of_200_fields_is_one_event_and_a_replace_also_after_a_restart() {
 }
 
 #[test]
-fn unchanged_fields_outlive_a_concurrent_remove_only_if_confirmed() {
+fn a_saved_record_outlives_a_concurrent_remove_only_if_confirmed() {
     for (extras, fuel, trips) in [
         (vec![], None, None),
         (vec![Extra::Confirm], Some("9"), Some("40")),
@@ -112,7 +111,12 @@ fn unchanged_fields_outlive_a_concurrent_remove_only_if_confirmed() {
         mesh.nodes[0].remove("van");
         let save = set("van", json(r#"{"driver":"b","fuel":9,"trips":40}"#));
         mesh.nodes[1].write_with(local(), intent([0; 16], 0, vec![save]), extras);
-        assert_met(&mut mesh, "van.driver", "b");
+        mesh.meet(&[0, 1]);
+        mesh.assert_equal();
+        assert_eq!(
+            mesh.nodes[0].shown("van.driver").as_deref(),
+            fuel.map(|_| "b")
+        );
         assert_eq!(mesh.nodes[0].shown("van.fuel").as_deref(), fuel);
         assert_eq!(mesh.nodes[0].shown("van.trips").as_deref(), trips);
     }

@@ -60,6 +60,18 @@ kinds! {
     AppendedToObject "appended_to_object" "make the first append with `to_list` for a list, or with `keyed` for an object",
     /// A child with a name has turned a list into an object.
     ListBecameObject "list_became_object" "remove that child, and name an item by its place, such as `#0`, or by its label",
+    /// The key `0` has made a new bag read as a list.
+    BagBecameList "bag_became_list" "to keep an object, write {} there before its first key",
+    /// A number in a path names no item of a list, or not the item at that position.
+    NumberIsLabel "number_is_label" "`#N` names the item at position N",
+    /// The records of a new list in a replica are labelled 0, 1, 2 …
+    NumberedRecords "numbered_records" "`unique_labels` keeps the records of both replicas",
+    /// A saved list does not show which of its rows a stored file belongs to.
+    FileOwnerUnclear "file_owner_unclear" "give each row an `id`",
+    /// The description of a file was stored as ordinary data.
+    FileAsData "file_as_data" "write null to keep a stored file, and attach any other file",
+    /// A write has closed the conflict of a removed record without one of its edits.
+    EditsDismissed "edits_dismissed" "the history of the path has the values until it is compacted",
     /// A write below a missing item of a list has created a part of an item.
     PartialItem "partial_item" "`set_from` refuses such a write",
     /// A path or a pattern leads into a list that is stored as one value.
@@ -109,6 +121,14 @@ impl NoteKind {
             Self::AppendedToObject => (
                 "make the first append with --list for a list, or with --keyed for an object",
                 "make the first append with the option `list` for a list, or with `keyed` for an object",
+            ),
+            Self::NumberedRecords => (
+                "--unique-labels keeps the records of both replicas",
+                self.remedy(),
+            ),
+            Self::FileOwnerUnclear => (
+                self.remedy(),
+                "give each row an `id`, or read and write with the option `files`",
             ),
             Self::PartialItem => (
                 "--type json refuses such a write",

@@ -1,6 +1,6 @@
 //! Plain JSON: an object is a bag, a scalar a value, a flat list a List, any other list a bag.
 
-use std::{collections::BTreeSet, io::Read};
+use std::{collections::BTreeMap, collections::BTreeSet, io::Read};
 
 use super::{JsonTokens, key::Key, tokens::TokenKind, value::scalar};
 use crate::{
@@ -39,6 +39,31 @@ pub struct PlainJsonReader<R> {
     is_trusting: bool,
     // The attributes added to each bag that was a list in the JSON input.
     list_mark: Attributes,
+    rules: Option<DocumentRules>,
+    held: Held,
+    // The keys that cannot be labels and have no row yet, by their labels.
+    odd_keys: BTreeMap<Label, Value>,
+    invalid_tags: Option<(FormatError, u64)>,
+}
+
+/// The rules by which documents are stored.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct DocumentRules {
+    /// Returns the label of a key that cannot be one.
+    pub label_of: fn(&str) -> String,
+    /// Returns the value that an object with this one member stands for, if any.
+    pub typed_value: fn(&str, &Value) -> Result<Option<Value>, FormatError>,
+}
+
+// The beginning of an object that may be a type tag.
+#[derive(Debug, Default)]
+enum Held {
+    #[default]
+    Nothing,
+    Brace,
+    Key(Label),
+    Member(Label, Value),
 }
 
 #[derive(Debug)]
@@ -108,6 +133,10 @@ impl<R: Read> PlainJsonReader<R> {
             nodes: 0,
             is_trusting: false,
             list_mark: Attributes::new(),
+            rules: None,
+            held: Held::Nothing,
+            odd_keys: BTreeMap::new(),
+            invalid_tags: None,
         }
     }
 
@@ -118,6 +147,20 @@ impl<R: Read> PlainJsonReader<R> {
     pub fn marking_lists(mut self) -> Self {
         self.list_mark = marks::attribute(marks::SHAPE, Shape::List.name());
         self
+    }
+
+    /// Reads keys and type tags as the write of a document does.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_rules(mut self, rules: DocumentRules) -> Self {
+        self.rules = Some(rules);
+        self
+    }
+
+    /// The first type tag that was kept as an object because of its value, and the number of further ones.
+    #[doc(hidden)]
+    pub const fn invalid_tags(&self) -> Option<&(FormatError, u64)> {
+        self.invalid_tags.as_ref()
     }
 
     // Skips duplicate detection, which needs an index of all labels. The tree being built already has such an index.
@@ -132,9 +175,72 @@ impl<R: Read> PlainJsonReader<R> {
         (!self.is_trusting).then(BTreeSet::new)
     }
 
+    fn token_or_tag(
+        &mut self,
+        token: TokenKind,
+        rules: DocumentRules,
+    ) -> Result<Step, FormatError> {
+        self.held = match (std::mem::take(&mut self.held), token) {
+            (Held::Brace, TokenKind::Key)
+                if self.reader.key().starts_with('$')
+                    && let Ok(key) = self.label(self.reader.key()) =>
+            {
+                Held::Key(key)
+            }
+            (Held::Key(key), TokenKind::Text) => Held::Member(key, scalar(&self.reader, token)?),
+            (held, _) => {
+                if let (Held::Member(key, member), TokenKind::ObjectEnd) = (&held, token) {
+                    match (rules.typed_value)(key, member) {
+                        Ok(Some(value)) => return self.value(value),
+                        Ok(None) => {}
+                        Err(_) if let Some((_, others)) = &mut self.invalid_tags => *others += 1,
+                        Err(error) => self.invalid_tags = Some((self.reader.place(error), 0)),
+                    }
+                }
+                self.release(held)?;
+                if token != TokenKind::ObjectStart {
+                    return self.token(token);
+                }
+                Held::Brace
+            }
+        };
+        Ok(Step::Queued)
+    }
+
+    // Reads the held tokens as the beginning of an ordinary object.
+    fn release(&mut self, held: Held) -> Result<(), FormatError> {
+        if !matches!(held, Held::Nothing) {
+            self.token(TokenKind::ObjectStart)?;
+        }
+        if let Held::Key(key) | Held::Member(key, _) = &held {
+            self.key(Ok(key.clone()))?;
+        }
+        if let Held::Member(_, member) = held
+            && let Step::Leaf(leaf) = self.value(member)?
+        {
+            self.pending.push(Item::Row(leaf.into()));
+        }
+        Ok(())
+    }
+
+    fn label_of_key(&mut self) -> Result<Label, FormatError> {
+        let key = self.reader.key();
+        match (self.label(key), self.rules) {
+            (Err(_), Some(rules)) => {
+                let label = self.label(&(rules.label_of)(key))?;
+                self.odd_keys.insert(label.clone(), key.into());
+                Ok(label)
+            }
+            (label, _) => label,
+        }
+    }
+
     fn token(&mut self, token: TokenKind) -> Result<Step, FormatError> {
         match token {
-            TokenKind::Key => self.key().map(|()| Step::Queued),
+            TokenKind::Key => {
+                let label = self.label_of_key();
+                self.key(label).map(|()| Step::Queued)
+            }
             TokenKind::ObjectStart => {
                 let slot = self.slot(true)?;
                 let key_steps = match &slot {
@@ -170,8 +276,7 @@ impl<R: Read> PlainJsonReader<R> {
         }
     }
 
-    fn key(&mut self) -> Result<(), FormatError> {
-        let label = self.label(self.reader.key());
+    fn key(&mut self, label: Result<Label, FormatError>) -> Result<(), FormatError> {
         if let Some(Open::Object {
             depth,
             labels,
@@ -319,6 +424,13 @@ impl<R: Read> PlainJsonReader<R> {
             Slot::Child(depth, label) => {
                 self.check(depth)?;
                 self.note_field(&label, &value)?;
+                if let Some(key) = self.odd_keys.remove(&label) {
+                    self.pending.push(Item::Row(Row {
+                        attributes: marks::attribute(marks::KEY, key),
+                        ..Row::value(depth, label, value)
+                    }));
+                    return Ok(Step::Queued);
+                }
                 Ok(self.pending.pass(Leaf {
                     depth,
                     label,
@@ -338,7 +450,7 @@ impl<R: Read> PlainJsonReader<R> {
     fn open_bag(
         &mut self,
         slot: Slot,
-        attributes: Attributes,
+        mut attributes: Attributes,
     ) -> Result<(u16, Option<u64>), FormatError> {
         match slot {
             Slot::Root => {
@@ -349,6 +461,9 @@ impl<R: Read> PlainJsonReader<R> {
             }
             Slot::Child(depth, label) => {
                 self.check(depth)?;
+                if let Some(key) = self.odd_keys.remove(&label) {
+                    attributes.merge(&marks::attribute(marks::KEY, key));
+                }
                 self.pending.push(Item::Row(Row {
                     attributes,
                     ..Row::bag(depth, label)
@@ -482,6 +597,7 @@ impl<R: Read> Steps for PlainJsonReader<R> {
             return Err(self.reader.error(Kind::TooLarge, message));
         }
         match self.reader.next_kind()? {
+            Some(token) if let Some(rules) = self.rules => self.token_or_tag(token, rules),
             Some(token) => self.token(token),
             None => match self.lacking.take().filter(|_| !self.was_keyed) {
                 Some(error) => Err(error),

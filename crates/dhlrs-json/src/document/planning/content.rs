@@ -2,15 +2,16 @@
 
 use dhlrs_bag::{Edit, Precondition, Value, marks};
 use dhlrs_path::Path;
-use dhlrs_wire::Refusal;
+use dhlrs_wire::{Note, NoteKind, Refusal};
 
 use super::Planner;
+use crate::document::base::outdated;
 use crate::document::old::{Old, PlanError, copy_to, invalid, too_large};
 use crate::document::plan::{ALL, OnFailure};
 use crate::document::planting::{Planted, Style};
 use crate::document::seen::{Seen, pair};
 use crate::document::updating::Mover;
-use crate::document::{Basis, Document, Placement, files};
+use crate::document::{Base, Basis, Document, Placement, files};
 
 /// A null in a document could overwrite a concurrently attached file. A `set` checks for this case in this many
 /// attempts. Later attempts omit the checks, so that a `set` succeeds under any contention.
@@ -66,6 +67,41 @@ impl<E: PlanError> Planner<'_, E> {
             let planted = self.plant(path, document, None, is_replica, true)?;
             return Ok(self.put(path, &planted, &Placement::default())?);
         };
+        self.guard(&old);
+        let seen = Document::of(old.node(), self.options.files);
+        Ok(self.update_seen(&old, &seen, document, is_replica)?)
+    }
+
+    pub(super) async fn save(
+        &mut self,
+        path: &Path<'static>,
+        document: &Document,
+        base: &Base,
+    ) -> Result<(), E> {
+        if path.query().is_some() {
+            return Err(invalid("a write with a base needs a bag node, not an attribute").into());
+        }
+        let old = self
+            .read(path, ALL)
+            .await?
+            .ok_or_else(|| outdated(path.as_str(), false))?;
+        self.guard(&old);
+        self.options.files |= base.has_files();
+        if let Some(see) = base.see {
+            let seen = see(old.node()).ok_or_else(|| {
+                E::wrong_type(format!("`{path}` no longer has the type of the base"))
+            })?;
+            let merged = base.merge(path, document, &seen)?;
+            return self.update_typed(&merged, &Basis { old, seen, see }).await;
+        }
+        let seen = Document::of(old.node(), self.options.files);
+        let merged = base.merge(path, document, &seen)?;
+        let is_replica = self.needs_unique_labels(&merged).await?;
+        Ok(self.update_seen(&old, &seen, &merged, is_replica)?)
+    }
+
+    /// Makes the write plan again if anything in `old` has changed since the read.
+    fn guard(&mut self, old: &Old) {
         if let Some(revision) = old.revision
             && !self
                 .plan
@@ -76,15 +112,18 @@ impl<E: PlanError> Planner<'_, E> {
             self.plan.guards.push((old.path.clone(), revision.into()));
             self.plan.own_guard = Some(revision.number);
         }
-        let seen = Document::of(old.node(), self.options.files);
-        let planted = self.plant(
-            path,
-            document,
-            Some((&old, &pair(old.node(), &seen, true))),
-            is_replica,
-            true,
-        )?;
-        Ok(self.push_difference(&old, &planted, &grown(&old, &planted)?)?)
+    }
+
+    fn update_seen(
+        &mut self,
+        old: &Old,
+        seen: &Document,
+        document: &Document,
+        is_replica: bool,
+    ) -> Result<(), Refusal> {
+        let seen = pair(old.node(), seen, true);
+        let planted = self.plant(&old.path, document, Some((old, &seen)), is_replica, true)?;
+        self.push_difference(old, &planted, &grown(old, &planted)?)
     }
 
     pub(super) async fn update_typed(
@@ -115,7 +154,7 @@ impl<E: PlanError> Planner<'_, E> {
     }
 
     pub(super) fn plant(
-        &self,
+        &mut self,
         path: &Path<'_>,
         document: &Document,
         old: Option<(&Old, &Seen<'_>)>,
@@ -129,13 +168,21 @@ impl<E: PlanError> Planner<'_, E> {
             new_label: &|| self.store.new_label(),
         };
         let (old, seen) = old.unzip();
-        Planted::new(
+        if !self.options.files && document.has(files::is_description) {
+            let message =
+                format!("`$file` in `{path}` is stored as an ordinary object, without the file");
+            self.plan
+                .note(Note::new(NoteKind::FileAsData, path, message));
+        }
+        let (planted, notes) = Planted::new(
             style,
             path,
             document,
             old.map(Old::node),
             seen.unwrap_or(&Seen::new()),
-        )
+        )?;
+        Note::merge(&mut self.plan.notes, notes);
+        Ok(planted)
     }
 
     /// Writes the content and the marks of a bag node. Its other attributes are preserved.

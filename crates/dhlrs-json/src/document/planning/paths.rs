@@ -3,12 +3,12 @@
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Precondition, Value};
 use dhlrs_path::{Path, Step};
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_wire::{Note, NoteKind, Refusal, RefusalKind};
 
 use super::Planner;
-use crate::document::last_label;
 use crate::document::old::{OldContent, PlanError};
 use crate::document::plan::{OnFailure, Plan};
+use crate::document::{Action, Document, last_label};
 
 /// Release 47a1107 resolves `#N` in tree order instead of list order. A list of up to this many items is read to
 /// correct the index.
@@ -43,6 +43,8 @@ pub(super) async fn placed<E: PlanError>(
     for (depth, step) in path.steps().enumerate() {
         // A store may resolve a numeric label to the item at that index; see `marks::by_numbers`.
         if step.label().is_some_and(marks::is_number)
+            && let Some(list) = plan.read(store, &placed.head(depth), 0).await?
+            && list.node().attribute(marks::NUMBERS).is_some()
             && let Some(item) = plan.read(store, &placed.head(depth + 1), 0).await?
             && item.path.last().as_ref() != Some(&step)
         {
@@ -71,6 +73,16 @@ pub(super) async fn placed<E: PlanError>(
             && let Some(item) = marks::child_at(list.node(), index)
             && Some(item) != list.node().child_at(index)
         {
+            // A number in the path would look like a mistake of the caller.
+            if marks::is_number(item.label())
+                && store
+                    .read(&placed.head(depth + 1), 0)
+                    .await?
+                    .is_some_and(|found| last_label(&found.path) == item.label().as_str())
+                && list.revision.is_some()
+            {
+                continue;
+            }
             placed = marks::with_label(&placed, depth, item.label()).unwrap_or(placed);
         }
     }
@@ -95,6 +107,38 @@ pub async fn check_items<E: PlanError>(
 }
 
 impl<E: PlanError> Planner<'_, E> {
+    /// Notes the first record of a bag if its key is `0`. Rust programs build lists in this way on purpose.
+    pub(super) async fn note_key_zero(
+        &mut self,
+        path: &Path<'static>,
+        action: &Action,
+    ) -> Result<(), E> {
+        let is_value = matches!(
+            action,
+            Action::Add(_)
+                | Action::Set(Document::Scalar(_), _)
+                | Action::Update(Document::Scalar(_), _)
+        );
+        for (depth, step) in path
+            .steps()
+            .enumerate()
+            .take(path.depth().saturating_sub(is_value.into()))
+        {
+            let bag = path.head(depth);
+            if step.label() == Some("0")
+                && !self.options.is_typed
+                && self.read(&bag, 0).await?.is_none_or(|old| {
+                    old.children == 0 && Shape::of(old.node().attributes()).is_none()
+                })
+            {
+                let message = format!("`{bag}` reads as a list, because its first key is 0");
+                self.plan
+                    .note(Note::new(NoteKind::BagBecameList, &bag, message));
+            }
+        }
+        Ok(())
+    }
+
     pub(super) async fn require_items(
         &mut self,
         path: &Path<'static>,

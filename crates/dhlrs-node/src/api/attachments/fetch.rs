@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Value};
 use dhlrs_blob::{BlobHash, BlobId, Outline, PIECE_BYTES};
+use dhlrs_json::FoundConflict;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, Refusal, RefusalKind, View};
 use futures_util::future::BoxFuture;
@@ -151,23 +152,31 @@ impl FetchBuilder<'_> {
         let missing = |what: &str| Refusal::new(RefusalKind::Missing, format!("{address}: {what}"));
         let get = self.handle.get(path.clone()).view(View::Stored);
         let reading = get.timeout(self.patience.limit).await?;
-        let reading = reading.ok_or_else(|| missing("there is nothing"))?;
-        let conflicts;
-        let mut attributes = reading.attributes();
+        let mut attributes = reading.map(|reading| reading.attributes().clone());
         let wanted = self.hash.map(|hash| hash.to_string());
-        if wanted.is_some() && text(attributes, BLOB) != wanted {
-            conflicts = self
+        let is_wanted = |file: &Attributes| text(file, BLOB) == wanted;
+        if wanted.is_some() && !attributes.as_ref().is_some_and(is_wanted) {
+            let conflicts = self
                 .handle
                 .conflicts(path)
                 .timeout(self.patience.limit)
-                .await?;
-            let mut files = conflicts.iter().flat_map(|conflict| &conflict.files);
-            attributes = files
-                .find(|file| text(file, BLOB) == wanted)
-                .ok_or_else(|| {
-                    missing("neither its attachment nor a concurrent one has this hash")
+                .await
+                .map_err(|error| {
+                    if attributes.is_none() && error.refusal() == Some(RefusalKind::Unsupported) {
+                        missing("there is nothing").into()
+                    } else {
+                        error
+                    }
                 })?;
+            let mut files = conflicts
+                .iter()
+                .flat_map(FoundConflict::attachments)
+                .map(|(_, file)| file);
+            attributes = Some(files.find(is_wanted).ok_or_else(|| {
+                missing("neither its attachment nor a concurrent one has this hash")
+            })?);
         }
+        let attributes = &attributes.ok_or_else(|| missing("there is nothing"))?;
         let hash = text(attributes, BLOB).ok_or_else(|| missing("nothing is attached to it"))?;
         let size_bytes = match attributes.get(SIZE) {
             Some(Value::Int(size)) => u64::try_from(*size).ok(),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Value};
 use dhlrs_blob::BlobId;
+use dhlrs_json::FoundConflict;
 use dhlrs_path::{DEPTH_MAX, ParsePathError, Path};
 use dhlrs_wire::{RefusalKind, View};
 
@@ -80,11 +81,10 @@ pub(crate) async fn concurrent_files(
         Err(error) if matches!(error.refusal(), Some(Denied | Missing | Unsupported)) => Vec::new(),
         conflicts => conflicts?,
     };
-    let files = conflicts.iter().flat_map(|conflict| {
-        let blobs = conflict.files.iter().filter_map(blob_of);
-        blobs.map(|blob| (conflict.path.clone(), blob))
-    });
-    Ok(files.collect())
+    let files = conflicts.iter().flat_map(FoundConflict::attachments);
+    Ok(files
+        .filter_map(|(path, file)| Some((path, blob_of(&file)?)))
+        .collect())
 }
 
 pub(crate) fn blob_of(attributes: &Attributes) -> Option<BlobId> {

@@ -1,6 +1,7 @@
 //! The merge policies of a replicated store, and its conflicts.
 
 use dhlrs_bag::{Attributes, Name, Value};
+use dhlrs_json::document::Action;
 pub use dhlrs_json::{FoundConflict, Listing};
 use dhlrs_path::{ParsePathError, Path, Pattern};
 use dhlrs_policy::{PolicyBindings, PolicyError, PolicyName};
@@ -10,6 +11,7 @@ use crate::api::conversions::{IntoPath, IntoSelection};
 use crate::api::replica::with_cut;
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
+use crate::api::write::WriteBuilder;
 use crate::error::Error;
 
 impl StoreHandle {
@@ -36,12 +38,31 @@ impl StoreHandle {
     }
 
     /// Lists the conflicts at and below a path of a replicated store, in document order: concurrent values, hidden
-    /// values, labels that two children claim, and removed records that a concurrent write has kept. A missing bag node
-    /// is refused as `Missing`. Costs O(bag nodes below the path).
+    /// values, labels that two children claim, equal ids in a list, and then records that were removed during an edit. A
+    /// missing bag node without conflicts is refused as `Missing`. Costs O(bag nodes below the path).
     pub fn conflicts(&self, path: impl IntoPath) -> ConflictsBuilder {
         ConflictsBuilder {
             options: RequestOptions::of(self),
             path: path.into_path(),
+        }
+    }
+
+    /// Writes back the [`record`](FoundConflict::record) of a conflict with its attributes and files, and closes the
+    /// conflict on all replicas. It is refused as `Exists` if the path is in use again, and as `Missing` if there is no such
+    /// conflict, or if the list or record around the path is gone.
+    pub fn restore_record(&self, path: impl IntoPath) -> WriteBuilder {
+        self.settle(path, Action::Restore)
+    }
+
+    /// Closes the conflicts of the removed records at and below a path on all replicas. The records stay removed.
+    pub fn dismiss_records(&self, path: impl IntoPath) -> WriteBuilder {
+        self.settle(path, Action::Dismiss)
+    }
+
+    fn settle(&self, path: impl IntoPath, action: Action) -> WriteBuilder {
+        match path.into_path() {
+            Ok(path) => self.transaction(Vec::new()).step(path, action),
+            Err(error) => WriteBuilder::new(self.clone(), Err(error.into()), true),
         }
     }
 

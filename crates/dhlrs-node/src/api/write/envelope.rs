@@ -12,6 +12,7 @@ use dhlrs_path::Path;
 use dhlrs_wire::{AnyReply, Extra, Note, NoteKind, RevisionFrom, WriteOutcome};
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::api::write::part::Parts;
 use crate::api::write::{Part, queued};
 use crate::clock::ms;
 use crate::error::Error;
@@ -23,6 +24,7 @@ pub(crate) const TYPED: WriteOptions = WriteOptions {
     parts: false,
     confirm: false,
     is_typed: true,
+    unique_labels: false,
 };
 
 #[derive(Clone, Debug)]
@@ -103,18 +105,21 @@ impl Envelope {
         }
         self.condition(&mut edits);
         let has_revision = self.has_revision;
-        let parts = Part::sort_out(edits);
+        let parts = Parts::of(edits);
         let added = Extra::adds(&self.extras).find_map(|(path, _)| dots_note(path));
         let dots = self.dots.take().map(|note| *note).or(added);
         let handle = &self.handle;
         let mut outcome = match (
-            handle.shared.turns.take(&handle.address, parts.is_ok()),
+            handle
+                .shared
+                .turns
+                .take(&handle.address, matches!(parts, Parts::Edits(_))),
             parts,
         ) {
             (Some(turn), parts) => queued::send(self, parts, atomic, turn).await?,
-            (None, Ok(edits)) => self.send_now(edits, atomic, None).await?,
+            (None, Parts::Edits(edits)) => self.send_now(edits, atomic, None).await?,
             // A planned write always gets a turn.
-            (None, Err(_)) => return Err(Error::unexpected()),
+            (None, Parts::Steps(_)) => return Err(Error::unexpected()),
         };
         // Plans, restores and the cluster's primitives put revisions on single edits, and mean only the bag.
         outcome

@@ -31,18 +31,6 @@ impl Part {
         }
     }
 
-    /// Returns the edits if no part needs the planner, and otherwise all parts as steps.
-    pub(super) fn sort_out(parts: Vec<Self>) -> Result<Vec<GuardedEdit>, Vec<WriteStep>> {
-        if parts.iter().any(|part| matches!(part, Self::Step(_))) {
-            return Err(parts.into_iter().map(Self::into_step).collect());
-        }
-        let edits = parts.into_iter().filter_map(|part| match part {
-            Self::Edit(guarded) => Some(guarded),
-            Self::Step(_) => None,
-        });
-        Ok(edits.collect())
-    }
-
     fn into_step(self) -> WriteStep {
         match self {
             Self::Edit(GuardedEdit { edit, precondition }) => WriteStep {
@@ -57,5 +45,24 @@ impl Part {
 impl From<Edit> for Part {
     fn from(edit: Edit) -> Self {
         Self::Edit(edit.into())
+    }
+}
+
+/// A whole write: its edits if no part needs the planner, and otherwise all parts as steps.
+pub(super) enum Parts {
+    Edits(Vec<GuardedEdit>),
+    Steps(Vec<WriteStep>),
+}
+
+impl Parts {
+    pub(super) fn of(parts: Vec<Part>) -> Self {
+        if parts.iter().any(|part| matches!(part, Part::Step(_))) {
+            return Self::Steps(parts.into_iter().map(Part::into_step).collect());
+        }
+        let edits = parts.into_iter().filter_map(|part| match part {
+            Part::Edit(guarded) => Some(guarded),
+            Part::Step(_) => None,
+        });
+        Self::Edits(edits.collect())
     }
 }

@@ -7,6 +7,7 @@ use tokio::sync::{Mutex, oneshot};
 use tokio::time::timeout;
 
 use crate::api::write::Envelope;
+use crate::api::write::part::Parts;
 use crate::error::Error;
 use crate::mailbox::turns::Turn;
 
@@ -14,7 +15,7 @@ use crate::mailbox::turns::Turn;
 /// writes.
 pub(super) fn send(
     envelope: Envelope,
-    parts: Result<Vec<GuardedEdit>, Vec<WriteStep>>,
+    parts: Parts,
     atomic: bool,
     turn: Turn,
 ) -> impl Future<Output = Result<WriteOutcome, Error>> {
@@ -25,12 +26,12 @@ pub(super) fn send(
             turn: Mutex::new(Some(turn)),
         };
         let result = match parts {
-            Ok(edits) => {
+            Parts::Edits(edits) => {
                 queued
                     .send_in_turn(queued.envelope.clone(), edits, atomic, true)
                     .await
             }
-            Err(steps) => queued.plan(&steps).await,
+            Parts::Steps(steps) => queued.plan(&steps).await,
         };
         // The caller may be gone.
         let _ = sender.send(result);

@@ -128,7 +128,7 @@ impl Replicated {
                 .source
                 .is_some()
                 .then_some(Lane::Attributions),
-            KindRequest::Read(read) => trees::lane_of(&state.head.bag, read),
+            KindRequest::Read(read) => trees::lane_of(&self.replica.reducer, &state.head.bag, read),
             KindRequest::MarkCheckpoint { mark, .. } => {
                 (!self.serves(*mark)).then_some(Lane::Checkpoint)
             }

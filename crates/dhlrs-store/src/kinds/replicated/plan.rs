@@ -12,6 +12,7 @@ use crate::durable::lost::Lost;
 use crate::kinds::replicated::control::callers::CallerGrant;
 use crate::kinds::replicated::control::membership::{below, not_allowed};
 use crate::kinds::replicated::forwarded::Joined;
+use crate::kinds::replicated::removals::{begins_rewrite, settling_events};
 use crate::kinds::replicated::replica::Replica;
 use crate::state::State;
 use crate::write::order::{Edits, Ground, Ordered, Stands, order, refusal_of};
@@ -77,6 +78,7 @@ impl Planner<'_> {
         state: &mut State,
         edits: Edits<'_>,
     ) -> Result<Plan, Refusal> {
+        let removes_whole = replica.earlier_replica(state).is_none() && !begins_rewrite(edits);
         let State {
             head,
             config,
@@ -102,6 +104,7 @@ impl Planner<'_> {
             attempt: replica
                 .reducer
                 .store_attempt(&head.bag, shares, self.writes_differences)
+                .removing_whole(removes_whole)
                 .granted(capability.or_else(|| replica.capability())),
             confirms: self.extras.contains(&Extra::Confirm),
             local: Vec::new(),
@@ -109,7 +112,7 @@ impl Planner<'_> {
         if *continues_shares {
             trial.attempt = trial.attempt.continuing_shares(replica.feed_of_shares());
         }
-        let ordered = order(
+        let mut ordered = order(
             &mut trial,
             &mut head.materialised,
             &config.bindings,
@@ -125,7 +128,16 @@ impl Planner<'_> {
             true => vec![attempt.into_transaction().map_err(not_events)?],
             false => attempt.into_transactions(),
         };
-        let transactions = replica.below_grant(with_emitted(transactions, emitted, atomic)?);
+        let mut transactions = replica.below_grant(with_emitted(transactions, emitted, atomic)?);
+        let granted = capability.or_else(|| replica.capability());
+        let settling = settling_events(
+            &replica.reducer,
+            &head.bag,
+            edits,
+            granted,
+            &mut ordered.notes,
+        );
+        transactions.extend(settling.into_iter().map(|event| vec![event]));
         let transactions = below(capability, transactions);
         let caller_bytes = match self.grant {
             Some(grant) => grant.check(&head.bag, &transactions, &replica.caller_bytes)?,

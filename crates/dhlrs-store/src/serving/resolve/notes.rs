@@ -1,7 +1,7 @@
 //! The notes on values that a read does not show.
 
-use dhlrs_bag::{BagNode, Tree, Value};
-use dhlrs_path::Pattern;
+use dhlrs_bag::{BagNode, Tree, Value, marks};
+use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{Note, NoteKind, Read, ReadRow, Selection, View};
 
 use super::Resolving;
@@ -16,6 +16,12 @@ impl Resolving<'_> {
         };
         match &read.selection {
             Selection::Pattern(pattern) if rows.is_empty() => scalar_list_note(tree, pattern),
+            Selection::Path(path)
+                if read.view != View::Stored
+                    && let Some(note) = number_note(tree, path, true) =>
+            {
+                Some(note)
+            }
             Selection::Path(top) if read.view == View::Stored => {
                 let path = self
                     .derivations
@@ -61,4 +67,39 @@ pub(crate) fn scalar_list_note(tree: &Tree, pattern: &Pattern) -> Option<Note> {
     tree.node(&path)?.value()?.as_list()?.first()?;
     let message = format!("`{path}` is a list of scalars, which is one value and has no records");
     Some(Note::new(NoteKind::ScalarList, &path, message))
+}
+
+/// The note on a number in a path that does not name the item at that position of a list.
+pub(crate) fn number_note(tree: &Tree, path: &Path<'_>, needs_item: bool) -> Option<Note> {
+    path.step_texts().find(|step| marks::is_number(step))?;
+    let mut bag = tree.root();
+    for (depth, step) in path.steps().enumerate() {
+        let Some(label) = step.label() else {
+            bag = tree.node(&path.head(depth + 1))?;
+            continue;
+        };
+        let item = bag.child(label).or_else(|| marks::by_number(bag, label));
+        if marks::is_number(label) && marks::is_marked_list(bag) {
+            let named = path.head(depth + 1);
+            let position = label.parse().ok()?;
+            let message = match item.map(marks::index_of) {
+                Some(index) if index != position => {
+                    Some(format!("`{named}` is the item at position {index}"))
+                }
+                None if needs_item && position < bag.len() => {
+                    Some(format!("`{named}` is no item of the list"))
+                }
+                _ => None,
+            };
+            if let Some(message) = message {
+                let remedy =
+                    format!("a number is a label: `#{label}` names the item at position {label}");
+                return Some(
+                    Note::new(NoteKind::NumberIsLabel, &named, message).with_remedy(remedy),
+                );
+            }
+        }
+        bag = item?;
+    }
+    None
 }

@@ -21,12 +21,15 @@ use crate::serving::reads::{Source, all_pages};
 use crate::state::State;
 
 /// Returns the read's lane, or `None` for a short read of a named view.
-pub(super) fn lane_of(present: &Tree, read: &Read) -> Option<Lane> {
+pub(super) fn lane_of(reducer: &Reducer, present: &Tree, read: &Read) -> Option<Lane> {
     let ReadTree::Reduced(name) = &read.tree else {
         return Some(Lane::Past);
     };
     let top = match name.as_str() {
         views::HISTORY_CUT => return Some(Lane::History),
+        views::CONFLICTS | views::CONFLICT_COUNT if reducer.may_have_overruled() => {
+            return Some(Lane::Conflicts);
+        }
         views::CONFLICT_COUNT => present.root(),
         views::CONFLICTS => present.stored_node(&path_of(read).without_query())?,
         other => return views::subject(other).is_none().then_some(Lane::View),

@@ -11,6 +11,9 @@ use dhlrs_wire::{Read, Refusal, RefusalKind, Selection, Token, views};
 use crate::kinds::replicated::replica::Replica;
 use crate::write::order::refusal_of;
 
+/// The maximum size in bytes of the part of a removed record in one row.
+const RECORD_PART_BYTES_MAX: usize = 64 << 10;
+
 impl Replica {
     /// Returns the view called `name` as a tree.
     pub(crate) fn named_view(
@@ -99,10 +102,8 @@ pub(super) fn conflicts_view(
     if name == views::CONFLICTS {
         list_conflicts(reducer, bag, read, &mut rows)?;
     } else {
-        let nodes =
-            std::iter::once(bag.root()).chain(bag.root().stored_walk().map(|visited| visited.node));
-        let counts = nodes.map(|node| reducer.conflicts_of(node.id()).len() as i64);
-        rows.push(counts.sum::<i64>().into(), [])?;
+        let count = reducer.conflicts_below(bag, &Path::ROOT).len();
+        rows.push((count as i64).into(), [])?;
     }
     Ok(rows.bag.snapshot())
 }
@@ -129,27 +130,45 @@ fn list_conflicts(
             "listing conflicts requires a path",
         ));
     };
-    let top = bag.stored_node(&path.without_query());
-    let top =
-        top.ok_or_else(|| Refusal::new(RefusalKind::Missing, format!("{path} is missing")))?;
-    let knows_removed = read.arguments.get(views::REMOVED_ARGUMENT).is_some();
-    for node in std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node)) {
-        for conflict in reducer.conflicts_of(node.id()) {
-            if conflict.kind == ConflictKind::Removed && !knows_removed {
-                continue;
-            }
-            let path = Value::from(node.path().as_str());
-            for (at, sibling) in conflict.values.into_iter().enumerate() {
-                let attributes = [
-                    (views::PATH, path.clone()),
-                    (views::KIND, conflict.kind.name().into()),
-                    (views::AUTHOR, bytes(sibling.author.as_bytes())),
-                    (views::STAMP, sibling.stamp.to_bits().cast_signed().into()),
-                ];
-                let attribute = conflict.attribute.iter();
-                let attribute = attribute.map(|name| (views::ATTRIBUTE, name.as_str().into()));
-                let file = conflict.files.get(at).cloned().unwrap_or_default();
-                rows.push_with(file, sibling.value, attributes.into_iter().chain(attribute))?;
+    let path = path.without_query();
+    let mut conflicts = reducer.conflicts_below(bag, &path);
+    if conflicts.is_empty() && bag.stored_node(&path).is_none() {
+        return Err(Refusal::new(
+            RefusalKind::Missing,
+            format!("{path} is missing"),
+        ));
+    }
+    let knows = |argument| read.arguments.get(argument).is_some();
+    conflicts.retain(|(_, conflict)| match conflict.kind {
+        ConflictKind::Removed => knows(views::REMOVED_ARGUMENT),
+        ConflictKind::Duplicate => knows(views::RECORDS_ARGUMENT),
+        _ => true,
+    });
+    for (entry, (path, conflict)) in (0_i64..).zip(conflicts) {
+        let mut common = vec![
+            (views::PATH, Value::from(path.as_str())),
+            (views::KIND, conflict.kind.name().into()),
+            (views::ENTRY, entry.into()),
+        ];
+        common.extend(
+            conflict
+                .attribute
+                .map(|name| (views::ATTRIBUTE, name.as_str().into())),
+        );
+        for (at, sibling) in conflict.values.into_iter().enumerate() {
+            let own = [
+                (views::AUTHOR, bytes(sibling.author.as_bytes())),
+                (views::STAMP, sibling.stamp.to_bits().cast_signed().into()),
+            ];
+            let file = conflict.files.get(at).cloned().unwrap_or_default();
+            rows.push_with(file, sibling.value, common.iter().cloned().chain(own))?;
+        }
+        if let Some(record) = conflict.record.filter(|_| knows(views::RECORDS_ARGUMENT)) {
+            let encoded = dhlrs_codec::encode(&record, usize::MAX)
+                .map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?;
+            common.push((views::RECORD, true.into()));
+            for part in encoded.chunks(RECORD_PART_BYTES_MAX) {
+                rows.push(bytes(part), common.clone())?;
             }
         }
     }

@@ -1,8 +1,9 @@
 //! Compaction at the root-key node: wait until a compaction point is due, compute its checkpoint in the background, and
 //! write the record.
 
+use dhlrs_bag::Meta;
 use dhlrs_clock::Time;
-use dhlrs_feed::{ControlRecord, FeedEnd, FeedId, SignedRecord};
+use dhlrs_feed::{ControlRecord, FeedEnd, FeedId, Payload, SignedRecord};
 
 use crate::durable::mark_checkpoint::{NextMark, Obstacle, join};
 use crate::kinds::replicated::replica::Replica;
@@ -17,6 +18,8 @@ const NODES_A_REST_MS: u64 = 20;
 /// Number of new bag nodes between two checks that indicates an import. Compaction waits until the import ends, because
 /// it could drop none of that data.
 const IMPORT_NODES_MIN: u64 = 10_000;
+/// The maximum number of markers of overruled edits that one check writes.
+const MARKERS_MAX: usize = 1_024;
 
 /// The root-key node's progress towards its next compaction point. It is not persisted.
 #[derive(Debug, Default)]
@@ -43,7 +46,7 @@ impl Replicated {
         now: Time,
         out: &mut Outputs,
     ) {
-        if !self.is_mark_due(cx, now) {
+        if !self.is_mark_due(cx, now) || self.mark_overruled(cx, now) {
             return;
         }
         let log = self.replica.feeds.set().control();
@@ -79,6 +82,22 @@ impl Replicated {
         }
         mark.try_out();
         self.write_mark(cx, now, mark, out);
+    }
+
+    /// Writes the markers of overruled edits, which the next checkpoint must have. Returns whether it has written any.
+    fn mark_overruled(&mut self, cx: &mut ReplicaContext<'_>, now: Time) -> bool {
+        let ops = self.replica.reducer.overruled_marker_ops();
+        let markers = Vec::from_iter(
+            ops.iter()
+                .take(MARKERS_MAX)
+                .map(|op| vec![Payload::Tree(op.clone())]),
+        );
+        // A marker that has no effect must not delay compaction for good.
+        !markers.is_empty()
+            && self
+                .write_own(cx, now, Meta::default(), markers, Vec::new())
+                .is_ok()
+            && self.replica.reducer.overruled_marker_ops().len() < ops.len()
     }
 
     fn is_mark_due(&mut self, cx: &ReplicaContext<'_>, now: Time) -> bool {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Bag, NodeId};
 use dhlrs_clock::{Dot, VersionVector};
-use dhlrs_feed::{Event, FeedId, Payload, TreeOp};
+use dhlrs_feed::{Event, FeedId, HomePath, Payload, TreeOp};
 use dhlrs_policy::MovedAdds;
 use dhlrs_reducer::{Logged, Reducer, Stored, Verdict};
 use dhlrs_wire::DraftCause;
@@ -117,12 +117,19 @@ impl Scales<'_> {
     /// Otherwise returns `None`.
     fn compacted(&self, event: &Event, op: &TreeOp) -> Option<String> {
         // A share has no Create event, and exists only as long as its bag node does.
-        let mut place = Reducer::as_share(op.node()).map_or(op.node(), |(_, holder)| holder);
-        while let (true, Some((around, _))) = (self.made.contains(&place.id()), place.home()) {
-            place = around;
-        }
+        let place = Reducer::as_share(op.node()).map_or(op.node(), |(_, holder)| holder);
         let reducer = &self.replica.reducer;
-        let is_compacted = event.control < reducer.mark() && reducer.home(place.id()).is_none();
+        let is_lost = |mut place: &HomePath| {
+            while let (true, Some((around, _))) = (self.made.contains(&place.id()), place.home()) {
+                place = around;
+            }
+            // Compaction keeps a removed bag node if it was moved, or has a marker.
+            let removes = matches!(op, TreeOp::Remove { .. } | TreeOp::Clear { .. });
+            reducer.home(place.id()).is_none()
+                || !removes && !place.is_root() && reducer.is_gone(place.id())
+        };
+        let is_compacted = event.control < reducer.mark()
+            && (is_lost(place) || matches!(op, TreeOp::Move { parent, .. } if is_lost(parent)));
         is_compacted.then(|| {
             let path = path_of(self.bag, op.node());
             format!("the history of {path} was compacted: it may have been changed or removed")

@@ -1,0 +1,199 @@
+//! Lists and settles overruled edits, wherever they are kept.
+
+use std::sync::Arc;
+
+use dhlrs_bag::{Attributes, Name, NodeId};
+use dhlrs_clock::Stamp;
+use dhlrs_feed::{HomePath, TreeOp};
+use dhlrs_identity::PublicKey;
+use dhlrs_path::Path;
+use dhlrs_policy::Policies;
+
+use crate::records::markers::{Editors, Marker};
+use crate::records::overruled::Overruled;
+use crate::records::rebuilding::Rebuilder;
+use crate::records::removal::Removal;
+use crate::tree::node::Node;
+use crate::tree::shares::sibling;
+use crate::tree::world::World;
+use crate::view::displaced_labels::label_in_bag;
+use crate::{ConflictKind, FILE_ATTRIBUTES, NodeConflict, Reducer};
+
+#[doc(hidden)]
+impl Reducer {
+    /// Returns the removed records at and below a path that have overruled edits, by path and then by age. Of a record
+    /// around the path, only the files below the path are returned, because the reader may have no right to the rest.
+    #[must_use]
+    pub fn overruled_near(&self, top: &Path<'_>) -> Vec<(Path<'static>, NodeConflict)> {
+        let mut conflicts = Vec::new();
+        for (path, open) in self.open_at(|path| path.starts_with(top) || top.starts_with(path)) {
+            let Some(entry) = open.entry(&self.head, self.policies()) else {
+                continue;
+            };
+            if path.starts_with(top) {
+                let values = entry
+                    .values
+                    .iter()
+                    .map(|(rank, value)| sibling(rank, value));
+                conflicts.push((
+                    path,
+                    NodeConflict {
+                        record: Some(entry.record.clone()),
+                        ..NodeConflict::new(ConflictKind::Removed, values.collect())
+                    },
+                ));
+                continue;
+            }
+            let files = entry
+                .record
+                .files(&path)
+                .into_iter()
+                .filter(|(path, _)| path.starts_with(top));
+            conflicts.extend(files.map(|(path, file)| (path, removed_file(&entry, file))));
+        }
+        conflicts
+    }
+
+    /// Returns the paths of the records in which an edit of this author is overruled.
+    pub fn overruled_of(&self, author: PublicKey) -> impl Iterator<Item = Path<'static>> {
+        let own = self
+            .head
+            .open_records()
+            .filter(move |open| open.editors.contains_key(&author));
+        own.map(|open| open.path(&self.head))
+    }
+
+    /// Whether there may be an overruled edit. O(1).
+    #[must_use]
+    pub fn may_have_overruled(&self) -> bool {
+        !self.head.tree.overruled.is_empty() || self.head.kept.records.iter().next().is_some()
+    }
+
+    /// Returns the ops that close the newest conflict at a path, or with `is_all` those at and below the path.
+    #[must_use]
+    pub fn settling_ops(&self, top: &Path<'_>, is_all: bool) -> Vec<TreeOp> {
+        let mut chosen = self.open_at(|path| path.starts_with(top));
+        if !is_all {
+            chosen = Vec::from_iter(chosen.into_iter().rfind(|(path, _)| path == top));
+        }
+        let ops = chosen
+            .iter()
+            .flat_map(|(_, open)| Marker::Settled.ops(&self.head.tree, open.home, &open.editors));
+        ops.collect()
+    }
+
+    /// Returns the ops from which an author learns of its overruled edits if it begins at a compaction point.
+    #[must_use]
+    pub fn overruled_marker_ops(&self) -> Vec<TreeOp> {
+        let open = self.head.open_records();
+        open.flat_map(|open| Marker::Overruled.ops(&self.head.tree, open.home, &open.editors))
+            .collect()
+    }
+
+    /// Whether so many overruled edits are open that this replica no longer removes records whole.
+    #[must_use]
+    pub fn has_too_many_overruled(&self) -> bool {
+        self.head.kept.records.is_full()
+    }
+
+    /// Whether a bag node is gone, and was removed whole.
+    pub(crate) fn is_retired(&self, id: NodeId) -> bool {
+        let tree = &self.head.tree;
+        tree.nodes
+            .get(&id)
+            .is_some_and(|node| !node.is_alive() && tree.is_retired(node))
+    }
+
+    fn open_at(
+        &self,
+        is_wanted: impl Fn(&Path<'_>) -> bool,
+    ) -> Vec<(Path<'static>, OpenRecord<'_>)> {
+        let all = self
+            .head
+            .open_records()
+            .map(|open| (open.path(&self.head), open));
+        let mut below = Vec::from_iter(all.filter(|(path, _)| is_wanted(path)));
+        below.sort_by_cached_key(|(path, open)| (path.to_string(), open.latest()));
+        below
+    }
+}
+
+fn removed_file(entry: &Overruled, file: Attributes) -> NodeConflict {
+    let hash = file.get(FILE_ATTRIBUTES[0]).cloned().unwrap_or_default();
+    let latest = entry.values.last().map(|(rank, _)| sibling(rank, &hash));
+    let file = file
+        .into_iter()
+        .filter(|(name, _)| FILE_ATTRIBUTES.contains(&name.as_str()));
+    NodeConflict {
+        attribute: Name::new(FILE_ATTRIBUTES[0]).ok(),
+        files: vec![file.collect()],
+        ..NodeConflict::new(ConflictKind::Removed, Vec::from_iter(latest))
+    }
+}
+
+/// A removed record with edits that nobody has settled.
+pub(super) struct OpenRecord<'a> {
+    home: &'a HomePath,
+    editors: Editors,
+    /// `None`: the record is still in the tree.
+    kept: Option<&'a Arc<Overruled>>,
+}
+
+impl World {
+    pub(super) fn open_records(&self) -> impl Iterator<Item = OpenRecord<'_>> {
+        let table = &self.kept.records;
+        let kept = table.iter().map(|entry| OpenRecord {
+            home: &entry.home,
+            editors: Marker::Settled.unmarked(&self.tree, &entry.home, &entry.editors),
+            kept: Some(entry),
+        });
+        let derived = self
+            .tree
+            .overruled
+            .iter()
+            .filter(|(id, editors)| !table.has(id, editors));
+        let derived = derived.filter_map(|(id, editors)| {
+            Some(OpenRecord {
+                home: &self.tree.nodes.get(id)?.home,
+                editors: editors.clone(),
+                kept: None,
+            })
+        });
+        kept.filter(|open| !open.editors.is_empty()).chain(derived)
+    }
+}
+
+impl OpenRecord<'_> {
+    pub(super) fn entry(&self, world: &World, policies: &Policies) -> Option<Arc<Overruled>> {
+        self.kept.cloned().or_else(|| {
+            let removal = Removal::of(
+                &world.tree,
+                &world.causality,
+                world.tree.nodes.find(self.home)?,
+            );
+            Rebuilder::new(&removal, policies, removal.edits())
+                .build(self.editors.clone())
+                .map(Arc::new)
+        })
+    }
+
+    fn latest(&self) -> Option<Stamp> {
+        self.editors.values().max().copied()
+    }
+
+    /// Returns the path that the record would have now. Compaction drops only bag nodes that were never moved or renamed.
+    fn path(&self, world: &World) -> Path<'static> {
+        let tree = &world.tree;
+        let homes = std::iter::successors(Some(self.home), |home| Some(home.home()?.0));
+        let dropped = homes.take_while(|home| !tree.nodes.contains_key(&home.id()));
+        let mut labels = Vec::from_iter(dropped.filter_map(|home| Node::new(home.clone()).label()));
+        labels.extend(tree.way_up_from(self.home).filter_map(|id| {
+            let node = tree.nodes.get(&id)?;
+            Some(label_in_bag(id, node.label()?, node.shows.is_displaced))
+        }));
+        labels
+            .iter()
+            .rev()
+            .fold(Path::ROOT, |bag, label| bag.child(label).unwrap_or(bag))
+    }
+}

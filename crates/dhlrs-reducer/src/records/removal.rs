@@ -1,0 +1,182 @@
+//! Finds the edits that the removal of a record has overruled.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{NodeId, marks};
+use dhlrs_feed::{Cell, EventDot, OnConcurrentWrite};
+
+use crate::log::causality::Causality;
+use crate::log::rank::Rank;
+use crate::records::markers::{Editors, Marker};
+use crate::tree::node::Node;
+use crate::tree::{Covering, Tree, last_stamp};
+
+/// The Removes of one record that delete concurrent writes too.
+pub(crate) struct Removal<'a> {
+    pub(super) tree: &'a Tree,
+    causality: &'a Causality,
+    pub(super) record: &'a Node,
+    removes: Vec<EventDot>,
+}
+
+impl<'a> Removal<'a> {
+    pub(crate) fn of(tree: &'a Tree, causality: &'a Causality, record: &'a Node) -> Self {
+        Self {
+            tree,
+            causality,
+            record,
+            removes: record
+                .rare()
+                .placed
+                .iter()
+                .copied()
+                .filter(|dot| tree.is_whole(dot))
+                .collect(),
+        }
+    }
+
+    /// Returns the latest Remove whose timestamp is known.
+    pub(super) fn rank(&self) -> Option<Rank> {
+        let ranks = self
+            .removes
+            .iter()
+            .filter_map(|dot| Some(Rank::new(self.tree.removes.get(dot)?.stamp, *dot)));
+        ranks.filter(|rank| rank.stamp != last_stamp()).max()
+    }
+
+    /// Returns the overruled Writes and Creates. A new position alone is no edit. O(bag nodes of the record).
+    pub(super) fn edits(&self) -> BTreeSet<Rank> {
+        let mut edits = BTreeSet::new();
+        for node in self.nodes() {
+            let is_edit = |(cell, rank): &(Option<&Cell>, &Rank)| match cell {
+                Some(Cell::Attribute(name)) => !marks::ALL.contains(&name.as_str()),
+                Some(Cell::Scalar) => true,
+                None => !node.was_moved() && node.origin.assertions().contains(rank),
+            };
+            let overruled = node
+                .events()
+                .filter(is_edit)
+                .filter(|(cell, rank)| self.overrules(node, *cell, &rank.dot()));
+            edits.extend(overruled.map(|(_, rank)| *rank));
+        }
+        edits
+    }
+
+    fn overrules(&self, node: &Node, cell: Option<&Cell>, event: &EventDot) -> bool {
+        let Self {
+            tree,
+            causality,
+            removes,
+            ..
+        } = self;
+        if removes.iter().all(|remove| causality.sees(remove, event)) {
+            return false;
+        }
+        let covering = Covering::whole(tree, causality, node.home.id());
+        let killers = Vec::from_iter(
+            covering
+                .killers(cell, event)
+                .filter(|killer| removes.contains(killer)),
+        );
+        // The author of a later Remove has seen only the part of the record that had survived.
+        let mut first = killers.iter().filter(|remove| {
+            !killers
+                .iter()
+                .any(|earlier| causality.follows(remove, earlier))
+        });
+        !killers.is_empty()
+            && !self
+                .other_removes(node)
+                .killers(cell, event)
+                .any(|killer| causality.sees(killer, event))
+            && !first.any(|remove| causality.follows(remove, event))
+    }
+
+    /// Returns the Removes and Clears that would apply to a bag node of the record if the record still existed.
+    pub(super) fn other_removes(&self, node: &Node) -> Covering<'a> {
+        let around = Covering::whole(self.tree, self.causality, self.record.home.id());
+        let mut ignored = BTreeSet::from_iter(self.removes.iter().copied());
+        if let Some(created) = self.record.origin.assertions().iter().max() {
+            ignored.extend(around.killers(None, &created.dot()));
+        }
+        let mut covering = Covering::whole(self.tree, self.causality, node.home.id());
+        covering.restrict(|remove| !ignored.contains(remove));
+        covering
+    }
+
+    /// The record and all bag nodes in it, dead or alive.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &'a Node> {
+        let mut open = vec![self.record];
+        std::iter::from_fn(move || {
+            let node = open.pop()?;
+            open.extend(self.tree.nodes.children(node));
+            Some(node)
+        })
+    }
+}
+
+impl Tree {
+    /// Updates [`Tree::overruled`] for the records at and around these bag nodes.
+    pub(crate) fn note_overruled(&mut self, causality: &Causality, ids: &[NodeId]) {
+        let has_open = !self.overruled.is_empty();
+        if self.removes.is_empty() && !has_open {
+            return;
+        }
+        let dead = ids
+            .iter()
+            .filter(|id| has_open || self.nodes.get(id).is_some_and(|node| !node.own_life));
+        let is_removed = |id: &NodeId| {
+            self.overruled.contains_key(id)
+                || self
+                    .nodes
+                    .get(id)
+                    .is_some_and(|node| self.has_whole_remove(node))
+        };
+        for id in BTreeSet::from_iter(dead.flat_map(|id| self.way_up(*id)).filter(is_removed)) {
+            let editors = self.nodes.get(&id).map(|record| {
+                let edits = Removal::of(self, causality, record).edits().into_iter();
+                let editors =
+                    Editors::from_iter(edits.map(|rank| (rank.dot().feed.author, rank.stamp)));
+                Marker::Settled.unmarked(self, &record.home, &editors)
+            });
+            match editors.filter(|editors| !editors.is_empty()) {
+                Some(editors) => self.overruled.insert(id, editors),
+                None => self.overruled.remove(&id),
+            };
+        }
+    }
+
+    /// Computes all of [`Tree::overruled`] again.
+    pub(crate) fn find_all_overruled(&mut self, causality: &Causality) {
+        let whole = self
+            .removes
+            .values()
+            .filter(|remove| remove.unseen == OnConcurrentWrite::Remove);
+        let ids = Vec::from_iter(whole.map(|remove| remove.node));
+        self.overruled.clear();
+        self.note_overruled(causality, &ids);
+    }
+
+    /// Whether a bag node was removed whole. A new bag node must not use its creation path, because a concurrent Remove
+    /// of the old record would delete the new one too.
+    pub(crate) fn is_retired(&self, node: &Node) -> bool {
+        self.has_whole_remove(node)
+            || self
+                .nodes
+                .children(node)
+                .any(|child| Marker::of(child).is_some())
+    }
+
+    fn has_whole_remove(&self, node: &Node) -> bool {
+        node.rare()
+            .last_placed
+            .iter()
+            .any(|(_, dot)| self.is_whole(dot))
+    }
+
+    fn is_whole(&self, dot: &EventDot) -> bool {
+        self.removes
+            .get(dot)
+            .is_some_and(|remove| !remove.is_clear && remove.unseen == OnConcurrentWrite::Remove)
+    }
+}

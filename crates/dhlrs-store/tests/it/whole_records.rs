@@ -1,0 +1,235 @@
+//! A record is whole or absent, and an edit that its removal overrules is listed until somebody settles it.
+
+mod law;
+
+use dhlrs_bag::{Edit, GuardedEdit, Name, marks};
+use dhlrs_reducer::RemovedRecord;
+use dhlrs_store::Neighbour;
+use dhlrs_wire::{ControlRequest, Extra, Read, ReadRow, ReadTree, Request, Selection, View, views};
+use serde::{Deserialize, Serialize};
+
+use crate::bench::{Bench, intent, local, page, path};
+use crate::kept_conflicts::compact;
+use crate::mesh::{Mesh, key};
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Pump {
+    make: String,
+    hours: i64,
+}
+
+fn pump(make: &str, hours: i64) -> Pump {
+    Pump {
+        make: make.to_owned(),
+        hours,
+    }
+}
+
+fn save(at: &str, value: &impl Serialize) -> GuardedEdit {
+    Edit::set_from(path(at), value).unwrap().into()
+}
+
+fn conflict_rows(node: &mut Bench) -> Vec<ReadRow> {
+    let read = Read {
+        selection: Selection::Path(path("")),
+        depth: 1,
+        view: View::Stored,
+        arguments: [views::REMOVED_ARGUMENT, views::RECORDS_ARGUMENT]
+            .into_iter()
+            .flat_map(|name| marks::attribute(name, true))
+            .collect(),
+        tree: ReadTree::Reduced(Name::new(views::CONFLICTS).unwrap()),
+    };
+    page(node.ask(local(), Request::Read(Box::new(read))).unwrap())
+        .rows
+        .split_off(1)
+}
+
+fn text_of(row: &ReadRow, attribute: &str) -> String {
+    row.attributes.get(attribute).unwrap().to_string()
+}
+
+fn removed(node: &mut Bench) -> Vec<(String, RemovedRecord)> {
+    let rows = conflict_rows(node)
+        .into_iter()
+        .filter(|row| row.attributes.get(views::RECORD).is_some());
+    rows.map(|row| {
+        (
+            text_of(&row, views::PATH),
+            dhlrs_codec::decode(row.value.unwrap().as_bytes().unwrap(), usize::MAX).unwrap(),
+        )
+    })
+    .collect()
+}
+
+fn removed_pumps(node: &mut Bench) -> Vec<Pump> {
+    removed(node)
+        .iter()
+        .map(|(_, record)| record.to_type().unwrap())
+        .collect()
+}
+
+fn write(node: &mut Bench, edits: Vec<GuardedEdit>, extras: Vec<Extra>) -> bool {
+    let id = node.write_with(local(), intent([0; 16], 0, edits), extras);
+    node.answer(id).unwrap().is_ok()
+}
+
+fn settle(at: &str, is_all: bool) -> Vec<Extra> {
+    vec![Extra::Settle {
+        path: path(at),
+        is_all,
+    }]
+}
+
+fn restart_from_image(mesh: &mut Mesh, at: usize) {
+    mesh.nodes[at].request_of(local(), Request::Checkpoint);
+    mesh.restart(at);
+}
+
+/// Three replicas with one record, and without links.
+fn apart() -> Mesh {
+    let mut mesh = Mesh::around_root(3);
+    mesh.nodes[0]
+        .write(vec![save("pumps.p", &pump("old", 1))])
+        .unwrap();
+    mesh.settle();
+    mesh.cut(0, 1);
+    mesh.cut(0, 2);
+    mesh
+}
+
+/// Lets the second replica, which has no link, begin at a later compaction point.
+fn miss_marks(mesh: &mut Mesh) {
+    mesh.decide(ControlRequest::Evict { author: key(2) })
+        .unwrap();
+    compact(mesh);
+    mesh.link(0, 1);
+    compact(mesh);
+}
+
+#[test]
+fn an_author_lists_its_edit_and_sees_it_settled_though_it_misses_both_events() {
+    let mut mesh = apart();
+    mesh.nodes[1].add("pumps.p.hours", 4).unwrap();
+    mesh.meet(&[1, 0]);
+    mesh.nodes[2].remove("pumps.p");
+    mesh.link(0, 2);
+    miss_marks(&mut mesh);
+    for at in 0..3 {
+        restart_from_image(&mut mesh, at);
+        let node = &mut mesh.nodes[at];
+        assert_eq!(node.shown("pumps.p.hours"), None);
+        assert_eq!(removed_pumps(node), [pump("old", 5)]);
+        assert_eq!(node.problems().contains(&"edits_overruled"), at == 1);
+    }
+
+    mesh.settle();
+    mesh.cut(0, 1);
+    assert!(write(&mut mesh.nodes[2], Vec::new(), settle("pumps", true)));
+    miss_marks(&mut mesh);
+    mesh.assert_equal();
+    for node in &mut mesh.nodes {
+        assert_eq!(removed_pumps(node), []);
+    }
+}
+
+#[test]
+fn a_confirmed_save_and_a_record_that_is_created_again_survive() {
+    for confirms in [true, false] {
+        let mut mesh = apart();
+        mesh.nodes[0].remove("pumps");
+        if !confirms {
+            mesh.nodes[1].remove("pumps.p");
+        }
+        write(
+            &mut mesh.nodes[1],
+            vec![save("pumps.p", &pump("old", 2))],
+            Vec::from_iter(confirms.then_some(Extra::Confirm)),
+        );
+        mesh.meet(&[0, 1]);
+        let shown = mesh.nodes[0]
+            .store
+            .published()
+            .node(&path("pumps.p"))
+            .unwrap();
+        assert_eq!(shown.to_type::<Pump>().unwrap(), pump("old", 2));
+        assert_eq!(removed_pumps(&mut mesh.nodes[0]), []);
+    }
+}
+
+#[test]
+fn a_second_removal_or_a_confirmed_save_closes_the_conflict() {
+    let remove = Edit::Remove {
+        path: path("pumps.p"),
+    }
+    .into();
+    let new = || save("pumps.p", &pump("new", 0));
+    for (edit, extras, left) in [
+        (remove, vec![], 0),
+        (new(), vec![Extra::Confirm], 0),
+        (new(), vec![], 1),
+    ] {
+        let mut mesh = apart();
+        mesh.nodes[0].remove("pumps.p");
+        mesh.nodes[1].set("pumps.p.hours", 7);
+        mesh.meet(&[0, 1]);
+        write(&mut mesh.nodes[0], vec![edit], extras);
+        mesh.meet(&[0, 1]);
+        assert_eq!(removed_pumps(&mut mesh.nodes[1]).len(), left);
+    }
+}
+
+#[test]
+fn the_files_of_both_editors_are_kept() {
+    let mut mesh = apart();
+    mesh.nodes[0].remove("pumps.p");
+    for at in 1..3 {
+        mesh.nodes[at].set("pumps.p.make?blob", at.to_string().repeat(64).as_str());
+        mesh.link(0, at);
+    }
+    compact(&mut mesh);
+    assert_eq!(mesh.nodes[0].store.named_blobs().unwrap().len(), 2);
+}
+
+#[test]
+fn beside_an_earlier_release_a_removal_spares_the_edit_and_the_status_says_so() {
+    let mut mesh = apart();
+    mesh.nodes[0].store.set_earlier_replicas(vec![Neighbour {
+        node: "m/old".parse().unwrap(),
+        key: key(2),
+    }]);
+    mesh.nodes[0].remove("pumps.p");
+    mesh.nodes[1].set("pumps.p.hours", 7);
+    mesh.meet(&[0, 1]);
+    assert!(mesh.nodes[0].shown("pumps.p.hours").is_some());
+    assert_eq!(mesh.nodes[0].problems(), ["partial_removals"]);
+}
+
+#[test]
+fn a_full_table_drops_no_edit_and_ends_whole_removals() {
+    let mut mesh = Mesh::around_root(2);
+    let paths = Vec::from_iter((0..70).map(|number| format!("pumps.p{number}")));
+    for at in paths.iter().map(String::as_str).chain(["last"]) {
+        mesh.nodes[0]
+            .write(vec![save(at, &pump("old", 1))])
+            .unwrap();
+    }
+    mesh.settle();
+    mesh.cut(0, 1);
+    mesh.nodes[0].remove("pumps");
+    for at in &paths {
+        mesh.nodes[1].set(&format!("{at}.make"), "x".repeat(250_000).as_str());
+    }
+    mesh.link(0, 1);
+    compact(&mut mesh);
+    let count = crate::kept_conflicts::view(&mut mesh.nodes[0], views::CONFLICT_COUNT);
+    assert_eq!(count[0].value, Some(70.into()));
+    assert_eq!(mesh.nodes[0].problems(), ["conflicts_full"]);
+
+    mesh.nodes[0].remove("last");
+    mesh.nodes[1].set("last.hours", 2);
+    write(&mut mesh.nodes[0], Vec::new(), settle("pumps", true));
+    compact(&mut mesh);
+    assert!(mesh.nodes[0].shown("last.hours").is_some());
+    assert!(mesh.nodes[0].problems().is_empty());
+}
