@@ -222,3 +222,19 @@ test("a conclusion shows its rule and its facts", async (t) => {
   await page.goto(`${ruled.url}/#store=alarms&path=Dry.w7`);
   await shows(page, "#details", /rule “dry”, line 3.*main\/wells\.w7.*"level":1/s);
 });
+
+test("a button restores a record that was removed during an edit", async (t) => {
+  const peer = new TestNode("--name", "test/vale", "--store", "field=replicated", "--data", "data");
+  t.after(() => peer.stop());
+  const field = connect(node.url).store("field");
+  await new Client((await peer.start()).url).store("field").set("hut.beds", 6);
+  await peer.kill();
+  await field.set("hut", { roof: "reed", beds: 4 });
+  await field.remove("hut");
+  await peer.start("--connect", node.wsUrl);
+  await eventually(async () => assert.equal((await field.conflicts("hut")).length, 1));
+  const page = await open(t, "store=field");
+  await shows(page, "#conflicts", /reed/);
+  await button(page, "Restore").click();
+  await eventually(async () => assert.deepEqual(await field.get("hut"), { roof: "reed", beds: 6 }));
+});
