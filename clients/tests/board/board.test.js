@@ -94,6 +94,20 @@ test("two users edit a board through a restart, and a third sees none of it", as
   assert.deepEqual(exceptions, []);
 });
 
+test("typed text follows a card that another page moves", async () => {
+  const eva = await signIn("eva", DESKTOP);
+  await enter(eva.getByLabel("New board"), "Fair");
+  await shows(eva, "#board h1", /Fair/);
+  await add(eva, "To do", "Rent a tent");
+  const other = await signIn("eva", DESKTOP);
+  await other.getByText("Fair").click();
+  await card(eva, 0).locator("textarea").fill("Rent two tents");
+  await card(other, 0).locator(".grip").press("ArrowRight");
+  await has(eva, [], ["Rent two tents"], []);
+  await eva.getByLabel("Filter cards").focus();
+  await has(other, [], ["Rent two tents"], []);
+});
+
 test("a board with an impossible label is private like any other", async () => {
   const dora = await signIn("dora", DESKTOP);
   await shows(dora, "#home", /Your boards/);
