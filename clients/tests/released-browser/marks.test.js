@@ -58,3 +58,31 @@ test("a released browser stays in sync across Marks, while the present copies ke
   assert.deepEqual(await base.field.conflicts("huts.ridge.roof"), []);
   for (const page of pages) assert.deepEqual([await call(page, "get", "visits"), (await call(page, "status")).problems], [6, []]);
 });
+
+test("a released browser behind a present base stays in sync while records are removed whole and restored", async (t) => {
+  const base = await Base.start(t, { hasRoot: true });
+  cpSync(join(process.env.DHLRS_RELEASED_PACKAGE, "src"), join(base.folder, "app/released"), { recursive: true });
+  const phones = [await base.phone("olga"), await base.phone("nina")];
+  const pages = [await releasedTab(phones[0]), await phones[1].tab()];
+  const [released, present] = pages;
+  const hut = (beds) => ({ beds, guest: null, rooms: [{ id: 1 }, { id: 2 }] });
+  await eventually(() => call(present, "set", "huts.lake", hut(0)));
+  for (let beds = 1; beds <= 3; beds++) {
+    await base.meets(...pages);
+    for (const phone of phones) phone.goOffline();
+    await call(released, "set", "huts.lake.beds", beds);
+    await call(present, "attach", "huts.lake.guest", `photo ${beds}`);
+    await call(present, "remove", "huts.lake");
+    for (const phone of phones) await phone.goOnline();
+    await base.meets(...pages);
+    for (let marks = 1; marks < beds; marks++) {
+      await call(released, "add", "visits", 1);
+      await nextMark(base);
+      await base.meets(...pages);
+    }
+    assert.deepEqual(await call(released, "get", "huts"), {});
+    await base.field.restoreRecord("huts.lake");
+    await base.meets(...pages);
+    assert.deepEqual([await call(released, "get", "huts.lake"), await call(present, "conflicts")], [hut(beds), []]);
+  }
+});
