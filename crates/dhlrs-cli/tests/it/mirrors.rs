@@ -1,5 +1,7 @@
 //! Mirrors, and rules over them, with real processes.
 
+use std::time::{Duration, Instant};
+
 use dhlrs_process_testkit::until;
 use serde_json::Value as Json;
 
@@ -94,9 +96,14 @@ fn an_absent_original_makes_no_not_true_and_reactions_wait_for_it() {
             desk = office();
         }
         relay.resume();
+        // A restarted office overestimates the age until it hears from the relay.
+        let too_old_at = Instant::now() + Duration::from_secs(8);
         until("a source that is too old", || {
+            let is_due = Instant::now() > too_old_at;
             let status = rules_status(&world, &desk, "//due");
-            status.starts_with("degraded") && status.contains("reactions wait: the store bank is ")
+            is_due
+                && status.starts_with("degraded")
+                && status.contains("reactions wait: the store bank is ")
         });
         set(&desk, &format!("//shop/orders.{unpaid}.sum"));
         set(&desk, &format!("//shop/orders.{paid}.sum"));
