@@ -102,6 +102,29 @@ impl Reducer {
         changed.map(Logged::from)
     }
 
+    /// Whether a bag node is gone, or remains only as the way to bag nodes that unknown Moves have brought there.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_gone_but_for_moves(&self, id: NodeId, is_known: impl Fn(&Logged) -> bool) -> bool {
+        let nodes = &self.head.tree.nodes;
+        let mut open = Vec::from_iter(nodes.get(&id));
+        while let Some(node) = open.pop() {
+            if node.own_life {
+                return false;
+            }
+            for child in nodes
+                .children(node)
+                .filter(|child| child.is_alive() && !has_unknown_move(child, &is_known))
+            {
+                if child.own_life {
+                    return false;
+                }
+                open.push(child);
+            }
+        }
+        true
+    }
+
     /// Returns the losing concurrent writes of a value or attribute that were preserved across compaction. They count
     /// as conflicts only as long as the winning write remains.
     fn kept_losers(&self, node: &Node, cell: &Cell) -> impl Iterator<Item = Rank> {
@@ -180,8 +203,7 @@ impl Reducer {
         let mut undone = Vec::new();
         while let Some(node) = open.pop().and_then(|id| tree.nodes.get(&id)) {
             // A Remove does not apply across a Move that its author had not seen.
-            let last_move = node.rare().edge.as_ref();
-            if !node.is_alive() || last_move.is_some_and(|edge| !is_known(&edge.rank.into())) {
+            if !node.is_alive() || has_unknown_move(node, &is_known) {
                 continue;
             }
             match self.changed_below(node.home.id(), &is_known) {
@@ -194,6 +216,11 @@ impl Reducer {
         }
         undone
     }
+}
+
+fn has_unknown_move(node: &Node, is_known: impl Fn(&Logged) -> bool) -> bool {
+    let last_move = node.rare().edge.as_ref();
+    last_move.is_some_and(|edge| !is_known(&edge.rank.into()))
 }
 
 impl Tree {

@@ -91,6 +91,16 @@ fn an_eviction_does_not_empty_a_line_that_was_moved_during_a_removal() {
     }
 }
 
+#[test]
+fn a_write_of_an_evicted_replica_does_not_settle_half_a_record() {
+    let mut history = History::new();
+    history.step(Verb::MoveLine, 0, 1);
+    history.step(Verb::Append, 1, 0);
+    history.step(Verb::Remove, 2, 0);
+    history.step(Verb::MissMarks, 0, 0);
+    history.finish();
+}
+
 struct History {
     mesh: Mesh,
     writes: usize,
@@ -98,6 +108,7 @@ struct History {
     texts: BTreeMap<String, usize>,
     /// All `concurrent` conflicts that the root-key node has listed.
     concurrent: String,
+    has_evicted: bool,
 }
 
 impl History {
@@ -107,6 +118,7 @@ impl History {
             writes: 0,
             texts: BTreeMap::new(),
             concurrent: String::new(),
+            has_evicted: false,
         };
         for verb in [Verb::Create, Verb::Append, Verb::Append] {
             (0..2).for_each(|order| history.step(verb, 0, order));
@@ -122,6 +134,7 @@ impl History {
             Verb::Meet => mesh.meet(&[at, (at + 1) % 3]),
             Verb::Mark => self.linked(&[1, 2][choice % 2..], let_the_root_mark),
             Verb::MissMarks => {
+                self.has_evicted = true;
                 _ = mesh.decide(ControlRequest::Evict { author: key(2) });
                 self.linked(&[2], compact);
             }
@@ -150,8 +163,12 @@ impl History {
         };
         let has_text = format!("{edits:?}").contains(&text);
         let records = format!("{:?}", removed(node));
+        let tree_before = shown(node);
         if write(node, edits, extras) {
             let after = shown_or_listed(node);
+            let tree = shown(node);
+            self.texts
+                .retain(|text, _| !tree_before.contains(text) || tree.contains(text));
             // No other write gives up an overruled edit.
             let is_given_up = |text: &str| {
                 matches!(verb, Verb::Dismiss | Verb::Confirm) || !records.contains(text)
@@ -190,8 +207,19 @@ impl History {
             );
         }
 
+        let dismissed = removed(&mut self.mesh.nodes[2]);
         write(&mut self.mesh.nodes[2], Vec::new(), settle("", true));
         self.mesh.meet(&[1, 0, 2]);
+        // An evicted replica cannot learn that a second removal had seen an edit. It lists the edit until it dismisses it.
+        if self.has_evicted {
+            for (at, _) in removed(&mut self.mesh.nodes[1]) {
+                assert!(
+                    dismissed.iter().all(|(path, _)| *path != at),
+                    "{at} is still open"
+                );
+            }
+            write(&mut self.mesh.nodes[1], Vec::new(), settle("", true));
+        }
         for node in &mut self.mesh.nodes {
             assert_eq!(removed(node), []);
         }
@@ -286,9 +314,17 @@ fn edits(
     Some((vec![edit], Vec::new()))
 }
 
+fn shown(node: &Bench) -> String {
+    format!("{:?}", node.store.published().root().branch())
+}
+
 fn shown_or_listed(node: &mut Bench) -> String {
-    let shown = node.store.published().root().branch();
-    format!("{shown:?} {:?} {:?}", conflict_rows(node), removed(node))
+    format!(
+        "{} {:?} {:?}",
+        shown(node),
+        conflict_rows(node),
+        removed(node)
+    )
 }
 
 fn check_types(node: &mut Bench) {

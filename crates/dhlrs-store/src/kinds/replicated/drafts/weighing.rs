@@ -119,14 +119,17 @@ impl Scales<'_> {
         // A share has no Create event, and exists only as long as its bag node does.
         let place = Reducer::as_share(op.node()).map_or(op.node(), |(_, holder)| holder);
         let reducer = &self.replica.reducer;
+        let is_known = |own: &Logged| self.withdrawn.is_known(own, &self.known, &event.dot);
         let is_lost = |mut place: &HomePath| {
             while let (true, Some((around, _))) = (self.made.contains(&place.id()), place.home()) {
                 place = around;
             }
-            // Compaction keeps a removed bag node if it was moved, or has a marker.
+            // Compaction keeps a removed bag node if it was moved, has a marker, or has received a moved bag node.
             let removes = matches!(op, TreeOp::Remove { .. } | TreeOp::Clear { .. });
             reducer.home(place.id()).is_none()
-                || !removes && !place.is_root() && reducer.is_gone(place.id())
+                || !removes
+                    && !place.is_root()
+                    && reducer.is_gone_but_for_moves(place.id(), is_known)
         };
         let is_compacted = event.control < reducer.mark()
             && (is_lost(place) || matches!(op, TreeOp::Move { parent, .. } if is_lost(parent)));
