@@ -11,7 +11,7 @@ fn defines(dir: &Path, module: &str, function: &str) -> bool {
         if path.is_dir() {
             return defines(&path, module, function);
         }
-        let signature = format!("fn {function}()");
+        let signature = format!("fn {function}(");
         path.ends_with(format!("{module}.rs"))
             && fs::read_to_string(path).unwrap().contains(&signature)
     })
