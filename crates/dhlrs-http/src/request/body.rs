@@ -1,5 +1,9 @@
 //! The bodies of requests.
 
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream, Bytes, HttpBody};
@@ -8,6 +12,7 @@ use dhlrs_bag::formats::{Item, TypedJsonReader};
 use dhlrs_bag::{Attributes, Branch, Content};
 use dhlrs_wire::RefusalKind;
 use futures_util::StreamExt;
+use hyper::body::{Frame, SizeHint};
 use tokio::time::{Instant, timeout_at};
 
 use crate::response::failure::Failure;
@@ -16,6 +21,60 @@ use crate::response::failure::Failure;
 pub const BODY_BYTES_MAX: usize = 2 << 20;
 /// The time in which a JSON body, or the next chunk of an attachment, must arrive.
 pub const BODY_MS_MAX: u64 = 10_000;
+
+/// Tells whether a handler has left a part of its body unread.
+pub(crate) struct Progress {
+    /// `None`: there is no body.
+    has_ended: Option<Arc<AtomicBool>>,
+}
+
+impl Progress {
+    pub(crate) fn of(body: Body) -> (Body, Self) {
+        if body.is_end_stream() {
+            return (body, Self { has_ended: None });
+        }
+        let has_ended = Arc::default();
+        let progress = Self {
+            has_ended: Some(Arc::clone(&has_ended)),
+        };
+        (Body::new(Observed { body, has_ended }), progress)
+    }
+
+    pub(crate) fn has_rest(&self) -> bool {
+        self.has_ended
+            .as_ref()
+            .is_some_and(|has_ended| !has_ended.load(Ordering::Relaxed))
+    }
+}
+
+struct Observed {
+    body: Body,
+    has_ended: Arc<AtomicBool>,
+}
+
+impl HttpBody for Observed {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
+        if frame.is_none() || self.body.is_end_stream() {
+            self.has_ended.store(true, Ordering::Relaxed);
+        }
+        Poll::Ready(frame)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
 
 /// Returns the whole body as text.
 pub(crate) async fn text(body: Body) -> Result<String, Failure> {

@@ -119,7 +119,7 @@ pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
 async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     let began = Instant::now();
     let (mut request, body) = request.into_parts();
-    let has_body = !body.is_end_stream();
+    let (body, progress) = body::Progress::of(body);
     let principal = match (access::principal(&api.options, &request), &api.users) {
         (Some(principal), _) => Ok(principal),
         (None, Some(users)) => Box::pin(users.admit(&mut request)).await,
@@ -154,9 +154,8 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     ) {
         set(&mut answer, header::ALLOW, route.methods());
     }
-    // hyper closes the connection if an unread body is still arriving. A retry with a new token must not use that
-    // connection.
-    if has_body && [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&answer.status()) {
+    // hyper closes the connection if an unread body is still arriving. The client must not send its next request on it.
+    if progress.has_rest() {
         set(&mut answer, header::CONNECTION, "close");
     }
     if let Some(origin) = origin {

@@ -483,3 +483,24 @@ async fn a_refusal_names_the_right_that_the_request_needs() {
         );
     }
 }
+
+#[tokio::test]
+async fn an_answer_that_leaves_the_body_unread_announces_the_end_of_the_connection() {
+    let world = World::new().await;
+    for (request, body, status, is_closed) in [
+        ("PUT /stores/main/n", "12", 200, false),
+        ("PUT /stores/main/n", "{{", 400, false),
+        ("DELETE /stores/main/n", "", 200, true),
+        ("PUT /status", "", 405, true),
+    ] {
+        let text =
+            format!("{request} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{body}");
+        let head = world.send(&text).await.head;
+        assert_eq!(head.status, status, "{request}");
+        assert_eq!(
+            head.header("connection") == Some("close"),
+            is_closed,
+            "{request}"
+        );
+    }
+}
