@@ -57,6 +57,7 @@ async fn a_query_of_one_shard_names_the_others() {
     }
     let hits = second.search("maps.spread.*").await.unwrap();
     assert!(hits.notes[0].contains("in shop, shop-2:"));
+    assert_eq!(hits.note_details[0].kind.name(), "other_shards");
     let mut live = first.search("maps.spread.*").follow().await.unwrap();
     assert_eq!(live.next().await.unwrap().unwrap().notes, note);
     let removed = first.search("maps.spread.*").remove().await.unwrap();
