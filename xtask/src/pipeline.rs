@@ -60,7 +60,7 @@ pub struct Options {
     #[arg(long)]
     no_skips: bool,
     /// Kills a test after so many seconds; by default 1200, and six hours for a long form
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     time_limit: Option<u64>,
     /// Lists the steps and runs nothing
     #[arg(long)]

@@ -8,16 +8,11 @@ const FAILURE_LINES_MAX: usize = 15;
 static FAILURES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Prints one line for the person or the CI that reads along.
-#[expect(
-    clippy::print_stdout,
-    reason = "a command line tool talks to its caller"
-)]
 pub fn report(line: &str) {
     use std::io::Write;
 
-    println!("{line}");
-    // CI reads through a pipe, and wants a step's name while it runs. A reader that left is no failure of ours.
-    let _ = std::io::stdout().flush();
+    // A reader that has left is no failure of ours, but `println!` would panic.
+    let _ = writeln!(std::io::stdout(), "{line}");
     let mut kept = FAILURES.lock().unwrap_or_else(PoisonError::into_inner);
     for line in failure_lines(line) {
         if kept.len() < FAILURE_LINES_MAX && !kept.iter().any(|known| known == line) {

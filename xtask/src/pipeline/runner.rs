@@ -6,6 +6,7 @@ mod job;
 mod logs;
 mod namespace;
 mod pool;
+mod reaper;
 
 pub(super) use self::{
     durations::Durations,

@@ -10,8 +10,8 @@ use dhlrs_process_testkit::signal;
 const COMMAND_CHARS_MAX: usize = 300;
 
 /// Kills a process and its descendants, and returns the id and the command line of each. Without `/proc`, it finds no
-/// descendants.
-pub(super) fn kill_with(root: u32) -> Vec<String> {
+/// descendants. `inspect` gets the ids while the processes are stopped.
+pub(super) fn kill_with(root: u32, inspect: impl FnOnce(&[u32])) -> Vec<String> {
     let mut tree = vec![root];
     let mut next = 0;
     while let Some(&id) = tree.get(next) {
@@ -20,6 +20,7 @@ pub(super) fn kill_with(root: u32) -> Vec<String> {
         tree.extend(children(id));
         next += 1;
     }
+    inspect(&tree);
     let lines = tree.iter().map(|&id| describe(id)).collect();
     for id in tree {
         let _ = signal(id, "-KILL");

@@ -13,7 +13,7 @@ use dhlrs_broker_testkit::{NEEDS_SHARED_NETWORK, OWN_NETWORK_VARIABLE};
 use dhlrs_process_testkit::{LOGS_VARIABLE, LONG_VARIABLE, poll};
 use tempfile::TempDir;
 
-use super::{descendants, logs, namespace};
+use super::{descendants, logs, namespace, reaper::REAPER};
 use crate::pipeline::{
     run::{fixed_cases, wrapped},
     tally::Tally,
@@ -130,35 +130,46 @@ impl Job {
         let output = folder.path().join("output");
         let file = File::options().create(true).append(true).open(&output)?;
         command.env(LOGS_VARIABLE, folder.path());
+        REAPER.adopt(&mut command);
         command
             .stdin(Stdio::null())
             .stdout(file.try_clone()?)
             .stderr(file);
-        let (status, killed) = wait(command.spawn()?, limit)?;
+        let (status, killed) = wait(command.spawn()?, limit, folder.path())?;
         let mut text = read(&output)?;
         let has_note = self.refuses_notes && text.contains("dhlrs: note: ");
         let tally = Tally::of_output(&self.name, status.success() && !has_note, &text);
         if let Some(killed) = killed {
             let seconds = limit.as_secs();
             text += &format!(
-                "\nerror: {} has passed its time limit of {seconds} s\n",
+                "\nerror: {} has exceeded its time limit of {seconds} s\n",
                 self.name
             );
-            text.extend(killed.iter().map(|process| format!("  killed {process}\n")));
+            text.extend(killed.iter().map(|process| format!("killed {process}\n")));
+        } else if status.code().is_none() {
+            text += &format!("\nerror: {} has ended by {status}\n", self.name);
         }
         if tally.failed > 0 {
             text += &logs::ends(folder.path());
+            text += &format!(
+                "to repeat it: {:?}\n",
+                wrapped(&["env"], &self.command).envs(fixed_cases())
+            );
         }
         Ok((tally, text))
     }
 }
 
 /// Waits for the exit. At the limit it kills the child and its descendants, and returns a line about each.
-fn wait(mut child: Child, limit: Duration) -> io::Result<(ExitStatus, Option<Vec<String>>)> {
+fn wait(
+    mut child: Child,
+    limit: Duration,
+    folder: &Path,
+) -> io::Result<(ExitStatus, Option<Vec<String>>)> {
     if let Some(status) = poll(limit, || child.try_wait().transpose()) {
         return Ok((status?, None));
     }
-    let killed = descendants::kill_with(child.id());
+    let killed = descendants::kill_with(child.id(), |ids| logs::collect(ids, folder));
     // This works even where no shell can be started to send a signal.
     child.kill()?;
     Ok((child.wait()?, Some(killed)))
@@ -213,12 +224,15 @@ mod tests {
         assert_eq!((tally.passed, tally.failed), (0, 1));
         assert!(took >= limit);
         let named = format!(
-            "{} has passed its time limit of {} s",
+            "{} has exceeded its time limit of {} s",
             job.name,
             limit.as_secs()
         );
         assert!(text.contains(&named), "{text}");
-        let (_, node) = text.trim_end().rsplit_once("| stuck as ").unwrap();
+        let node = text
+            .lines()
+            .find_map(|line| line.strip_prefix("  | stuck as "))
+            .unwrap();
         assert!(
             text.contains(&format!("killed {node} sleep 100000")),
             "{text}"
@@ -226,6 +240,19 @@ mod tests {
         until("the node has ended", || {
             Process::of(node.parse().unwrap()).is_none()
         });
+    }
+
+    #[test]
+    fn a_test_that_is_killed_names_the_signal_and_its_command() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "kill -KILL $$"]);
+        let Outcome { tally, text, .. } =
+            Job::new("one", command).without_namespace().execute(None);
+        assert_eq!(tally, Tally::of(false));
+        assert!(
+            text.contains("one has ended by signal: 9") && text.contains("kill -KILL $$"),
+            "{text}"
+        );
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The logs that the child processes of a failed test have left.
 
-use std::{fs, path::Path};
+use std::{collections::BTreeSet, fs, path::Path};
 
 use super::job::read;
 
@@ -8,6 +8,21 @@ use super::job::read;
 const LOGS_MAX: usize = 8;
 /// The most lines that are quoted from one log.
 const LINES_MAX: usize = 20;
+
+/// Adds the files to which these processes write their errors, as the nodes of a shell script do.
+pub(super) fn collect(processes: &[u32], folder: &Path) {
+    let mut seen = BTreeSet::new();
+    for id in processes {
+        if let Ok(file) = fs::read_link(format!("/proc/{id}/fd/2"))
+            && file.is_file()
+            && !file.starts_with(folder)
+            && seen.insert(file.clone())
+        {
+            // This fails if the test has shared that log already.
+            let _ = fs::hard_link(file, folder.join(format!("{id}.log")));
+        }
+    }
+}
 
 /// The ends of the logs in this directory that were written last.
 pub(super) fn ends(folder: &Path) -> String {
