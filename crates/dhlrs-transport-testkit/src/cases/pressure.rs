@@ -34,11 +34,12 @@ pub async fn a_slow_receiver_holds_back_or_loss_is_reported(pair: Pair) {
             held < FRAMES,
             "{held} frames of {FRAME_BYTES} bytes were taken with no receiver"
         );
+        // Otherwise the sender would fill the queue again, and `close` would have to send all of it within its time limit.
+        enough.store(true, Ordering::Relaxed);
         for number in 0..held {
             assert_eq!(next_number(&*far).await, number);
         }
-        // The frames that were blocked can now be received.
-        enough.store(true, Ordering::Relaxed);
+        // The frame that was blocked can now be received.
         let receiver = tokio::spawn(async move { numbers_to_the_end(&*far).await });
         let (near, receipts) = sender.await.unwrap();
         near.close(Duration::from_secs(60)).await.unwrap();
