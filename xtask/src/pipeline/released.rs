@@ -84,6 +84,12 @@ pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
         Ok(earlier) => earlier,
         Err(error) => return Ok(Tally::skip("released clients", &error.to_string())),
     };
+    // This test uses no client. It demands an example of each schema of the node, so it must be as new as the node.
+    let responses = Path::new("clients/tests/responses.py");
+    run.workspace.write(
+        &earlier.source.join(responses),
+        &run.workspace.read(responses)?,
+    )?;
     let mut tally = client_tests(run, &earlier, &format!("clients of {commit}"))?;
     for part in CLIENT_PARTS {
         let old = earlier.source.join(part);
