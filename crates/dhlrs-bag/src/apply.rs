@@ -150,7 +150,7 @@ impl<'a> Applier<'a> {
                 let stays = match content {
                     Content::Value(value) => *value == Value::Null,
                     Content::Branch(branch) => {
-                        let is_way = self.tree.slot(there).id.is_way();
+                        let is_way = self.tree.slot(there).id().is_way();
                         is_way && branch.rows().iter().all(is_free)
                     }
                 };
@@ -189,21 +189,23 @@ impl<'a> Applier<'a> {
     // top of it.
     fn put_beneath(&mut self, at: u32, slot: Slot, overlay_stays: bool) {
         let id = slot.id;
-        let mut shown = Held::Scalar(Value::Null);
-        self.tree.edit(at, |own| {
-            shown = std::mem::replace(&mut own.held, slot.held);
-            own.extra = slot.extra;
-            own.revision = slot.revision;
+        let shown = self.tree.edit(at, |own| {
+            own.set_extra(slot.extra);
+            own.set_revision(slot.revision);
+            own.replace_stored(slot.held)
         });
+        let Some(shown) = shown else { return };
         self.tree.reidentify(at, id);
-        let is_bag = self.tree.slot(at).held.children().is_some();
+        let is_bag = self.tree.slot(at).stored().children().is_some();
         match (overlay_stays, is_bag) {
             // The bag keeps its overlay children, alongside the stored children that will be added.
-            (true, true) => self.tree.edit(at, |own| own.held = shown),
-            (true, false) => self.tree.edit(at, |own| {
-                own.edit_extra(|extra| extra.overlay = Some(shown))
-            }),
-            (false, _) => self.tree.discard_held(&shown),
+            (true, true) => _ = self.tree.edit(at, |own| own.replace_stored(shown)),
+            (true, false) => {
+                _ = self.tree.edit(at, |own| {
+                    own.edit_extra(|extra| extra.overlay = Some(shown))
+                })
+            }
+            (false, _) => self.tree.discard_held(at, &shown),
         }
     }
 
@@ -259,7 +261,7 @@ impl<'a> Applier<'a> {
         if written.changes.is_empty() {
             return None;
         }
-        let bag = self.tree.slot(at).parent;
+        let bag = self.tree.slot(at).parent();
         let mut names = written.changes.iter().map(|change| change.name.as_str());
         let is_moved = at != ROOT_SLOT && names.any(|name| name == marks::POSITION);
         if is_moved {
@@ -291,7 +293,7 @@ impl<'a> Applier<'a> {
     }
 
     fn write_content(&mut self, at: u32, placed: &Placed) -> Option<ChangeKind> {
-        let was_bag = match (&placed.content, &self.tree.slot(at).held) {
+        let was_bag = match (&placed.content, self.tree.slot(at).stored()) {
             (Content::Value(value), Held::Scalar(old)) if value == old => return None,
             (Content::Value(_), _) if at == ROOT_SLOT => return None,
             (Content::Branch(branch), Held::Bag(_)) => {
@@ -302,11 +304,7 @@ impl<'a> Applier<'a> {
             }
             _ => false,
         };
-        let new = held_of(&placed.content);
-        let mut old = Held::Scalar(Value::Null);
-        self.tree
-            .edit(at, |slot| old = std::mem::replace(&mut slot.held, new));
-        self.tree.discard_held(&old);
+        self.tree.replace_stored(at, held_of(&placed.content));
         if let Content::Branch(branch) = &placed.content {
             self.tree.fill(
                 at,
@@ -326,7 +324,7 @@ impl<'a> Applier<'a> {
         if at == ROOT_SLOT {
             return None;
         }
-        let parent = self.tree.slot(at).parent;
+        let parent = self.tree.slot(at).parent();
         self.change(ChangeKind::Remove, at, |tree, change| {
             change.old = tree.shown(at, View::Stored);
         });
@@ -352,16 +350,16 @@ impl<'a> Applier<'a> {
             None => {}
         }
         let before = self.tree.slot(at);
-        let (old_parent, old_label) = (before.parent, before.label.clone());
+        let (old_parent, old_label) = (before.parent(), before.label().clone());
         let old_index = self.tree.index_of(at);
         let old_place = self.report.is_some().then(|| self.tree.place_of(at));
-        let stays = after == Some(self.tree.slot(at).id);
+        let stays = after == Some(self.tree.slot(at).id());
         if !(stays && old_parent == parent) {
             let place = self.place(parent, after);
             self.tree.detach(at);
             if old_label != *label {
                 let label = label.clone();
-                self.tree.edit(at, |slot| slot.label = label);
+                self.tree.edit(at, |slot| slot.set_label(label));
             }
             self.tree.attach(parent, View::Stored, place, at);
         } else if old_label != *label {
@@ -391,8 +389,8 @@ impl<'a> Applier<'a> {
 
     fn rename(&mut self, at: u32, label: &Label) -> Option<()> {
         let slot = self.tree.slot(at);
-        let after = Some(slot.id);
-        self.shift(at, slot.parent, after, label)
+        let after = Some(slot.id());
+        self.shift(at, slot.parent(), after, label)
     }
 
     fn sort(&mut self, at: u32, order: &[u32]) -> Option<()> {
@@ -449,7 +447,7 @@ impl<'a> Applier<'a> {
         match after {
             None => Place::First,
             Some(id) => match self.stored(id) {
-                Some(at) if self.tree.slot(at).parent == parent => Place::After(at),
+                Some(at) if self.tree.slot(at).parent() == parent => Place::After(at),
                 _ => Place::Last,
             },
         }
@@ -469,7 +467,7 @@ impl<'a> Applier<'a> {
 
     fn touch(&mut self, at: u32) {
         let revision = self.revision;
-        self.tree.edit(at, |slot| slot.revision = revision);
+        self.tree.edit(at, |slot| slot.set_revision(revision));
         self.tree.revision = revision;
     }
 
@@ -531,7 +529,7 @@ impl AttributesWrite {
 impl Tree {
     pub(crate) fn place_of(&self, at: u32) -> (Path<'static>, Vec<NodeId>) {
         let way = self.way_to(at);
-        let ancestors = way.iter().skip(1).map(|bag| bag.id).collect();
+        let ancestors = way.iter().skip(1).map(|bag| bag.id()).collect();
         (self.path_along(&way), ancestors)
     }
 
@@ -539,7 +537,7 @@ impl Tree {
         let (path, ancestors) = self.place_of(at);
         Change {
             kind,
-            id: self.slot(at).id,
+            id: self.slot(at).id(),
             path,
             old_path: None,
             ancestors,

@@ -30,7 +30,10 @@ pub(crate) enum Listed {
 
 /// The representation for at most [`FEW_MAX`] children. There is no order tree, so the children do not record an order
 /// tree leaf.
-#[derive(Clone, Default)]
+///
+/// A child is stored as its distance from the bag's own slot, which most methods therefore take as `bag`. Records with the same
+/// fields then have equal lists.
+#[derive(Clone, Default, PartialEq)]
 pub(crate) struct Few {
     // The children in order, followed by the hashes of their labels in the same order. A label search, a walk and a
     // clone each touch one contiguous range of memory.
@@ -76,23 +79,24 @@ impl Children {
     #[inline]
     pub(crate) fn find(
         &self,
+        bag: u32,
         hash: u32,
         mut is: impl FnMut(u32) -> bool,
     ) -> Option<(u32, Option<usize>)> {
         match &self.listed {
             Listed::Few(few) => {
-                let (children, hashes) = few.split();
-                let is_at = |place: usize| children.get(place).is_some_and(|child| is(*child));
-                let place = find_position(hashes, hash, is_at)?;
-                Some((*children.get(place)?, Some(place)))
+                let (offsets, hashes) = few.split();
+                let child = |place: usize| Some(offsets.get(place)?.wrapping_add(bag));
+                let place = find_position(hashes, hash, |place| child(place).is_some_and(&mut is))?;
+                Some((child(place)?, Some(place)))
             }
             Listed::Many(many) => Some((many.labels.find(hash, is)?, None)),
         }
     }
 
-    pub(crate) fn at(&self, sequences: &Sequences, index: u64) -> Option<u32> {
+    pub(crate) fn at(&self, bag: u32, sequences: &Sequences, index: u64) -> Option<u32> {
         match &self.listed {
-            Listed::Few(few) => few.list().get(usize::try_from(index).ok()?).copied(),
+            Listed::Few(few) => few.get(bag, usize::try_from(index).ok()?),
             Listed::Many(many) => {
                 let (leaf, place) = sequences.at(many.order, index)?;
                 sequences.leaf(leaf).get(place).copied()
@@ -101,10 +105,11 @@ impl Children {
     }
 
     /// Returns the first leaf of the order tree and the children in that leaf. In a small bag, the leaf is `NONE`.
+    /// The children are relative to [`base_of`] the leaf.
     #[inline]
     pub(crate) fn first_leaf<'s>(&'s self, sequences: &'s Sequences) -> (u32, &'s [u32]) {
         match &self.listed {
-            Listed::Few(few) => (NONE, few.list()),
+            Listed::Few(few) => (NONE, few.split().0),
             Listed::Many(many) => {
                 let leaf = sequences.first_leaf(many.order);
                 (leaf, sequences.leaf(leaf))
@@ -122,7 +127,7 @@ impl Children {
         let many = match &self.listed {
             Listed::Few(few) => {
                 let place = usize::try_from(index).unwrap_or(usize::MAX);
-                return (NONE, few.list(), place.min(few.len()));
+                return (NONE, few.split().0, place.min(few.len()));
             }
             Listed::Many(many) => many,
         };
@@ -139,23 +144,38 @@ impl Children {
     /// Returns all children, in order.
     pub(crate) fn list<'s>(
         &'s self,
+        bag: u32,
         sequences: &'s Sequences,
     ) -> impl Iterator<Item = u32> + use<'s> {
         let (leaf, first) = self.first_leaf(sequences);
+        let base = base_of(bag, leaf);
         let mut leaf = leaf;
         let others = std::iter::from_fn(move || {
             leaf = sequences.next_leaf(leaf);
             let children = sequences.leaf(leaf);
             (!children.is_empty()).then_some(children)
         });
-        std::iter::once(first).chain(others).flatten().copied()
+        std::iter::once(first)
+            .chain(others)
+            .flatten()
+            .map(move |offset| offset.wrapping_add(base))
     }
 }
 
+/// Returns the slot to which the numbers in a leaf of this bag are relative.
+#[inline]
+pub(crate) fn base_of(bag: u32, leaf: u32) -> u32 {
+    if leaf == NONE { bag } else { 0 }
+}
+
 impl Few {
-    pub(crate) fn of(children: &[u32], hashes: impl Iterator<Item = u32>) -> Self {
+    pub(crate) fn of(bag: u32, children: &[u32], hashes: impl Iterator<Item = u32>) -> Self {
         Self {
-            numbers: children.iter().copied().chain(hashes).collect(),
+            numbers: children
+                .iter()
+                .map(|child| child.wrapping_sub(bag))
+                .chain(hashes)
+                .collect(),
         }
     }
 
@@ -163,7 +183,7 @@ impl Few {
         self.numbers.len() / 2
     }
 
-    /// Returns the children, and the hashes of their labels.
+    /// Returns the distances of the children, and the hashes of their labels.
     #[inline]
     pub(crate) fn split(&self) -> (&[u32], &[u32]) {
         self.numbers.split_at(self.numbers.len() / 2)
@@ -171,33 +191,46 @@ impl Few {
 
     /// The children in order.
     #[inline]
-    pub(crate) fn list(&self) -> &[u32] {
-        self.split().0
+    pub(crate) fn list(&self, bag: u32) -> impl Iterator<Item = u32> {
+        self.split()
+            .0
+            .iter()
+            .map(move |offset| offset.wrapping_add(bag))
     }
 
-    pub(crate) fn place_of(&self, child: u32) -> Option<usize> {
-        position(self.list(), child)
+    pub(crate) fn get(&self, bag: u32, place: usize) -> Option<u32> {
+        Some(self.split().0.get(place)?.wrapping_add(bag))
+    }
+
+    pub(crate) fn place_of(&self, bag: u32, child: u32) -> Option<usize> {
+        position(self.split().0, child.wrapping_sub(bag))
+    }
+
+    pub(crate) fn hash(&self) -> u32 {
+        self.numbers
+            .iter()
+            .fold(0, |hash, number| hash.rotate_left(5) ^ number)
     }
 
     /// Inserts a child. The list must contain fewer than [`FEW_MAX`] children.
-    pub(crate) fn insert(&mut self, place: usize, child: u32, hash: u32) {
+    pub(crate) fn insert(&mut self, bag: u32, place: usize, child: u32, hash: u32) {
         let len = self.len();
         let place = place.min(len);
-        self.numbers.insert(place, child);
+        self.numbers.insert(place, child.wrapping_sub(bag));
         self.numbers.insert(len + 1 + place, hash);
     }
 
-    pub(crate) fn remove(&mut self, child: u32) {
-        if let Some(place) = self.place_of(child) {
+    pub(crate) fn remove(&mut self, bag: u32, child: u32) {
+        if let Some(place) = self.place_of(bag, child) {
             self.numbers.remove(self.len() + place);
             self.numbers.remove(place);
         }
     }
 
     /// Updates the hash of a child's label.
-    pub(crate) fn relabel(&mut self, child: u32, hash: u32) {
+    pub(crate) fn relabel(&mut self, bag: u32, child: u32, hash: u32) {
         let len = self.len();
-        let place = self.place_of(child);
+        let place = self.place_of(bag, child);
         if let Some(own) = place.and_then(|place| self.numbers.get_mut(len + place)) {
             *own = hash;
         }

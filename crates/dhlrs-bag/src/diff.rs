@@ -6,7 +6,8 @@ use crate::{
     AttributesWrite, BRANCH_NODES_MAX, Bag, Branch, Change, Content, Label, NodeId, Op, Placed,
     ResolverWrite, Tree,
     apply::Applier,
-    slot::{Held, Slot, View},
+    arena::SlotRef,
+    slot::{Held, View},
     tree::ROOT_SLOT,
     walk::Cursor,
 };
@@ -82,9 +83,9 @@ impl Tree {
                     let slot = self.slot(at);
                     vec![Op::Move {
                         id: *id,
-                        parent: self.slot(slot.parent).id,
+                        parent: self.slot(slot.parent()).id(),
                         after: self.stored_previous(at),
-                        label: slot.label.clone(),
+                        label: slot.label().clone(),
                     }]
                 })
             }
@@ -111,7 +112,7 @@ impl Tree {
             None => Some(ResolverWrite::Remove),
         };
         let mut ops = vec![Op::Write {
-            id: slot.id,
+            id: slot.id(),
             content,
             attributes: Some(AttributesWrite::Replace(slot.attributes().clone())),
             resolver,
@@ -126,10 +127,10 @@ impl Tree {
     fn insert_back(&self, at: u32) -> Op {
         let slot = self.slot(at);
         Op::Insert {
-            parent: self.slot(slot.parent).id,
+            parent: self.slot(slot.parent()).id(),
             after: self.stored_previous(at),
-            id: slot.id,
-            label: slot.label.clone(),
+            id: slot.id(),
+            label: slot.label().clone(),
             content: hollow(slot),
             attributes: slot.attributes().clone(),
             resolver: slot.resolver().cloned(),
@@ -145,7 +146,7 @@ impl Tree {
         let before = |at: &u32| self.previous(*at);
         std::iter::successors(before(&at), before)
             .find(|at| !self.slot(*at).is_overlay())
-            .map(|at| self.slot(at).id)
+            .map(|at| self.slot(at).id())
     }
 }
 
@@ -192,7 +193,7 @@ impl Differ<'_> {
         }
         let gone = there.iter().filter(|own| !kept.contains(own));
         self.ops.extend(gone.map(|own| Op::Remove {
-            id: from.slot(*own).id,
+            id: from.slot(*own).id(),
         }));
         let places: BTreeMap<u32, usize> = there.iter().copied().zip(0..).collect();
         let order = matched.iter().flatten().map(|own| places.get(own).copied());
@@ -201,13 +202,13 @@ impl Differ<'_> {
         let mut number = 0;
         let mut after = None;
         for (own, other) in matched.iter().zip(&wanted) {
-            let label = to.slot(*other).label.clone();
+            let label = to.slot(*other).label().clone();
             let Some(own) = *own else {
                 after = Some(self.insert(pair.id, after, label, *other, left));
                 continue;
             };
             let slot = from.slot(own);
-            let id = slot.id;
+            let id = slot.id();
             if staying.next_if_eq(&number).is_none() {
                 let parent = pair.id;
                 self.ops.push(Op::Move {
@@ -216,7 +217,7 @@ impl Differ<'_> {
                     after,
                     label,
                 });
-            } else if slot.label != label {
+            } else if *slot.label() != label {
                 self.ops.push(Op::Rename { id, label });
             }
             number += 1;
@@ -246,15 +247,15 @@ impl Differ<'_> {
         let by_id = |id: NodeId| {
             let own = self.from.by_id(id)?;
             let slot = self.from.slot(own);
-            let is_free = (self.to.child(pair.to, View::Stored, &slot.label))
+            let is_free = (self.to.child(pair.to, View::Stored, slot.label()))
                 .is_none_or(|other| self.to.slot(other).is_overlay());
-            (slot.parent == bag && !slot.is_overlay() && is_free).then_some(own)
+            (slot.parent() == bag && !slot.is_overlay() && is_free).then_some(own)
         };
         let matched = wanted.iter().map(|other| {
             let slot = self.to.slot(*other);
-            match self.from.child(bag, View::Stored, &slot.label) {
+            match self.from.child(bag, View::Stored, slot.label()) {
                 Some(own) => Some(own).filter(|own| !self.from.slot(*own).is_overlay()),
-                None => by_id(slot.id),
+                None => by_id(slot.id()),
             }
         });
         matched.collect()
@@ -264,9 +265,9 @@ impl Differ<'_> {
     /// bag.
     fn node(&mut self, own: u32, other: u32) -> Option<Pair> {
         let (from, to) = (self.from.slot(own), self.to.slot(other));
-        let id = from.id;
+        let id = from.id();
         let mut left = None;
-        let content = match (&from.held, &to.held) {
+        let content = match (from.stored(), to.stored()) {
             (Held::Scalar(old), Held::Scalar(new)) if old == new => None,
             (Held::Bag(_), Held::Bag(_)) => {
                 left = Some(Some(own));
@@ -333,7 +334,7 @@ impl Differ<'_> {
 
     // A branch that is too long for one op is filled level by level.
     fn content(&self, other: u32) -> Content {
-        match self.to.slot(other).held {
+        match self.to.slot(other).stored() {
             Held::Bag(_) if self.to.nodes_in(other) <= BRANCH_NODES_MAX as u64 => {
                 Content::Branch(self.to.branch_of(other, View::Stored))
             }
@@ -349,15 +350,15 @@ impl Differ<'_> {
 }
 
 /// Returns the content of a node, without the children if it is a bag.
-fn hollow(slot: &Slot) -> Content {
-    match &slot.held {
+fn hollow(slot: SlotRef<'_>) -> Content {
+    match slot.stored() {
         Held::Scalar(value) => Content::Value(value.clone()),
         Held::Bag(_) => Content::Branch(Branch::new()),
     }
 }
 
-fn is_hollow(content: &Content, of: &Slot) -> bool {
-    let children = of.held.children().map_or(0, |children| children.len());
+fn is_hollow(content: &Content, of: SlotRef<'_>) -> bool {
+    let children = of.stored().children().map_or(0, |children| children.len());
     children > 0 && count(content) == 0
 }
 

@@ -7,6 +7,7 @@ use smol_str::SmolStr;
 use crate::{
     Bag, Change, ChangeKind, Content, Edit, GuardedEdit, Label, Name, NodeId, Shown, Tree,
     VALUE_BYTES_MAX, Value,
+    arena::SlotRef,
     branch::node_bytes,
     fit::FITTING_BYTES_MAX,
     marks::POSITION,
@@ -35,7 +36,7 @@ impl Bag {
                 if !may_overwrite(found.slot, &value) {
                     return Some(value);
                 }
-                if found.slot.held.scalar() != Some(&value) {
+                if found.slot.stored().scalar() != Some(&value) {
                     self.overwrite(found.at, value);
                 }
                 None
@@ -68,8 +69,8 @@ impl Bag {
         if old == value {
             return true;
         }
-        let scalar = slot.held.scalar();
-        let bytes = node_bytes(&slot.label, scalar, slot.attributes(), slot.resolver());
+        let scalar = slot.stored().scalar();
+        let bytes = node_bytes(slot.label(), scalar, slot.attributes(), slot.resolver());
         if value.is_null()
             || name.as_str() == POSITION
             || bytes + value.encoded_bytes() > VALUE_BYTES_MAX
@@ -80,7 +81,7 @@ impl Bag {
         let tree = self.tree_mut();
         tree.revision = revision;
         tree.edit(at, |slot| {
-            slot.revision = revision;
+            slot.set_revision(revision);
             slot.edit_extra(|extra| {
                 extra.attributes.insert(name.clone(), value.clone());
             });
@@ -109,12 +110,12 @@ impl Bag {
         let found = labels.map(|mut own| self.find(&mut own, |bag| ancestors.push(bag)));
         let (at, id, index) = match found? {
             Found::Node(found) if may_overwrite(found.slot, value) => {
-                if found.slot.held.scalar() == Some(value) {
+                if found.slot.stored().scalar() == Some(value) {
                     return Some(Vec::new());
                 }
                 let index = found.index.map(|index| index as u64);
                 let index = index.unwrap_or_else(|| self.index_of(found.at));
-                (found.at, found.slot.id, index)
+                (found.at, found.slot.id(), index)
             }
             _ => return None,
         };
@@ -149,16 +150,16 @@ impl Bag {
 
     fn overwrite(&mut self, at: u32, value: Value) -> Value {
         let revision = self.next_revision();
-        let mut old = Held::Scalar(Value::Null);
+
         let tree = self.tree_mut();
         tree.revision = revision;
-        tree.edit(at, |slot| {
-            old = std::mem::replace(&mut slot.held, Held::Scalar(value));
-            slot.revision = revision;
+        let old = tree.edit(at, |slot| {
+            slot.set_revision(revision);
+            slot.replace_stored(Held::Scalar(value))
         });
         match old {
-            Held::Scalar(old) => old,
-            Held::Bag(_) => Value::Null,
+            Some(Held::Scalar(old)) => old,
+            _ => Value::Null,
         }
     }
 
@@ -174,7 +175,7 @@ impl Bag {
         let revision = self.next_revision();
         let tree = self.tree_mut();
         tree.revision = revision;
-        tree.edit(bag, |slot| slot.revision = revision);
+        tree.edit(bag, |slot| slot.set_revision(revision));
         let (mut bag, mut label, mut hash) = (bag, label, hash);
         for next in labels.by_ref() {
             bag = tree.append(bag, label, hash, Held::empty_bag());
@@ -184,12 +185,12 @@ impl Bag {
     }
 }
 
-fn may_overwrite(slot: &Slot, value: &Value) -> bool {
-    let fits = value.encoded_bytes() <= FITTING_BYTES_MAX && slot.extra.is_none();
-    matches!(slot.held, Held::Scalar(_))
+fn may_overwrite(slot: SlotRef<'_>, value: &Value) -> bool {
+    let fits = value.encoded_bytes() <= FITTING_BYTES_MAX && slot.extra().is_none();
+    matches!(slot.stored(), Held::Scalar(_))
         && slot.resolver().is_none()
         && (fits
-            || node_bytes(&slot.label, Some(value), slot.attributes(), None) <= VALUE_BYTES_MAX)
+            || node_bytes(slot.label(), Some(value), slot.attributes(), None) <= VALUE_BYTES_MAX)
 }
 
 impl Tree {
@@ -206,12 +207,12 @@ impl Tree {
             index: None,
         };
         for label in labels {
-            let Held::Bag(children) = &found.slot.held else {
+            let Held::Bag(children) = found.slot.stored() else {
                 return Found::Scalar;
             };
             let hash = self.hash(label.as_bytes());
-            passed(found.slot.id);
-            match self.child_of(children, hash, label) {
+            passed(found.slot.id());
+            match self.child_of(found.at, children, hash, label) {
                 Some(child) => found = child,
                 None => return Found::Missing(found.at, label, hash),
             }

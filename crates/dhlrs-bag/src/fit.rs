@@ -27,7 +27,7 @@ impl Fit {
         };
         let nodes = std::iter::once(at).chain(tree.around(at));
         for at in nodes.filter(|at| *at != ROOT_SLOT) {
-            fit = fit.child(&tree.slot(at).label);
+            fit = fit.child(tree.slot(at).label());
         }
         fit
     }
@@ -88,7 +88,7 @@ impl Fit {
         for (depth, at) in Cursor::new(tree, at, View::Stored) {
             open.truncate(usize::from(depth) + 1);
             let fit = open.last().copied().unwrap_or(self);
-            let fit = fit.child(&tree.slot(at).label);
+            let fit = fit.child(tree.slot(at).label());
             fit.check()?;
             open.push(fit);
         }

@@ -106,12 +106,12 @@ impl Iterator for Image<'_> {
         let slot = self.tree.slot(at);
         Some(ImageRow {
             depth,
-            id: slot.id,
-            label: (at != ROOT_SLOT).then(|| slot.label.clone()),
-            value: slot.held.scalar().cloned(),
+            id: slot.id(),
+            label: (at != ROOT_SLOT).then(|| slot.label().clone()),
+            value: slot.stored().scalar().cloned(),
             attributes: slot.attributes().clone(),
             resolver: slot.resolver().cloned(),
-            revision: slot.revision,
+            revision: slot.revision(),
         })
     }
 }
@@ -149,8 +149,8 @@ impl Restore {
                 return refuse(ImageErrorKind::Root);
             }
             self.tree.edit(ROOT_SLOT, |slot| {
-                slot.extra = extra(row.attributes, row.resolver);
-                slot.revision = row.revision;
+                slot.set_extra(extra(row.attributes, row.resolver));
+                slot.set_revision(row.revision);
             });
             self.rows += 1;
             return Ok(());

@@ -34,6 +34,7 @@
 //! No IO, no clock, no random source, no recursion. Other crates count revisions, keep logs and notify subscribers.
 
 mod apply;
+mod arena;
 mod attributes;
 mod bag;
 mod branch;
@@ -74,6 +75,7 @@ mod query;
 mod resolver_ref;
 mod select;
 mod sequence;
+mod shapes;
 mod slot;
 mod snapshot;
 mod sort;

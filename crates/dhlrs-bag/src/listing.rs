@@ -2,9 +2,10 @@
 
 use crate::{
     Label, Tree,
+    arena::Arena,
     children::{FEW_MAX, Few, Listed, Many, Room},
     index::Index,
-    pages::{NONE, Pages},
+    pages::NONE,
     slot::{Slot, View},
     tree::Place,
 };
@@ -12,9 +13,9 @@ use crate::{
 impl Tree {
     /// Puts a node that has no parent into a bag.
     pub(crate) fn attach(&mut self, parent: u32, view: View, place: Place, child: u32) {
-        let hash = self.hash(self.slot(child).label.as_bytes());
+        let hash = self.hash(self.slot(child).label().as_bytes());
         if let Some(leaf) = self.list_child(parent, view, place, child, hash, None) {
-            self.edit(child, |slot| (slot.parent, slot.leaf) = (parent, leaf));
+            self.edit(child, |slot| slot.set_parent(parent, leaf));
             self.index_item(parent, view, child);
         }
     }
@@ -34,14 +35,15 @@ impl Tree {
             .list_child(bag, view, place, at, hash, room)
             .unwrap_or(NONE);
         let (id, nodes) = (slot.id, self.nodes);
-        self.nodes += u64::from(!slot.is_overlay());
-        self.edit(at, |own| {
-            *own = Slot {
+        self.nodes += u64::from(!id.is_overlay());
+        self.slots.put(
+            at,
+            Slot {
                 parent: bag,
                 leaf,
                 ..slot
-            }
-        });
+            },
+        );
         self.insert_id(id, at, nodes);
         self.index_item(bag, view, at);
         at
@@ -63,19 +65,19 @@ impl Tree {
             Listed::Few(few) if few.len() < FEW_MAX => {
                 let at = match place {
                     Place::First => 0,
-                    Place::After(sibling) => few.place_of(sibling).map_or(0, |at| at + 1),
+                    Place::After(sibling) => few.place_of(bag, sibling).map_or(0, |at| at + 1),
                     Place::Last => few.len(),
                 };
                 let children = Self::children_mut(&mut self.slots, bag, view)?;
                 children.room = room.unwrap_or(children.room);
                 if let Listed::Few(few) = &mut children.listed {
-                    few.insert(at, child, hash);
+                    few.insert(bag, at, child, hash);
                 }
                 return Some(NONE);
             }
             Listed::Few(few) => {
                 let few = few.clone();
-                self.widen(bag, view, few.split())?
+                self.widen(bag, view, &few)?
             }
             Listed::Many(many) => many.order,
         };
@@ -83,7 +85,7 @@ impl Tree {
         let (into, at) = match place {
             Place::First => (self.sequences.first_leaf(order), 0),
             Place::After(sibling) => {
-                let leaf = self.slot(sibling).leaf;
+                let leaf = self.slot(sibling).leaf();
                 let siblings = self.sequences.leaf(leaf).iter();
                 let at = siblings.take_while(|own| **own != sibling).count();
                 (leaf, at + 1)
@@ -114,11 +116,12 @@ impl Tree {
     }
 
     /// Converts a small list of children to the large representation, and returns the new order.
-    fn widen(&mut self, bag: u32, view: View, (list, hashes): (&[u32], &[u32])) -> Option<u32> {
+    fn widen(&mut self, bag: u32, view: View, few: &Few) -> Option<u32> {
+        let list = Vec::from_iter(few.list(bag));
         let slots = &mut self.slots;
-        let order = self.sequences.build(list, &mut place_slots(slots));
+        let order = self.sequences.build(&list, &mut place_slots(slots));
         let mut labels = Index::new();
-        for (child, hash) in list.iter().zip(hashes) {
+        for (child, hash) in list.iter().zip(few.split().1) {
             labels.insert(*hash, *child);
         }
         let len = list.len() as u32;
@@ -131,8 +134,8 @@ impl Tree {
     pub(crate) fn detach(&mut self, child: u32) {
         let view = self.view_of(child);
         let slot = self.slot(child);
-        let (parent, leaf) = (slot.parent, slot.leaf);
-        let hash = self.hash(slot.label.as_bytes());
+        let (parent, leaf) = (slot.parent(), slot.leaf());
+        let hash = self.hash(slot.label().as_bytes());
         let order = match self.children(parent, view) {
             Some(children) => match &children.listed {
                 Listed::Few(_) => NONE,
@@ -149,7 +152,7 @@ impl Tree {
         }
         if let Some(children) = Self::children_mut(&mut self.slots, parent, view) {
             match &mut children.listed {
-                Listed::Few(few) => few.remove(child),
+                Listed::Few(few) => few.remove(parent, child),
                 own if left == NONE => *own = Listed::Few(Few::default()),
                 Listed::Many(many) => {
                     many.order = left;
@@ -158,26 +161,26 @@ impl Tree {
                 }
             }
         }
-        self.edit(child, |slot| (slot.parent, slot.leaf) = (NONE, NONE));
+        self.edit(child, |slot| slot.set_parent(NONE, NONE));
     }
 
     pub(crate) fn relabel(&mut self, at: u32, label: Label) {
         let view = self.view_of(at);
         let slot = self.slot(at);
-        let parent = slot.parent;
-        let old = self.hash(slot.label.as_bytes());
+        let parent = slot.parent();
+        let old = self.hash(slot.label().as_bytes());
         let new = self.hash(label.as_bytes());
         self.unindex_item(parent, view, at);
         if let Some(children) = Self::children_mut(&mut self.slots, parent, view) {
             match &mut children.listed {
-                Listed::Few(few) => few.relabel(at, new),
+                Listed::Few(few) => few.relabel(parent, at, new),
                 Listed::Many(many) => {
                     many.labels.remove(old, at);
                     many.labels.insert(new, at);
                 }
             }
         }
-        self.edit(at, |slot| slot.label = label);
+        self.edit(at, |slot| slot.set_label(label));
         self.index_item(parent, view, at);
     }
 
@@ -186,8 +189,8 @@ impl Tree {
         let sorted = match self.children(at, View::Stored).map(|own| &own.listed) {
             None => return,
             Some(Listed::Few(_)) => {
-                let hash = |child: &u32| self.hash(self.slot(*child).label.as_bytes());
-                Listed::Few(Few::of(order, order.iter().map(hash)))
+                let hash = |child: &u32| self.hash(self.slot(*child).label().as_bytes());
+                Listed::Few(Few::of(at, order, order.iter().map(hash)))
             }
             Some(Listed::Many(many)) => {
                 let mut many = many.clone();
@@ -208,15 +211,14 @@ impl Tree {
         let children = self.children(bag, view);
         let (len, own) = children.map_or((0, Room::default()), |own| (own.len(), own.room));
         let mut room = own;
-        if room.left == 0 && self.free_slot != NONE {
-            let free = self.free_slot;
-            self.free_slot = self.slot(free).parent;
+        if room.left == 0
+            && let Some(free) = self.slots.take_free()
+        {
             return (free, None);
         }
         if room.left == 0 {
             let left = Room::of(len);
-            // 2^32 nodes need 400 GiB, so memory runs out before slot numbers do.
-            let next = self.slots.grow(left).unwrap_or(NONE);
+            let next = self.slots.grow(left);
             room = Room { next, left };
         }
         let at = room.take().unwrap_or(NONE);
@@ -224,10 +226,10 @@ impl Tree {
     }
 }
 
-fn place_slots(slots: &mut Pages<Slot>) -> impl FnMut(u32, u32) + '_ {
+fn place_slots(slots: &mut Arena) -> impl FnMut(u32, u32) + '_ {
     |child, leaf| {
-        if let Some(slot) = slots.get_mut(child) {
-            slot.leaf = leaf;
+        if let Some(mut slot) = slots.get_mut(child) {
+            slot.set_leaf(leaf);
         }
     }
 }

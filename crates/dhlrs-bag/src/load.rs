@@ -59,15 +59,15 @@ impl Loader {
         filling.begin(bag, view);
         if let Some(own) = tree.children(bag, view).cloned() {
             filling.room = own.room;
-            let there: Vec<u32> = own.list(&tree.sequences).collect();
+            let there: Vec<u32> = own.list(bag, &tree.sequences).collect();
             if let Listed::Many(many) = own.listed {
                 tree.sequences.discard(many.order);
             }
             for child in there {
-                let hash = tree.hash(tree.slot(child).label.as_bytes());
+                let hash = tree.hash(tree.slot(child).label().as_bytes());
                 filling.note(child, hash, |_| false);
                 let leaf = filling.list(tree, child);
-                tree.edit(child, |slot| slot.leaf = leaf);
+                tree.edit(child, |slot| slot.set_leaf(leaf));
             }
         }
         Self {
@@ -105,8 +105,8 @@ impl Loader {
             return false;
         };
         let hash = tree.hash(node.label.as_bytes());
-        let at = tree.next_slot();
-        let is_there = |own: u32| tree.slot(own).label == node.label;
+        let at = tree.slots.next_slot();
+        let is_there = |own: u32| *tree.slot(own).label() == node.label;
         if !filling.note(at, hash, is_there) {
             return false;
         }
@@ -219,7 +219,7 @@ impl Filling {
         }
         let leaf = tree.sequences.empty_leaf();
         for own in &self.children {
-            tree.edit(*own, |slot| slot.leaf = leaf);
+            tree.edit(*own, |slot| slot.set_leaf(leaf));
         }
         self.leaf = leaf;
     }
@@ -232,7 +232,7 @@ impl Filling {
 
     fn end(&mut self, tree: &mut Tree) {
         let listed = if self.leaf == NONE {
-            Listed::Few(Few::of(&self.children, self.hashes.drain(..)))
+            Listed::Few(Few::of(self.bag, &self.children, self.hashes.drain(..)))
         } else {
             self.end_leaf(tree);
             let mut labels = std::mem::replace(&mut self.labels, Index::new());

@@ -156,17 +156,17 @@ impl Judge<'_> {
 
     fn open_bag(&mut self, at: u32) -> Result<OpenBag, Refusal> {
         let slot = self.tree.slot(at);
-        match &slot.held {
+        match slot.stored() {
             Held::Bag(_) => self.below(at)?,
             Held::Scalar(value) if value.is_null() || may_be_empty_bag(value) => {
                 self.writable(at)?;
-                self.become_bag(slot.id, true);
+                self.become_bag(slot.id(), true);
             }
             Held::Scalar(_) => return Err(Kind::ThroughScalar.at(at)),
         }
         Ok(OpenBag {
             at: Some(at),
-            id: slot.id,
+            id: slot.id(),
             last: self.after(&Position::Last, at, None)?,
             fit: Fit::of(self.tree, at),
         })
@@ -210,7 +210,7 @@ impl Judge<'_> {
             let bag = bag.at.unwrap_or(ROOT_SLOT);
             tree.path_of(bag).child(&row.label).ok()
         };
-        let is_own = |at: &u32| row.value.is_some() || !self.tree.slot(*at).id.is_way();
+        let is_own = |at: &u32| row.value.is_some() || !self.tree.slot(*at).id().is_way();
         let Some(there) = there.filter(is_own) else {
             let fit = bag.fit.child(&row.label);
             let insert = self.insert_row(bag.id, bag.last, fit, row, inside);
@@ -269,10 +269,10 @@ impl Judge<'_> {
         row: &Row,
     ) -> Result<(), Refusal> {
         let slot = self.tree.slot(there);
-        let is_bag = matches!(slot.held, Held::Bag(_));
+        let is_bag = matches!(slot.stored(), Held::Bag(_));
         let value = (row.value.as_ref()).filter(|value| !(is_bag && may_be_empty_bag(value)));
         let content = value.cloned().map(Content::Value);
-        let is_same = row.value.is_some() && slot.held.scalar() == row.value.as_ref();
+        let is_same = row.value.is_some() && slot.stored().scalar() == row.value.as_ref();
         let put = Put {
             content: content.as_ref().filter(|_| !is_same),
             attributes: Some(AttributesWrite::Merge(row.attributes.clone())),

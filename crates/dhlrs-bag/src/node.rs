@@ -8,8 +8,9 @@ use dhlrs_path::{Path, Step};
 use crate::branch::RowRef;
 use crate::{
     Attributes, Label, NodeId, ResolverRef, Rows, Tree, Value, Walk,
+    arena::SlotRef,
     pages::NONE,
-    slot::{Held, Slot, View},
+    slot::{Held, View},
     tree::ROOT_SLOT,
     walk::Cursor,
 };
@@ -19,7 +20,7 @@ use crate::{
 pub struct BagNode<'a> {
     pub(crate) tree: &'a Tree,
     pub(crate) at: u32,
-    pub(crate) slot: &'a Slot,
+    pub(crate) slot: SlotRef<'a>,
 }
 
 impl Tree {
@@ -112,7 +113,7 @@ impl Tree {
                 let value = self.slot(*child).held(view).scalar();
                 value.is_some_and(|value| value.prints_as(text))
             }),
-            Step::Parent => Some(self.slot(at).parent).filter(|parent| *parent != NONE),
+            Step::Parent => Some(self.slot(at).parent()).filter(|parent| *parent != NONE),
         }
     }
 
@@ -121,32 +122,32 @@ impl Tree {
     }
 
     /// Returns the arena slots of the node and its ancestors, ending with the root.
-    pub(crate) fn way_to(&self, at: u32) -> Vec<&Slot> {
+    pub(crate) fn way_to(&self, at: u32) -> Vec<SlotRef<'_>> {
         let way = std::iter::once(at).chain(self.around(at));
         way.map(|at| self.slot(at)).collect()
     }
 
-    pub(crate) fn path_along(&self, way: &[&Slot]) -> Path<'static> {
+    pub(crate) fn path_along(&self, way: &[SlotRef<'_>]) -> Path<'static> {
         // The last slot is the root, which has no label.
         let way = way.split_last().map_or(way, |(_, way)| way).iter().rev();
-        let is_displaced = way.clone().any(|slot| displaced(slot).is_some());
+        let is_displaced = way.clone().any(|slot| displaced(*slot).is_some());
         let path = is_displaced.then(|| path_of_displaced(way.clone().copied()));
         // Every edit enforces the path limits, so these labels form a valid path.
-        let labels = || Path::from_labels(way.map(|slot| slot.label.as_str()));
+        let labels = || Path::from_labels(way.map(|slot| slot.label().as_str()));
         path.flatten().or_else(|| labels().ok()).unwrap_or_default()
     }
 }
 
-fn path_of_displaced<'s>(way: impl Iterator<Item = &'s Slot>) -> Option<Path<'static>> {
+fn path_of_displaced<'s>(way: impl Iterator<Item = SlotRef<'s>>) -> Option<Path<'static>> {
     let mut path = Path::default();
     for slot in way {
         let step = match displaced(slot) {
             Some(shared) => {
                 let shared = Path::from_labels([shared]).ok()?;
-                let step = format!("{shared}~{}", slot.id);
+                let step = format!("{shared}~{}", slot.id());
                 Path::parse(&step).ok()?.into_owned()
             }
-            None => Path::from_labels([slot.label.as_str()]).ok()?,
+            None => Path::from_labels([slot.label().as_str()]).ok()?,
         };
         path = path.join(&step).ok()?;
     }
@@ -154,35 +155,40 @@ fn path_of_displaced<'s>(way: impl Iterator<Item = &'s Slot>) -> Option<Path<'st
 }
 
 /// Returns the original label of a displaced node, whose current label is `label~ID`.
-fn displaced(slot: &Slot) -> Option<&str> {
+fn displaced(slot: SlotRef<'_>) -> Option<&str> {
     const HEX_DIGITS: usize = 32;
-    let end = slot.label.len().checked_sub(HEX_DIGITS + 1)?;
-    let (label, hex) = slot.label.split_at_checked(end)?;
-    (hex.strip_prefix('~')? == slot.id.to_string()).then_some(label)
+    let end = slot.label().len().checked_sub(HEX_DIGITS + 1)?;
+    let (label, hex) = slot.label().split_at_checked(end)?;
+    (hex.strip_prefix('~')? == slot.id().to_string()).then_some(label)
 }
 
 impl<'a> BagNode<'a> {
     /// Returns the node's id.
+    #[inline]
     pub fn id(&self) -> NodeId {
-        self.slot.id
+        self.slot.id()
     }
 
     /// The node's label. It is empty for the root.
+    #[inline]
     pub fn label(&self) -> &'a Label {
-        &self.slot.label
+        self.slot.label()
     }
 
     /// Returns the node's visible scalar or list, which is its overlay if it has one. `None` for a bag.
+    #[inline]
     pub fn value(&self) -> Option<&'a Value> {
         self.slot.held(View::Shown).scalar()
     }
 
     /// Returns the stored scalar or list, ignoring any overlay. `None` for a bag.
+    #[inline]
     pub fn stored_value(&self) -> Option<&'a Value> {
-        self.slot.held.scalar()
+        self.slot.stored().scalar()
     }
 
     /// Whether the node's visible content is a bag.
+    #[inline]
     pub fn is_bag(&self) -> bool {
         matches!(self.slot.held(View::Shown), Held::Bag(_))
     }
@@ -205,7 +211,7 @@ impl<'a> BagNode<'a> {
     /// Returns the revision of the node's last change. This covers its value, attributes, resolver, label and position,
     /// and adding, removing, moving or renaming a child.
     pub fn revision(&self) -> u64 {
-        self.slot.revision
+        self.slot.revision()
     }
 
     /// Returns whether the node exists only as an overlay. Such a node is never logged or exported.
@@ -250,7 +256,7 @@ impl<'a> BagNode<'a> {
     pub fn child(&self, label: &str) -> Option<BagNode<'a>> {
         let children = self.slot.held(View::Shown).children()?;
         let hash = self.tree.hash(label.as_bytes());
-        let found = self.tree.child_of(children, hash, label)?;
+        let found = self.tree.child_of(self.at, children, hash, label)?;
         Some(BagNode {
             tree: self.tree,
             at: found.at,
@@ -286,7 +292,7 @@ impl<'a> BagNode<'a> {
 
     /// Returns the parent bag; `None` for the root.
     pub fn parent(&self) -> Option<BagNode<'a>> {
-        let parent = self.slot.parent;
+        let parent = self.slot.parent();
         (parent != NONE).then(|| self.tree.seen(parent))
     }
 

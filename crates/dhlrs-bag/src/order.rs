@@ -96,7 +96,7 @@ impl<'a> Judge<'a> {
                 Err(refusal) if refusal.kind == Kind::Missing => None,
                 Err(refusal) => return Err(refusal),
             };
-            let revision = existing.map(|at| self.tree.slot(at).revision);
+            let revision = existing.map(|at| self.tree.slot(at).revision());
             let holds = match precondition {
                 Precondition::Missing => revision.is_none(),
                 Precondition::Present => revision.is_some(),
@@ -213,7 +213,7 @@ impl<'a> Judge<'a> {
                 _ if self.tree.slot(at).overlay().is_some() => {
                     return Err(Kind::UnderOverlay.at(at));
                 }
-                _ if here.is_some_and(|here| !self.tree.slot(here).id.is_way()) => {
+                _ if here.is_some_and(|here| !self.tree.slot(here).id().is_way()) => {
                     return Err(Kind::UnderOverlay.into());
                 }
                 _ => {}
@@ -225,7 +225,7 @@ impl<'a> Judge<'a> {
             };
             match (found, &step) {
                 (Some(child), _) if self.tree.slot(child).is_overlay() => {
-                    target.missing.push(self.tree.slot(child).label.clone());
+                    target.missing.push(self.tree.slot(child).label().clone());
                     shown.push(Some(child));
                 }
                 (Some(child), _) => target.at = child,
@@ -259,7 +259,7 @@ impl<'a> Judge<'a> {
             if at == ROOT_SLOT {
                 return Err(Kind::BadPath.into());
             }
-            self.ops.push(Op::Remove { id: slot.id });
+            self.ops.push(Op::Remove { id: slot.id() });
             return Ok(());
         };
         let names = slot.attributes().iter().map(|(name, _)| name);
@@ -281,7 +281,7 @@ impl<'a> Judge<'a> {
             None if target.is_shown => return Err(Kind::UnderOverlay.into()),
             None => return Err(Kind::Missing.into()),
         };
-        match self.tree.slot(at).held {
+        match self.tree.slot(at).stored() {
             Held::Bag(_) => self.writable(at).map(|()| at),
             Held::Scalar(_) => Err(Kind::NotABag.into()),
         }
@@ -312,7 +312,7 @@ impl<'a> Judge<'a> {
             .filter_map(|place| children.get(*place as usize).copied());
         let items = is_list.then(|| Vec::from_iter(sorted));
         if !order.is_sorted() {
-            let id = self.tree.slot(at).id;
+            let id = self.tree.slot(at).id();
             self.ops.push(Op::Sort { id, order });
         }
         items.map_or(Ok(()), |items| self.rank_all(&items))
@@ -325,7 +325,7 @@ impl<'a> Judge<'a> {
         let chain: Vec<u32> = std::iter::once(node.at)
             .chain(tree.around(node.at))
             .collect();
-        let is_way = |at: &u32| tree.slot(*at).id.is_way();
+        let is_way = |at: &u32| tree.slot(*at).id().is_way();
         // Use the outermost overlay: a node inside an overlay cannot be stored without its ancestors.
         let shows = |at: &&u32| tree.seen(**at).has_overlay() && (**at == node.at || !is_way(at));
         let Some(&at) = chain.iter().rfind(shows) else {
@@ -340,7 +340,7 @@ impl<'a> Judge<'a> {
         if !slot.is_overlay() {
             let content = Some(self.placed(&content));
             self.ops.push(Op::Write {
-                id: slot.id,
+                id: slot.id(),
                 content,
                 attributes: None,
                 resolver: slot.resolver().map(|_| ResolverWrite::Remove),
@@ -351,7 +351,7 @@ impl<'a> Judge<'a> {
         // Bags that contain only overlays become stored bags. Their other overlays remain overlays.
         let ways = tree.around(at).take_while(is_way).collect::<Vec<u32>>();
         let outermost = ways.last().copied().unwrap_or(at);
-        let mut parent = tree.slot(tree.slot(outermost).parent).id;
+        let mut parent = tree.slot(tree.slot(outermost).parent()).id();
         let mut after = self.stored_before(tree.previous(outermost));
         for way in ways.into_iter().rev() {
             let id = self.ids(1);
@@ -360,7 +360,7 @@ impl<'a> Judge<'a> {
                 parent,
                 after,
                 id,
-                label: slot.label.clone(),
+                label: slot.label().clone(),
                 content: Content::Branch(Branch::new()),
                 attributes: slot.attributes().clone(),
                 resolver: None,
@@ -375,7 +375,7 @@ impl<'a> Judge<'a> {
             parent,
             after,
             id,
-            label: slot.label.clone(),
+            label: slot.label().clone(),
             content,
             attributes: slot.attributes().clone(),
             resolver: None,

@@ -86,7 +86,7 @@ impl Tree {
             self.attach(at, View::Shown, Place::Last, child);
             at = child;
         }
-        if self.slot(at).id.is_way() {
+        if self.slot(at).id().is_way() {
             self.reidentify(at, NodeId::lone_overlay(self.next_overlay));
             self.next_overlay += 1;
         }
@@ -147,9 +147,7 @@ impl Tree {
     // the overlay hides the stored content.
     fn put_overlay(&mut self, at: u32, held: Held) {
         if self.slot(at).is_overlay() {
-            let mut old = Held::Scalar(Value::Null);
-            self.edit(at, |slot| old = std::mem::replace(&mut slot.held, held));
-            self.discard_held(&old);
+            self.replace_stored(at, held);
             return;
         }
         self.take_overlay(at);
@@ -176,7 +174,7 @@ impl Tree {
             slot.edit_extra(|extra| old = extra.overlay.take())
         });
         if let Some(old) = old {
-            self.discard_held(&old);
+            self.discard_held(at, &old);
         }
     }
 
@@ -184,7 +182,7 @@ impl Tree {
     pub(crate) fn remove_overlay_node(&mut self, at: u32) {
         let mut at = at;
         loop {
-            let parent = self.slot(at).parent;
+            let parent = self.slot(at).parent();
             self.detach(at);
             self.discard(at);
             let is_empty = self.slot(parent).is_overlay()

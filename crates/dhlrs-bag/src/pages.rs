@@ -3,9 +3,6 @@
 
 use triomphe::Arc;
 
-/// With its reference count, a page of nodes fills 2,560 bytes, which is a size class of allocators. A page of 32
-/// would be rounded up by a tenth.
-pub(crate) const NODES_PER_PAGE: usize = 29;
 // Copying a node of the page tree increments the reference counts of all its children, which lie far apart in memory. A
 // smaller fan-out would make the first write after a snapshot a quarter cheaper, but every read correspondingly more
 // expensive.
@@ -19,7 +16,7 @@ type Low<T, const PAGE: usize> = Arc<[Option<Arc<[T; PAGE]>>; FAN]>;
 type High<T, const PAGE: usize> = Arc<[Option<Low<T, PAGE>>; FAN]>;
 
 /// `PAGE` is the number of slots in a page. A power of two saves a division in each access.
-pub(crate) struct Pages<T, const PAGE: usize = NODES_PER_PAGE> {
+pub(crate) struct Pages<T, const PAGE: usize> {
     top: Arc<Vec<High<T, PAGE>>>,
     len: u32,
 }
@@ -74,15 +71,6 @@ impl<T: Item, const PAGE: usize> Pages<T, PAGE> {
         Some(&mut Arc::make_mut(page)[(at % PAGE as u32) as usize])
     }
 
-    /// Returns the index of the first slot in the page that contains `at`, and the page itself.
-    #[inline]
-    pub(crate) fn page(&self, at: u32) -> Option<(u32, &[T])> {
-        let high = self.top.get(Self::page_number(at) >> (2 * FAN_BITS))?;
-        let low = high[(Self::page_number(at) >> FAN_BITS) % FAN].as_ref()?;
-        let page = low[Self::page_number(at) % FAN].as_ref()?;
-        Some((at - at % PAGE as u32, page.as_slice()))
-    }
-
     /// Returns the number of slots, which is also the index of the next new slot.
     pub(crate) fn len(&self) -> u32 {
         self.len
@@ -94,16 +82,6 @@ impl<T: Item, const PAGE: usize> Pages<T, PAGE> {
         *self.slot_to_be(at)? = value;
         self.len += 1;
         Some(at)
-    }
-
-    /// Adds at most one page of contiguous empty slots, and returns the first.
-    pub(crate) fn grow(&mut self, slots: u32) -> Option<u32> {
-        let first = self.len;
-        let end = first.checked_add(slots)?;
-        self.slot_to_be(first)?;
-        self.slot_to_be(end.checked_sub(1)?)?;
-        self.len = end;
-        Some(first)
     }
 
     // Returns a slot that is about to be used. It must be on the last page or on the page that follows.

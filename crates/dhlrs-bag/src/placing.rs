@@ -46,7 +46,7 @@ impl Judge<'_> {
     ) -> Result<Option<NodeId>, Refusal> {
         let tree = self.tree;
         let children = tree.children(bag, View::Stored);
-        let moving = moving.filter(|moving| tree.slot(*moving).parent == bag);
+        let moving = moving.filter(|moving| tree.slot(*moving).parent() == bag);
         let others = children.map_or(0, |children| children.len() as i64);
         let others = others - i64::from(moving.is_some());
         let index = match index < 0 {
@@ -71,7 +71,7 @@ impl Judge<'_> {
         while self.tree.slot(at).is_overlay() || Some(at) == moving {
             at = self.tree.previous_item(at)?;
         }
-        Some(self.tree.slot(at).id)
+        Some(self.tree.slot(at).id())
     }
 
     /// Searches backwards from `from`, inclusive, for the nearest stored sibling in tree order.
@@ -79,7 +79,7 @@ impl Judge<'_> {
         let before = |at: &u32| self.tree.previous(*at);
         std::iter::successors(from, before)
             .find(|at| !self.tree.slot(*at).is_overlay())
-            .map(|at| self.tree.slot(at).id)
+            .map(|at| self.tree.slot(at).id())
     }
 
     fn movable(&self, path: &Path<'_>) -> Result<u32, Refusal> {
@@ -125,7 +125,7 @@ impl Judge<'_> {
 
     pub(crate) fn rename(&mut self, path: &Path<'_>, label: &Label) -> Result<(), Refusal> {
         let at = self.movable(path)?;
-        let parent = self.tree.slot(at).parent;
+        let parent = self.tree.slot(at).parent();
         self.shift_to(at, parent, label.clone(), None)
     }
 
@@ -144,7 +144,7 @@ impl Judge<'_> {
         if bag.overlay().is_some() {
             return Err(Kind::UnderOverlay.at(parent));
         }
-        let becomes_bag = match &bag.held {
+        let becomes_bag = match bag.stored() {
             Held::Bag(_) => false,
             // A Null becomes a bag, just as when a path below the Null is written.
             Held::Scalar(Value::Null) => true,
@@ -162,7 +162,7 @@ impl Judge<'_> {
             None => {}
         }
         let here = self.stored_before(tree.previous(at));
-        let is_same_bag = slot.parent == parent;
+        let is_same_bag = slot.parent() == parent;
         let after = match position {
             None | Some(Position::First | Position::Last | Position::At(0)) if becomes_bag => None,
             Some(_) if becomes_bag => return Err(Kind::BadPosition.into()),
@@ -174,7 +174,7 @@ impl Judge<'_> {
         fit.check_moved(tree, at)?;
         check_node(
             &label,
-            slot.held.scalar(),
+            slot.stored().scalar(),
             slot.attributes(),
             slot.resolver(),
         )?;
@@ -183,14 +183,14 @@ impl Judge<'_> {
         }
         let rank = position.and_then(|_| self.rank_after(parent, after, &label, Some(at)));
         let ranked = rank.map(|rank| (label.clone(), rank));
-        let id = slot.id;
+        let id = slot.id();
         let stays = is_same_bag && after == here;
-        match (stays, label == slot.label) {
+        match (stays, label == *slot.label()) {
             (true, true) => {}
             (true, false) => self.ops.push(Op::Rename { id, label }),
             (false, _) => self.ops.push(Op::Move {
                 id,
-                parent: bag.id,
+                parent: bag.id(),
                 after,
                 label,
             }),

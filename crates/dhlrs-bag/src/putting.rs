@@ -54,14 +54,14 @@ impl Judge<'_> {
         let value = match put.content {
             Some(Content::Value(value)) => Some(value),
             Some(Content::Branch(_)) => None,
-            None => slot.held.scalar(),
+            None => slot.stored().scalar(),
         };
-        check_node(&slot.label, value, &attributes, resolver)?;
+        check_node(slot.label(), value, &attributes, resolver)?;
         if let Some(content) = put.content {
             Fit::of(self.tree, at).check_content(content)?;
         }
         let content = put.content.filter(|content| match content {
-            Content::Value(value) => slot.held.scalar() != Some(value),
+            Content::Value(value) => slot.stored().scalar() != Some(value),
             Content::Branch(branch) => !self.tree.holds_branch(at, View::Stored, branch),
         });
         let resolver_changes = resolver != slot.resolver();
@@ -71,7 +71,7 @@ impl Judge<'_> {
         }
         let content = content.map(|content| self.placed(content));
         self.ops.push(Op::Write {
-            id: slot.id,
+            id: slot.id(),
             content,
             attributes: put.attributes.filter(|_| attributes_change),
             resolver: put.resolver.filter(|_| resolver_changes),
@@ -107,7 +107,7 @@ impl Judge<'_> {
     pub(crate) fn make_bag(&mut self, at: u32) {
         let content = Some(self.placed(&Content::Branch(Branch::new())));
         self.ops.push(Op::Write {
-            id: self.tree.slot(at).id,
+            id: self.tree.slot(at).id(),
             content,
             attributes: None,
             resolver: None,
@@ -135,7 +135,7 @@ impl Judge<'_> {
         if is_nothing {
             return Ok(());
         }
-        let becomes_bag = match &slot.held {
+        let becomes_bag = match slot.stored() {
             Held::Bag(_) => false,
             Held::Scalar(Value::Null) => true,
             Held::Scalar(_) if put.overwrite => true,
@@ -171,7 +171,7 @@ impl Judge<'_> {
         if becomes_bag {
             self.make_bag(at);
         }
-        let mut parent = slot.id;
+        let mut parent = slot.id();
         let mut place = match above.is_empty() {
             true => after,
             false if becomes_bag => None,

@@ -121,7 +121,7 @@ impl<'a> Matches<'a> {
 
     // Returns the pattern states that follow from `states` after this node's label.
     fn after(&self, states: &States, at: u32) -> States {
-        let label = &self.tree.slot(at).label;
+        let label = self.tree.slot(at).label();
         let mut after = States::default();
         for state in states.iter() {
             match self.steps.get(state) {

@@ -1,24 +1,18 @@
-//! A node's slot in the arena. Rarely used fields are behind one pointer, to keep leaves small.
+//! The fields of a node. Rarely used fields are behind one pointer, to keep leaves small.
 
 use smol_str::SmolStr;
 use triomphe::Arc;
 
-use crate::{
-    Attributes, Label, NodeId, ResolverRef, Value,
-    children::Children,
-    pages::{Item, NODES_PER_PAGE, NONE},
-};
+use crate::{Attributes, Label, NodeId, ResolverRef, Value, children::Children, pages::NONE};
 
-/// One node in the arena. Slots refer to each other by index, so that snapshots can share them.
-// The fields are ordered by use: first the fields that a walk reads, then the fields that a label lookup reads.
+/// A node that is about to be stored in the arena.
 #[derive(Clone)]
-#[repr(C)]
 pub(crate) struct Slot {
     /// The logged content. An overlay may hide it.
     pub(crate) held: Held,
     pub(crate) extra: Option<Arc<Extra>>,
     pub(crate) label: Label,
-    /// In a free slot, this links to the next free slot.
+    /// The slot of the parent bag; `NONE` for the root and for a detached node.
     pub(crate) parent: u32,
     /// The leaf that contains this node in the parent's order tree. Only large bags have an order tree.
     pub(crate) leaf: u32,
@@ -49,8 +43,6 @@ pub(crate) enum View {
     Shown,
 }
 
-const _: () = assert!(size_of::<[Slot; NODES_PER_PAGE]>() + size_of::<usize>() <= 2560);
-
 pub(crate) static VACANT: Slot = Slot {
     id: NodeId::ROOT,
     label: Label::ROOT,
@@ -66,14 +58,6 @@ pub(crate) static NO_ATTRIBUTES: Attributes = Attributes::new();
 impl Label {
     // The placeholder label of the root.
     pub(crate) const ROOT: Self = Self::unchecked(SmolStr::new_static(""));
-}
-
-impl Item for Slot {}
-
-impl Default for Slot {
-    fn default() -> Self {
-        VACANT.clone()
-    }
 }
 
 impl Held {
@@ -96,45 +80,9 @@ impl Held {
     }
 }
 
-impl Slot {
-    pub(crate) fn overlay(&self) -> Option<&Held> {
-        self.extra.as_ref()?.overlay.as_ref()
-    }
-
-    #[inline]
-    pub(crate) fn held(&self, view: View) -> &Held {
-        match view {
-            View::Shown => self.overlay().unwrap_or(&self.held),
-            View::Stored => &self.held,
-        }
-    }
-
-    pub(crate) fn attributes(&self) -> &Attributes {
-        match &self.extra {
-            Some(extra) => &extra.attributes,
-            None => &NO_ATTRIBUTES,
-        }
-    }
-
-    pub(crate) fn resolver(&self) -> Option<&ResolverRef> {
-        self.extra.as_ref()?.resolver.as_ref()
-    }
-
-    /// Whether the node exists only as an overlay.
-    #[inline]
-    pub(crate) fn is_overlay(&self) -> bool {
-        self.id.is_overlay()
-    }
-
-    /// Edits the rarely used fields, and frees their box if it becomes empty.
-    pub(crate) fn edit_extra(&mut self, edit: impl FnOnce(&mut Extra)) {
-        let extra = self.extra.get_or_insert_default();
-        let extra = Arc::make_mut(extra);
-        edit(extra);
-        let is_empty = extra.attributes.is_empty();
-        if is_empty && extra.resolver.is_none() && extra.overlay.is_none() {
-            self.extra = None;
-        }
+impl Extra {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.attributes.is_empty() && self.resolver.is_none() && self.overlay.is_none()
     }
 }
 

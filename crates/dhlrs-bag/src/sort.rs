@@ -2,10 +2,7 @@
 
 use std::cmp::Ordering;
 
-use crate::{
-    SortField, SortKey, SortTerm, Tree, Value,
-    slot::{Slot, View},
-};
+use crate::{SortField, SortKey, SortTerm, Tree, Value, arena::SlotRef, slot::View};
 
 static NULL: Value = Value::Null;
 
@@ -34,15 +31,15 @@ impl Tree {
     }
 }
 
-fn compare(term: &SortTerm, a: &Slot, b: &Slot) -> Ordering {
+fn compare(term: &SortTerm, a: SlotRef<'_>, b: SlotRef<'_>) -> Ordering {
     let order = match &term.field {
-        SortField::Label => compare_text(term, &a.label, &b.label),
-        SortField::Value => match (a.held.scalar(), b.held.scalar()) {
+        SortField::Label => compare_text(term, a.label(), b.label()),
+        SortField::Value => match (a.stored().scalar(), b.stored().scalar()) {
             (Some(a), Some(b)) => compare_value(term, a, b),
             (a, b) => b.is_some().cmp(&a.is_some()),
         },
         SortField::Attribute(name) => {
-            let value = |slot: &Slot| slot.attributes().get(name).unwrap_or(&NULL).clone();
+            let value = |slot: SlotRef<'_>| slot.attributes().get(name).unwrap_or(&NULL).clone();
             compare_value(term, &value(a), &value(b))
         }
     };

@@ -2,8 +2,9 @@
 
 use crate::{
     BagNode, Branch, BranchBuilder, NodeId, Row, Shown, Tree,
+    arena::SlotRef,
     load::{Loaded, Loader},
-    slot::{Held, Slot, View, extra},
+    slot::{Held, View, extra},
     tree::ROOT_SLOT,
     walk::Cursor,
 };
@@ -55,18 +56,24 @@ impl Tree {
     }
 
     pub(crate) fn branch_of(&self, at: u32, view: View) -> Branch {
-        self.branch_without(at, view, |slot| view == View::Stored && slot.is_overlay())
+        self.branch_without(at, view, |_, slot| {
+            view == View::Stored && slot.is_overlay()
+        })
     }
 
     /// Returns the content of an overlay, excluding nested overlays. The nodes in `kept` belong to this overlay.
     pub(crate) fn shown_branch(&self, at: u32, kept: &[u32]) -> Branch {
-        let is_kept = |slot: &Slot| kept.iter().any(|at| std::ptr::eq(self.slot(*at), slot));
-        self.branch_without(at, View::Shown, |slot| {
-            (slot.id.is_way() || slot.id.is_lone_overlay()) && !is_kept(slot)
+        self.branch_without(at, View::Shown, |at, slot| {
+            (slot.id().is_way() || slot.id().is_lone_overlay()) && !kept.contains(&at)
         })
     }
 
-    fn branch_without(&self, at: u32, view: View, is_left_out: impl Fn(&Slot) -> bool) -> Branch {
+    fn branch_without(
+        &self,
+        at: u32,
+        view: View,
+        is_left_out: impl Fn(u32, SlotRef<'_>) -> bool,
+    ) -> Branch {
         let mut builder = BranchBuilder::new();
         let mut skip_below = None;
         for (depth, at) in Cursor::new(self, at, view) {
@@ -74,13 +81,13 @@ impl Tree {
             if skip_below.is_some_and(|above| depth > above) {
                 continue;
             }
-            skip_below = is_left_out(slot).then_some(depth);
+            skip_below = is_left_out(at, slot).then_some(depth);
             if skip_below.is_some() {
                 continue;
             }
             let pushed = builder.push(Row {
                 depth,
-                label: slot.label.clone(),
+                label: slot.label().clone(),
                 value: slot.held(view).scalar().cloned(),
                 attributes: slot.attributes().clone(),
                 resolver: slot.resolver().cloned(),
@@ -104,7 +111,7 @@ impl Tree {
             let slot = self.slot(at);
             let is_same = rows.next().is_some_and(|row| {
                 row.depth == depth
-                    && row.label == slot.label
+                    && row.label == *slot.label()
                     && row.value.as_ref() == slot.held(view).scalar()
                     && row.attributes == *slot.attributes()
                     && row.resolver.as_ref() == slot.resolver()

@@ -7,10 +7,12 @@ use triomphe::Arc;
 
 use crate::{
     NodeId,
+    arena::{Arena, SlotMut, SlotRef},
     children::{Children, Few, Listed},
     ids::{Ids, Run},
-    pages::{NONE, Pages},
+    pages::NONE,
     sequence::Sequences,
+    shapes::Shapes,
     slot::{Held, Slot, VACANT, View},
 };
 
@@ -25,11 +27,12 @@ pub(crate) const ROOT_SLOT: u32 = 0;
 /// attributes and resolvers; ids, revisions and overlays do not matter.
 #[derive(Clone)]
 pub struct Tree {
-    pub(crate) slots: Pages<Slot>,
+    pub(crate) slots: Arena,
+    shapes: Shapes,
     pub(crate) sequences: Sequences,
     pub(crate) ids: Ids,
     hasher: FixedState,
-    pub(crate) free_slot: u32,
+
     /// The number of stored nodes, excluding the root.
     pub(crate) nodes: u64,
     pub(crate) next_id: u64,
@@ -51,7 +54,7 @@ pub(crate) enum Place {
 #[derive(Clone, Copy)]
 pub(crate) struct FoundChild<'t> {
     pub(crate) at: u32,
-    pub(crate) slot: &'t Slot,
+    pub(crate) slot: SlotRef<'t>,
     /// The child's index, if the lookup happened to determine it.
     pub(crate) index: Option<usize>,
 }
@@ -59,11 +62,12 @@ pub(crate) struct FoundChild<'t> {
 impl Tree {
     pub(crate) fn new(seed: u64) -> Self {
         let mut tree = Self {
-            slots: Pages::new(),
+            slots: Arena::new(),
+            shapes: Shapes::default(),
             sequences: Sequences::new(),
             ids: Ids::new(),
             hasher: FixedState::with_seed(seed),
-            free_slot: NONE,
+
             nodes: 0,
             next_id: 1,
             next_overlay: 1,
@@ -83,14 +87,18 @@ impl Tree {
     }
 
     #[inline]
-    pub(crate) fn slot(&self, at: u32) -> &Slot {
-        self.slots.get(at).unwrap_or(&VACANT)
+    pub(crate) fn slot(&self, at: u32) -> SlotRef<'_> {
+        self.slots.get(at)
     }
 
-    pub(crate) fn edit(&mut self, at: u32, edit: impl FnOnce(&mut Slot)) {
-        if let Some(slot) = self.slots.get_mut(at) {
-            edit(slot);
-        }
+    /// Returns the result of `edit`, or `None` if the slot does not exist.
+    #[inline]
+    pub(crate) fn edit<T>(
+        &mut self,
+        at: u32,
+        edit: impl FnOnce(&mut SlotMut<'_>) -> T,
+    ) -> Option<T> {
+        self.slots.get_mut(at).as_mut().map(edit)
     }
 
     #[inline]
@@ -102,7 +110,7 @@ impl Tree {
     #[inline]
     pub(crate) fn child(&self, at: u32, view: View, label: &str) -> Option<u32> {
         let children = self.children(at, view)?;
-        let found = self.child_of(children, self.hash(label.as_bytes()), label)?;
+        let found = self.child_of(at, children, self.hash(label.as_bytes()), label)?;
         Some(found.at)
     }
 
@@ -110,14 +118,15 @@ impl Tree {
     #[inline]
     pub(crate) fn child_of(
         &self,
+        bag: u32,
         children: &Children,
         hash: u32,
         label: &str,
     ) -> Option<FoundChild<'_>> {
-        let mut slot = &VACANT;
-        let (at, index) = children.find(hash, |child| {
+        let mut slot = SlotRef::vacant();
+        let (at, index) = children.find(bag, hash, |child| {
             slot = self.slot(child);
-            slot.label == *label
+            *slot.label() == *label
         })?;
         Some(FoundChild { at, slot, index })
     }
@@ -129,41 +138,40 @@ impl Tree {
             Ok(index) => index,
             Err(_) => (children.len() as u64).checked_sub(index.unsigned_abs())?,
         };
-        children.at(&self.sequences, index)
+        children.at(at, &self.sequences, index)
     }
 
     pub(crate) fn by_id(&self, id: NodeId) -> Option<u32> {
         let hash = || self.hash(id.as_bytes());
-        self.ids.find(id, hash, |at| self.slot(at).id == id)
+        self.ids.find(id, hash, |at| self.slot(at).id() == id)
     }
 
     /// The index of a node in its bag, in O(log n).
     pub(crate) fn index_of(&self, at: u32) -> u64 {
         match self.few_around(at) {
-            Some(few) => few.place_of(at).unwrap_or(0) as u64,
-            None => self.sequences.index_of(self.slot(at).leaf, at),
+            Some((bag, few)) => few.place_of(bag, at).unwrap_or(0) as u64,
+            None => self.sequences.index_of(self.slot(at).leaf(), at),
         }
     }
 
-    /// Returns the child list that contains this node, if the list uses the small representation.
-    fn few_around(&self, at: u32) -> Option<&Few> {
+    /// Returns the node's bag and its child list, if the list uses the small representation.
+    fn few_around(&self, at: u32) -> Option<(u32, &Few)> {
         let slot = self.slot(at);
-        if slot.leaf != NONE {
+        if slot.leaf() != NONE {
             return None;
         }
-        match &self.children(slot.parent, self.view_of(at))?.listed {
-            Listed::Few(few) => Some(few),
+        match &self.children(slot.parent(), self.view_of(at))?.listed {
+            Listed::Few(few) => Some((slot.parent(), few)),
             Listed::Many(_) => None,
         }
     }
 
     /// Returns the sibling before a node.
     pub(crate) fn previous(&self, at: u32) -> Option<u32> {
-        if let Some(few) = self.few_around(at) {
-            let place = few.place_of(at)?.checked_sub(1)?;
-            return few.list().get(place).copied();
+        if let Some((bag, few)) = self.few_around(at) {
+            return few.get(bag, few.place_of(bag, at)?.checked_sub(1)?);
         }
-        let leaf = self.slot(at).leaf;
+        let leaf = self.slot(at).leaf();
         let siblings = self.sequences.leaf(leaf);
         let place = siblings.iter().position(|own| *own == at)?;
         match place.checked_sub(1) {
@@ -178,7 +186,7 @@ impl Tree {
     /// The children of a node in order.
     pub(crate) fn list(&self, at: u32, view: View) -> impl Iterator<Item = u32> + '_ {
         let children = self.children(at, view).into_iter();
-        children.flat_map(|own| own.list(&self.sequences))
+        children.flat_map(move |own| own.list(at, &self.sequences))
     }
 
     /// Returns the number of a node's ancestors; 0 for the root.
@@ -188,7 +196,7 @@ impl Tree {
 
     /// Returns a node's ancestors, from the parent up to the root.
     pub(crate) fn around(&self, at: u32) -> impl Iterator<Item = u32> + '_ {
-        let parent = move |at: &u32| Some(self.slot(*at).parent).filter(|parent| *parent != NONE);
+        let parent = move |at: &u32| Some(self.slot(*at).parent()).filter(|parent| *parent != NONE);
         std::iter::successors(parent(&at), parent)
     }
 
@@ -201,27 +209,15 @@ impl Tree {
     /// may be listed among stored children.
     pub(crate) fn view_of(&self, at: u32) -> View {
         let slot = self.slot(at);
-        let parent = self.slot(slot.parent);
+        let parent = self.slot(slot.parent());
         match parent.overlay() {
             Some(Held::Bag(_)) if slot.is_overlay() => View::Shown,
             _ => View::Stored,
         }
     }
 
-    fn held_mut(slots: &mut Pages<Slot>, at: u32, view: View) -> Option<&mut Held> {
-        let slot = slots.get_mut(at)?;
-        match view == View::Shown && slot.overlay().is_some() {
-            true => Arc::make_mut(slot.extra.as_mut()?).overlay.as_mut(),
-            false => Some(&mut slot.held),
-        }
-    }
-
-    pub(crate) fn children_mut(
-        slots: &mut Pages<Slot>,
-        at: u32,
-        view: View,
-    ) -> Option<&mut Children> {
-        match Self::held_mut(slots, at, view)? {
+    pub(crate) fn children_mut(slots: &mut Arena, at: u32, view: View) -> Option<&mut Children> {
+        match slots.get_mut(at)?.into_held(view)? {
             Held::Bag(children) => Some(Arc::make_mut(children)),
             Held::Scalar(_) => None,
         }
@@ -229,16 +225,15 @@ impl Tree {
 
     /// Turns a node into a bag. The children must already refer to their parent and their leaves.
     pub(crate) fn put_children(&mut self, at: u32, view: View, children: Children) {
-        if let Some(held) = Self::held_mut(&mut self.slots, at, view) {
-            *held = Held::Bag(Arc::new(children));
-        }
-    }
-
-    /// Returns the arena slot that the next new node will use, unless the node's bag has reserved a slot.
-    pub(crate) fn next_slot(&self) -> u32 {
-        match self.free_slot {
-            NONE => self.slots.len(),
-            free => free,
+        let children = match children.listed {
+            // Reserved slots and the order of items belong to one bag.
+            Listed::Few(few) if children.room.left == 0 && !self.may_be_list(at, &few) => {
+                self.shapes.share(few)
+            }
+            _ => Arc::new(children),
+        };
+        if let Some(held) = self.slots.get_mut(at).and_then(|slot| slot.into_held(view)) {
+            *held = Held::Bag(children);
         }
     }
 
@@ -259,18 +254,8 @@ impl Tree {
 
     /// Adds a node. The node cannot be found by id until [`put_id`](Self::put_id) is called.
     pub(crate) fn put(&mut self, slot: Slot) -> u32 {
-        self.nodes += u64::from(!slot.is_overlay());
-        let free = self.free_slot;
-        let vacant = (free != NONE).then(|| self.slots.get_mut(free)).flatten();
-        match vacant {
-            Some(vacant) => {
-                self.free_slot = vacant.parent;
-                *vacant = slot;
-                free
-            }
-            // 2^32 nodes need 400 GiB, so memory runs out before slot numbers do.
-            None => self.slots.push(slot).unwrap_or(NONE),
-        }
+        self.nodes += u64::from(!slot.id.is_overlay());
+        self.slots.push(slot)
     }
 
     /// Adds an id to the index. A consecutive id may instead be collected in `run`, which [`put_run`](Self::put_run)
@@ -292,14 +277,14 @@ impl Tree {
 
     /// Changes the id of a node.
     pub(crate) fn reidentify(&mut self, at: u32, id: NodeId) {
-        let old = self.slot(at).id;
+        let old = self.slot(at).id();
         if !self.ids.remove_if_counted(old, at) {
             let hash = self.hash(old.as_bytes());
             self.ids.remove_hashed(&mut [(hash, at)]);
         }
         self.insert_id(id, at, self.nodes);
         self.nodes += u64::from(old.is_overlay() && !id.is_overlay());
-        self.edit(at, |slot| slot.id = id);
+        self.edit(at, |slot| slot.set_id(id));
     }
 
     /// Frees a detached node and its descendants.
@@ -312,51 +297,49 @@ impl Tree {
         let mut hashed = Vec::new();
         while let Some(at) = left.pop() {
             let slot = self.slot(at);
-            let id = slot.id;
-            let contents = [Some(&slot.held), slot.overlay()].map(|held| held?.children().cloned());
+            let id = slot.id();
+            let contents =
+                [Some(slot.stored()), slot.overlay()].map(|held| held?.children().cloned());
             for children in contents.iter().flatten() {
-                self.discard_list(children, &mut left);
+                self.discard_list(at, children, &mut left);
             }
             if !self.ids.remove_if_counted(id, at) {
                 hashed.push((self.hash(id.as_bytes()), at));
             }
             self.nodes -= u64::from(!id.is_overlay());
-            self.free(at);
+            self.slots.free(at);
         }
         self.ids.remove_hashed(&mut hashed);
     }
 
-    /// Frees all nodes in `held`, which has already been detached from its node.
-    pub(crate) fn discard_held(&mut self, held: &Held) {
+    /// Replaces the stored content of a node, and frees its former descendants.
+    pub(crate) fn replace_stored(&mut self, at: u32, held: Held) {
+        if let Some(old) = self.edit(at, |slot| slot.replace_stored(held)) {
+            self.discard_held(at, &old);
+        }
+    }
+
+    /// Frees all nodes in `held`, which was the content of the node `at`.
+    pub(crate) fn discard_held(&mut self, at: u32, held: &Held) {
         let Some(children) = held.children() else {
             return;
         };
         let mut list = Vec::new();
-        self.discard_list(children, &mut list);
+        self.discard_list(at, children, &mut list);
         list.reverse();
         self.discard_all(list);
     }
 
     // Frees the order tree and the reserved slots of a child list. The caller is responsible for the children.
-    fn discard_list(&mut self, children: &Children, list: &mut Vec<u32>) {
-        list.extend(children.list(&self.sequences));
+    fn discard_list(&mut self, bag: u32, children: &Children, list: &mut Vec<u32>) {
+        list.extend(children.list(bag, &self.sequences));
         if let Listed::Many(many) = &children.listed {
             self.sequences.discard(many.order);
         }
         let mut room = children.room;
         while let Some(at) = room.take() {
-            self.free(at);
+            self.slots.free(at);
         }
-    }
-
-    fn free(&mut self, at: u32) {
-        let parent = std::mem::replace(&mut self.free_slot, at);
-        self.edit(at, |slot| {
-            *slot = Slot {
-                parent,
-                ..VACANT.clone()
-            }
-        });
     }
 }
 

@@ -2,11 +2,12 @@
 
 use crate::{
     BagNode, Row, Tree,
+    arena::{Reader, SlotRef},
     branch::RowRef,
-    children::Children,
+    children::{Children, base_of},
     list::ItemIndex,
     pages::NONE,
-    slot::{Held, Slot, VACANT, View},
+    slot::{Held, View},
 };
 
 /// A node visited by a walk.
@@ -121,8 +122,8 @@ impl<'a> Rows<'a> {
         let (depth, _, slot) = self.cursor.advance()?;
         Some(RowRef {
             depth,
-            label: &slot.label,
-            value: slot.held.scalar(),
+            label: slot.label(),
+            value: slot.stored().scalar(),
             attributes: slot.attributes(),
             resolver: slot.resolver(),
         })
@@ -139,9 +140,9 @@ impl Iterator for Rows<'_> {
 
 impl PartialEq for Tree {
     fn eq(&self, other: &Self) -> bool {
-        let same = |a: &Slot, b: &Slot| {
-            a.label == b.label
-                && a.held.scalar() == b.held.scalar()
+        let same = |a: SlotRef<'_>, b: SlotRef<'_>| {
+            a.label() == b.label()
+                && a.stored().scalar() == b.stored().scalar()
                 && a.attributes() == b.attributes()
                 && a.resolver() == b.resolver()
         };
@@ -184,8 +185,7 @@ pub(crate) struct Cursor<'a> {
     view: View,
     base: u32,
     open: Vec<Open<'a>>,
-    /// The page of the last node, cached because the next node is often adjacent.
-    page: (u32, &'a [Slot]),
+    slots: Reader<'a>,
     /// Whether the most recently visited node is the innermost open bag.
     is_inside_last: bool,
     is_in_list_order: bool,
@@ -199,19 +199,24 @@ pub(crate) struct Open<'a> {
     /// The children in the current leaf, or all children of a small bag.
     list: &'a [u32],
     rest: &'a [u32],
+    /// The slot to which the numbers in `list` are relative.
+    base: u32,
     /// The item order, if the walk uses list order. `leaf` is then a chunk index.
     items: Option<&'a ItemIndex>,
 }
 
 impl<'a> Open<'a> {
-    pub(crate) fn new(tree: &'a Tree, children: Option<&'a Children>) -> Self {
+    #[inline]
+    fn new(tree: &'a Tree, slots: Reader<'a>, bag: u32, children: Option<&'a Children>) -> Self {
         let first = children.map(|own| own.first_leaf(&tree.sequences));
         let (leaf, list) = first.unwrap_or((NONE, &[]));
-        tree.warm(list);
+        let base = base_of(bag, leaf);
+        tree.warm(slots, base, list);
         Self {
             leaf,
             list,
             rest: list,
+            base,
             items: None,
         }
     }
@@ -225,6 +230,7 @@ impl<'a> Open<'a> {
             leaf,
             list,
             rest: list.get(place..).unwrap_or_default(),
+            base: base_of(at, leaf),
             items: None,
         }
     }
@@ -233,7 +239,9 @@ impl<'a> Open<'a> {
     pub(crate) fn in_list_order(tree: &'a Tree, at: u32, view: View, index: u64) -> Self {
         let items = match tree.item_index(at, view) {
             Some(items) => items,
-            None if index == 0 => return Self::new(tree, tree.children(at, view)),
+            None if index == 0 => {
+                return Self::new(tree, tree.slots.reader(at), at, tree.children(at, view));
+            }
             None => return Self::at(tree, at, view, index),
         };
         let (chunk, offset) = items.locate(index as usize);
@@ -242,6 +250,7 @@ impl<'a> Open<'a> {
             leaf: chunk as u32,
             list,
             rest: list.get(offset..).unwrap_or_default(),
+            base: 0,
             items: Some(items),
         }
     }
@@ -268,7 +277,7 @@ impl<'a> Open<'a> {
         }
         let (child, rest) = self.rest.split_first()?;
         self.rest = rest;
-        Some(*child)
+        Some(child.wrapping_add(self.base))
     }
 
     fn next_leaf(&mut self, tree: &'a Tree) -> bool {
@@ -282,10 +291,10 @@ impl<'a> Open<'a> {
                 (leaf, tree.sequences.leaf(leaf))
             }
         };
-        if list.is_empty() {
+        let Some(first) = list.first() else {
             return false;
-        }
-        tree.warm(list);
+        };
+        tree.warm(tree.slots.reader(*first), 0, list);
         (self.leaf, self.list, self.rest) = (leaf, list, list);
         true
     }
@@ -303,11 +312,16 @@ impl<'a> Open<'a> {
 }
 
 impl Tree {
-    // Prefetches the child lists of these bags, so that their cache misses overlap. The first child indicates whether
-    // the list contains bags.
-    fn warm(&self, children: &[u32]) {
-        let inside = |child: &u32| self.slot(*child).held.children();
-        if children.first().and_then(inside).is_none() {
+    // Prefetches the child lists of these bags, so that their cache misses overlap. The first two children indicate
+    // whether the list contains bags with lists of their own.
+    #[inline]
+    fn warm(&self, mut slots: Reader<'_>, base: u32, children: &[u32]) {
+        let mut inside = |offset: &u32| slots.get(offset.wrapping_add(base)).stored().children();
+        let [first, second, ..] = children else {
+            return;
+        };
+        let Some(first) = inside(first) else { return };
+        if inside(second).is_some_and(|second| std::ptr::eq(first, second)) {
             return;
         }
         let bags = children.iter().filter_map(inside);
@@ -322,8 +336,13 @@ impl<'a> Cursor<'a> {
             tree,
             view,
             base,
-            open: vec![Open::new(tree, tree.children(base, view))],
-            page: (NONE, &[]),
+            open: vec![Open::new(
+                tree,
+                tree.slots.reader(base),
+                base,
+                tree.children(base, view),
+            )],
+            slots: tree.slots.reader(base),
             is_inside_last: false,
             is_in_list_order: false,
         }
@@ -373,14 +392,14 @@ impl Iterator for Cursor<'_> {
 impl<'a> Cursor<'a> {
     /// Returns the next node's depth, slot number and slot.
     #[inline]
-    pub(crate) fn advance(&mut self) -> Option<(u16, u32, &'a Slot)> {
+    pub(crate) fn advance(&mut self) -> Option<(u16, u32, SlotRef<'a>)> {
         loop {
             let depth = self.open.len().checked_sub(1)?;
             let Some(at) = self.open.last_mut()?.next(self.tree) else {
                 self.open.pop();
                 continue;
             };
-            let slot = self.slot(at);
+            let slot = self.slots.get(at);
             if self.view == View::Stored && slot.is_overlay() {
                 continue;
             }
@@ -389,7 +408,7 @@ impl<'a> Cursor<'a> {
             if self.is_inside_last {
                 self.open.push(match self.is_in_list_order {
                     true => Open::in_list_order(self.tree, at, self.view, 0),
-                    false => Open::new(self.tree, held.children()),
+                    false => Open::new(self.tree, self.slots, at, held.children()),
                 });
             }
             return Some((depth as u16, at, slot));
@@ -398,32 +417,33 @@ impl<'a> Cursor<'a> {
 
     /// Folds over the remaining nodes in the same order as `advance`, without saving and restoring the cursor between
     /// leaves.
-    fn fold_slots<B>(self, init: B, mut f: impl FnMut(B, u16, u32, &'a Slot) -> B) -> B {
+    fn fold_slots<B>(self, init: B, mut f: impl FnMut(B, u16, u32, SlotRef<'a>) -> B) -> B {
         let Self {
             tree,
             view,
             mut open,
-            page,
+            mut slots,
             is_in_list_order,
             ..
         } = self;
-        let (mut total, mut first, mut page) = (init, page.0, page.1);
+        let mut total = init;
         'bags: while let Some(depth) = open.len().checked_sub(1) {
-            let Some(own) = open.last_mut() else { break };
-            while let Some((at, rest)) = own.rest.split_first() {
-                own.rest = rest;
-                if at.wrapping_sub(first) as usize >= page.len() {
-                    (first, page) = tree.slots.page(*at).unwrap_or((NONE, &[]));
-                }
-                let slot = page.get(at.wrapping_sub(first) as usize).unwrap_or(&VACANT);
+            let own = &mut open[depth];
+            let base = own.base;
+            let mut rest = own.rest.iter();
+            while let Some(offset) = rest.next() {
+                let at = offset.wrapping_add(base);
+                let slot = slots.get(at);
                 if view == View::Stored && slot.is_overlay() {
                     continue;
                 }
-                total = f(total, depth as u16, *at, slot);
+                total = f(total, depth as u16, at, slot);
                 if let Held::Bag(children) = slot.held(view) {
-                    open.push(match is_in_list_order {
-                        true => Open::in_list_order(tree, *at, view, 0),
-                        false => Open::new(tree, Some(children)),
+                    own.rest = rest.as_slice();
+                    open.push(if is_in_list_order {
+                        Open::in_list_order(tree, at, view, 0)
+                    } else {
+                        Open::new(tree, slots, at, Some(children))
                     });
                     continue 'bags;
                 }
@@ -433,16 +453,5 @@ impl<'a> Cursor<'a> {
             }
         }
         total
-    }
-
-    #[inline]
-    fn slot(&mut self, at: u32) -> &'a Slot {
-        let (first, page) = self.page;
-        if let Some(slot) = page.get(at.wrapping_sub(first) as usize) {
-            return slot;
-        }
-        let (first, page) = self.tree.slots.page(at).unwrap_or((NONE, &[]));
-        self.page = (first, page);
-        page.get(at.wrapping_sub(first) as usize).unwrap_or(&VACANT)
     }
 }

@@ -141,7 +141,7 @@ impl Assembly {
 
     fn dress(&mut self, at: u32, attributes: Attributes, resolver: Option<ResolverRef>) {
         let extra = stored(attributes, resolver);
-        self.tree.edit(at, |slot| slot.extra = extra);
+        self.tree.edit(at, |slot| slot.set_extra(extra));
     }
 
     pub(super) fn finish(mut self) -> Bag {

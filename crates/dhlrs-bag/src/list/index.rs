@@ -6,7 +6,7 @@ use triomphe::Arc;
 
 use super::Rank;
 use crate::Tree;
-use crate::children::{Children, Listed};
+use crate::children::{Children, Few, Listed};
 use crate::marks::{self, Shape};
 use crate::slot::View;
 
@@ -22,10 +22,10 @@ pub(crate) struct ItemIndex {
 }
 
 impl ItemIndex {
-    fn new(tree: &Tree, children: &Children) -> Self {
+    fn new(tree: &Tree, bag: u32, children: &Children) -> Self {
         let mut items = Vec::from_iter(
             children
-                .list(&tree.sequences)
+                .list(bag, &tree.sequences)
                 .filter(|at| tree.is_item(*at)),
         );
         items.sort_by(|a, b| tree.compare_items(*a, *b));
@@ -99,7 +99,7 @@ impl Tree {
     pub(crate) fn is_marked_list(&self, bag: u32, view: View) -> bool {
         self.marked_children(bag, view)
             .is_some_and(|children| match &children.listed {
-                Listed::Few(few) => few.list().iter().all(|at| self.is_item(*at)),
+                Listed::Few(few) => few.list(bag).all(|at| self.is_item(at)),
                 Listed::Many(_) => self.item_index(bag, view).is_some(),
             })
     }
@@ -109,16 +109,22 @@ impl Tree {
         let children = self.marked_children(bag, view)?;
         // Most lists are short and already sorted. Save memory by not building an index for them.
         if let Listed::Few(few) = &children.listed
-            && few
-                .list()
-                .is_sorted_by(|a, b| self.compare_items(*a, *b).is_lt())
+            && (!self.may_be_list(bag, few)
+                || few
+                    .list(bag)
+                    .is_sorted_by(|a, b| self.compare_items(*a, *b).is_lt()))
         {
             return None;
         }
         let index = children
             .items
-            .get_or_init(|| Box::new(ItemIndex::new(self, children)));
+            .get_or_init(|| Box::new(ItemIndex::new(self, bag, children)));
         (index.len == children.len()).then_some(index)
+    }
+
+    /// Whether the first child has the label of an item. Only then can a small bag get an index.
+    pub(crate) fn may_be_list(&self, bag: u32, few: &Few) -> bool {
+        few.get(bag, 0).is_some_and(|first| self.is_item(first))
     }
 
     /// Returns the child that `#index` refers to.
@@ -137,7 +143,7 @@ impl Tree {
 
     /// The inverse of [`item_at`](Self::item_at).
     pub(crate) fn index_of_item(&self, at: u32) -> u64 {
-        let Some(items) = self.item_index(self.slot(at).parent, self.view_of(at)) else {
+        let Some(items) = self.item_index(self.slot(at).parent(), self.view_of(at)) else {
             return self.index_of(at);
         };
         let (chunk, offset) = items.search(self, at);
@@ -146,7 +152,7 @@ impl Tree {
 
     pub(crate) fn previous_item(&self, at: u32) -> Option<u32> {
         let index = self.index_of_item(at).checked_sub(1)?;
-        self.item_at(self.slot(at).parent, self.view_of(at), index as i64)
+        self.item_at(self.slot(at).parent(), self.view_of(at), index as i64)
     }
 
     /// Call after adding a child or changing its rank. The bag's children must not be shared with a
@@ -193,16 +199,16 @@ impl Tree {
     #[inline]
     fn marked_children(&self, bag: u32, view: View) -> Option<&Children> {
         let slot = self.slot(bag);
-        let is_marked = Shape::of(&slot.extra.as_ref()?.attributes) == Some(Shape::List);
+        let is_marked = Shape::of(&slot.extra()?.attributes) == Some(Shape::List);
         slot.held(view).children().filter(|_| is_marked)
     }
 
     fn is_item(&self, at: u32) -> bool {
-        marks::is_item(&self.slot(at).label)
+        marks::is_item(self.slot(at).label())
     }
 
     pub(crate) fn compare_items(&self, a: u32, b: u32) -> Ordering {
         let [a, b] = [a, b].map(|at| self.slot(at));
-        Rank::compare((&a.label, a.attributes()), (&b.label, b.attributes()))
+        Rank::compare((a.label(), a.attributes()), (b.label(), b.attributes()))
     }
 }

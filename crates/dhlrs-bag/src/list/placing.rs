@@ -45,13 +45,13 @@ impl Judge<'_> {
         }
         let write = AttributesWrite::Merge(marks::attribute(marks::POSITION, value));
         check_node(
-            &slot.label,
-            slot.held.scalar(),
+            slot.label(),
+            slot.stored().scalar(),
             &write.over(slot.attributes()),
             slot.resolver(),
         )?;
         self.ops.push(Op::Write {
-            id: slot.id,
+            id: slot.id(),
             content: None,
             attributes: Some(write),
             resolver: None,
@@ -63,7 +63,7 @@ impl Judge<'_> {
     /// Ranks the items of a list in this order.
     pub(crate) fn rank_all(&mut self, items: &[u32]) -> Result<(), Refusal> {
         let tree = self.tree;
-        let labels = Vec::from_iter(items.iter().map(|at| tree.slot(*at).label.as_str()));
+        let labels = Vec::from_iter(items.iter().map(|at| tree.slot(*at).label().as_str()));
         let present = items.iter().map(|at| Some(marks::rank(tree.seen(*at))));
         let ranks = Rank::ascending(&labels, present.collect());
         for ((at, label), rank) in items.iter().zip(labels).zip(ranks) {
