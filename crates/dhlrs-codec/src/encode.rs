@@ -32,9 +32,29 @@ pub fn encoded_bytes<T: Serialize + ?Sized>(
     value: &T,
     bytes_max: usize,
 ) -> Result<usize, EncodeError> {
-    postcard::serialize_with_flavor(value, Counted { room: bytes_max })
-        .map(|room| bytes_max - room)
-        .map_err(|source| EncodeError::new(source, bytes_max))
+    fn ignore(_: &[u8]) {}
+    encode_to(value, bytes_max, ignore)
+}
+
+/// Passes the bytes that [`encode`] would return to `sink`, in pieces of any size. Returns their number.
+///
+/// # Errors
+///
+/// Returns the errors of [`encode`]. `sink` may then have received a part of the bytes.
+pub fn encode_to<T: Serialize + ?Sized>(
+    value: &T,
+    bytes_max: usize,
+    sink: impl FnMut(&[u8]),
+) -> Result<usize, EncodeError> {
+    postcard::serialize_with_flavor(
+        value,
+        Counted {
+            room: bytes_max,
+            sink,
+        },
+    )
+    .map(|room| bytes_max - room)
+    .map_err(|source| EncodeError::new(source, bytes_max))
 }
 
 /// The initial capacity of the output buffer. Most values are longer, so this avoids several small reallocations.
@@ -67,11 +87,12 @@ impl Flavor for Capped {
     }
 }
 
-struct Counted {
+struct Counted<S> {
     room: usize,
+    sink: S,
 }
 
-impl Flavor for Counted {
+impl<S: FnMut(&[u8])> Flavor for Counted<S> {
     type Output = usize;
 
     #[inline]
@@ -83,6 +104,7 @@ impl Flavor for Counted {
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
         let room = self.room.checked_sub(bytes.len());
         self.room = room.ok_or(postcard::Error::SerializeBufferFull)?;
+        (self.sink)(bytes);
         Ok(())
     }
 

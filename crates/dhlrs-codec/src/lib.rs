@@ -29,5 +29,5 @@ pub use bytes::{array, as_bytes};
 pub use decode::{
     DEPTH_MAX, ELEMENT_BYTES_FREE, ELEMENT_BYTES_PER_INPUT_BYTE_MAX, decode, decode_head,
 };
-pub use encode::{encode, encoded_bytes};
+pub use encode::{encode, encode_to, encoded_bytes};
 pub use error::{DecodeError, DecodeErrorKind, EncodeError, EncodeErrorKind};

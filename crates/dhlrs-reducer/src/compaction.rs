@@ -8,4 +8,5 @@ pub(crate) mod marks;
 pub(crate) mod open_conflicts;
 pub(crate) mod periods;
 pub(crate) mod pruning;
+mod replay;
 pub(crate) mod traces;

@@ -12,6 +12,7 @@ use dhlrs_policy::Policies;
 use serde::{Deserialize, Serialize};
 
 use self::nodes::Child;
+use crate::log::block::BLOCK;
 use crate::log::causality::Step;
 use crate::log::control::{Control, MarkPoint, Opened};
 use crate::log::packed::Packed;
@@ -249,12 +250,11 @@ fn world_parts<'a>(
             ..*progress
         };
         // The id and timestamp of a stored event are already in the image part that contains the event.
-        let is_stored = |seq| tail.get(feed).is_some_and(|branch| branch.has(seq));
+        let branch = tail.get(feed);
         let recent = progress
             .recent
-            .numbers()
-            .filter(move |seq| !is_stored(*seq));
-        let recent = recent.filter_map(|seq| Some(Part::Recent(seq, *progress.recent.get(seq)?)));
+            .copies(move |seq| branch.is_none_or(|branch| !branch.has(seq)));
+        let recent = recent.map(|(seq, recent)| Part::Recent(seq, recent));
         std::iter::once(Part::Feed(*feed, stored)).chain(recent)
     });
     let learnt = world.causality.feeds.iter().flat_map(|(feed, others)| {
@@ -267,8 +267,7 @@ fn world_parts<'a>(
     let root = tree.nodes.get(&NodeId::ROOT).into_iter();
     let root = root.map(|root| Part::Node(Box::new(root.without_inside())));
     let children = tree.image_children(world.feeds.keys().copied().collect());
-    let lost = children.is_none().then_some(Err(CheckpointError::tree()));
-    let nodes = root.chain(children.into_iter().flatten().map(Part::Child));
+
     let moves = tree.moves.entries.iter().zip(0..);
     let moves = moves.map(|(entry, at)| Part::Move(entry.clone(), at < tree.moves.applied));
     let removes = tree.removes.iter();
@@ -276,11 +275,10 @@ fn world_parts<'a>(
     std::iter::once(Part::World(world.greatest))
         .chain(feeds)
         .chain(learnt)
-        .chain(nodes)
-        .chain(moves)
-        .chain(removes)
+        .chain(root)
         .map(Ok)
-        .chain(lost)
+        .chain(children.map(|child| child.map(Part::Child)))
+        .chain(moves.chain(removes).map(Ok))
 }
 
 /// Restores a reducer from the chunks of its image.
@@ -397,14 +395,7 @@ impl ReducerReader {
                 self.feeds.push(feed);
             }
             Part::Recent(seq, recent) => {
-                let progress = self
-                    .feeds
-                    .last()
-                    .and_then(|feed| world.ok()?.feeds.get_mut(feed));
-                let recents = &mut progress.ok_or(UNEXPECTED)?.recent;
-                if !recents.push(bounded(seq)?, recent) {
-                    return Err(UNEXPECTED);
-                }
+                self.push_recent(bounded(seq)?, recent).ok_or(UNEXPECTED)?
             }
             Part::Learnt(feed, other) => self.learnt = Some((feed, other)),
             Part::Step(step) => {
@@ -417,10 +408,7 @@ impl ReducerReader {
                 if self.has_views && (nodes.len() > 0 || node.parent().is_some()) {
                     return Err(UNEXPECTED);
                 }
-                let parent = node.home_parent().and_then(|parent| nodes.get(&parent));
-                if let Some(parent) = parent {
-                    node.home = node.home.sharing(&parent.home);
-                }
+                nodes.share_home(&mut node);
                 nodes.insert(node.home.id(), *node);
             }
             Part::Child(_) if !self.has_views => return Err(UNEXPECTED),
@@ -455,6 +443,20 @@ impl ReducerReader {
             Part::End => self.is_ended = true,
         }
         Ok(())
+    }
+
+    fn push_recent(&mut self, seq: u64, recent: Recent) -> Option<()> {
+        let feed = self.feeds.last()?;
+        let (world, earlier) = self.worlds.split_last_mut()?;
+        let recents = &mut world.feeds.get_mut(feed)?.recent;
+        recents.push(seq, recent).then_some(())?;
+        // The current state repeats the events of the compacted snapshot.
+        if seq.is_multiple_of(BLOCK)
+            && let Some(base) = earlier.first().and_then(|base| base.feeds.get(feed))
+        {
+            recents.share_last_page(&base.recent);
+        }
+        Some(())
     }
 
     fn store(&mut self, packed: Packed, verdicts: &[u8]) -> Result<(), CheckpointError> {
@@ -507,6 +509,9 @@ impl ReducerReader {
             };
             restored.ok_or(CheckpointError::tree())?;
             world.find_heads();
+        }
+        if is_rooted {
+            head.tree.nodes.share_with(&mut base.tree.nodes);
         }
         let mut reducer = Reducer::of(is_rooted, base, base_control);
         reducer.retains_all = retains_all;

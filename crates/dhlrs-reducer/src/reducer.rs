@@ -18,6 +18,7 @@ use crate::log::control::{Closed, Control};
 use crate::log::delivery::{Delivery, Parked, Waits};
 use crate::log::packed::Packed;
 use crate::log::tail::{Branch, Hand, Tail};
+use crate::tree::pages::IS_EAGER;
 use crate::tree::state_hash::{StateHash, Sum};
 use crate::tree::world::World;
 use crate::view::merged_values::MergedValues;
@@ -164,7 +165,11 @@ impl Reducer {
             self.deliver(now_ms);
         }
         self.pack(&came);
-        self.settle()
+        let changes = self.settle();
+        if IS_EAGER {
+            self.pack_pages();
+        }
+        changes
     }
 
     /// Another name for [`Reducer::reduce`].
@@ -387,6 +392,7 @@ impl Reducer {
             is_rooted,
             tail: &self.tail,
             shares_runs: true,
+            events_max: u64::MAX,
         };
         let taken = delivery.run(&mut self.head, &from, &mut self.parked, may_enter);
         match std::mem::take(&mut self.is_rebuilt) {
@@ -511,10 +517,18 @@ impl Reducer {
         changes
     }
 
-    /// Frees the unpacked copies of stored events that were packed for an image. Packed events use a quarter of the
-    /// memory, and are unpacked again on demand. Each call examines about 16,000 events and continues where the last
-    /// call stopped, so call it periodically.
+    /// Packs all bag nodes. They are unpacked again on demand.
+    #[doc(hidden)]
+    pub fn pack_pages(&mut self) {
+        self.head.tree.nodes.pack();
+        self.base.tree.nodes.pack();
+    }
+
+    /// Packs idle bag nodes, and frees the unpacked copies of stored events. Both then use about a quarter of the memory,
+    /// and are unpacked again on demand. Each call takes some milliseconds and continues where the last call stopped, so
+    /// call it periodically.
     pub fn shrink(&mut self) {
+        self.base.tree.nodes.pages.pack_surplus();
         self.head.tree.nodes.age();
         let feeds = &mut self.head.feeds;
         let tell = |packed: &Packed| {
@@ -525,10 +539,11 @@ impl Reducer {
         self.hand.shrink(&mut self.tail, SHRUNK_EVENTS_MAX, tell);
     }
 
-    /// Whether thousands of bag nodes are new. Then [`Reducer::shrink`] does work that would delay the next reduction.
+    /// Whether thousands of bag nodes are new or were unpacked. Then
+    /// [`Reducer::shrink`] does work that would delay the next reduction.
     #[must_use]
     pub fn has_grown(&self) -> bool {
-        self.head.tree.nodes.has_many_young()
+        self.head.tree.nodes.has_grown()
     }
 
     /// The last applied event of each feed.
@@ -626,10 +641,11 @@ impl Reducer {
     /// Returns a hash of the current state. Replicas that have applied the same events have equal hashes, regardless of
     /// compaction.
     ///
-    /// Costs O(feeds), plus some microseconds for each bag node that has changed since the last call.
+    /// Costs O(feeds). After changes, it also costs some microseconds for each changed bag node, and a pointer for each 21
+    /// bag nodes.
     #[must_use]
     pub fn state_hash(&mut self) -> StateHash {
-        self.sum.update(&self.head.tree, &self.head.causality);
+        self.sum.update(&mut self.head.tree, &self.head.causality);
         match self.head.tree.planted.has(Fault::ConstantHash) {
             true => Sum::default().finish(&self.head.frontier()),
             false => self.sum.finish(&self.head.frontier()),

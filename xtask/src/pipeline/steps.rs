@@ -120,6 +120,7 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD]).needs(&[PYTHON, PROMTOOL]).long(),
     Step::new("random", Lane::Cargo,
         "reducer and rules agree with plain ones on 10,000 random histories and 20,000 random rule sets", random).long(),
+    Step::new("packed", Lane::Cargo, "the tests of reducer and store pass with every page packed after each step", packed).long(),
     Step::new("released", Lane::Cargo, "the examples of the newest release compile and run", released::examples).long(),
     Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
     Step::new("upgraded", Lane::Processes, "the client tests of the newest release pass with its clients and with the present ones", released::clients)
@@ -283,6 +284,15 @@ fn random(run: &Run<'_>) -> Result<Tally, XtaskError> {
         "naive::compare::network_agrees_with_nested_loops",
     ];
     filtered(run, in_background(&cargo), &names)
+}
+
+fn packed(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut cargo = run.workspace.cargo();
+    cargo
+        .args(["test", "--locked", "--lib", "--test", "it"])
+        .args(["--package", "dhlrs-reducer", "--package", "dhlrs-store"])
+        .args(["--features", "dhlrs-reducer/_packed-pages"]);
+    compile(run, &cargo)
 }
 
 fn plain(run: &Run<'_>) -> Result<Tally, XtaskError> {

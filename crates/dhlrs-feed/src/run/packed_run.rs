@@ -57,6 +57,12 @@ impl PackedRun {
         self.0.header.control
     }
 
+    /// The size of the encoded events.
+    #[must_use]
+    pub fn bytes_len(&self) -> usize {
+        self.0.bodies.len()
+    }
+
     /// Decodes the events with their ids. Never panics, and uses memory proportional to the encoded size.
     ///
     /// # Errors

@@ -45,5 +45,18 @@ impl Reducer {
 }
 
 pub(crate) fn encode(control: &Control, world: &World) -> Result<Vec<u8>, CheckpointError> {
-    dhlrs_codec::encode(&(control, world), CHECKPOINT_BYTES_MAX).map_err(CheckpointError::encode)
+    let mut checkpoint = Vec::new();
+    encode_to(control, world, &mut |bytes| {
+        checkpoint.extend_from_slice(bytes)
+    })?;
+    Ok(checkpoint)
+}
+
+pub(crate) fn encode_to(
+    control: &Control,
+    world: &World,
+    sink: &mut dyn FnMut(&[u8]),
+) -> Result<usize, CheckpointError> {
+    dhlrs_codec::encode_to(&(control, world), CHECKPOINT_BYTES_MAX, sink)
+        .map_err(CheckpointError::encode)
 }

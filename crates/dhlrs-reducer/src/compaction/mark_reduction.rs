@@ -9,7 +9,6 @@ use crate::compaction::marks::Base;
 use crate::compaction::open_conflicts::OpenConflicts;
 use crate::fault::Fault;
 use crate::log::control::MarkPoint;
-use crate::log::delivery::{Delivery, Parked};
 use crate::records::table::RecordTable;
 use crate::view::previous_head::Reset;
 
@@ -80,22 +79,9 @@ impl Reducer {
         last: Option<MarkPoint>,
         quiet_below: Option<Stamp>,
     ) {
-        let is_inside = |feed: &FeedId, last: u64, _: Stamp| last <= frontier.get(feed);
-        let all: Vec<FeedId> = self.tail.keys().copied().collect();
-        let delivery = Delivery {
-            control: &self.control,
-            is_rooted: self.is_rooted,
-            tail: &self.tail,
-            shares_runs: false,
-        };
-        delivery.run(&mut self.base, &all, &mut Parked::default(), is_inside);
-        // These invalid events were already reported when they were applied to the current state.
-        self.base.void.clear();
-        self.base.tree.settle(&self.base.causality);
-        let open = OpenConflicts::of(
-            &self.base,
-            RecordTable::candidates(&self.base, self.policies()),
-        );
+        self.base = self.replayed_upto(frontier);
+        let records = RecordTable::candidates(&self.base, self.policies());
+        let open = OpenConflicts::of(&mut self.base, records);
         let planted = self.base.tree.planted;
         let quiet_below = match planted.has(Fault::MarkUnacknowledged) {
             true => quiet_below.or(Some(Stamp::ZERO)),
@@ -112,7 +98,7 @@ impl Reducer {
         let settled = last.as_ref().map_or(frontier, |last| &last.frontier);
         self.base.kept = open.table_for(&self.base, settled).within_limits();
         self.base.tree.forget_changes();
-        self.base.tree.nodes.age();
+        self.base.tree.nodes.pack();
     }
 
     /// Returns the earliest timestamp at which an open feed acknowledged the last compaction point, considering only

@@ -2,6 +2,7 @@
 
 use dhlrs_feed::{ControlRecord, FeedEnd, FeedId};
 
+use crate::compaction::checkpoint::encode_to;
 use crate::compaction::marks::Base;
 use crate::{CheckpointError, Reducer};
 
@@ -36,6 +37,17 @@ impl MarkTrial {
     ///
     /// The same errors as [`Reducer::checkpoint_after`].
     pub fn run(&mut self) -> Result<Vec<u8>, CheckpointError> {
+        let mut checkpoint = Vec::new();
+        self.run_into(&mut |bytes| checkpoint.extend_from_slice(bytes))?;
+        Ok(checkpoint)
+    }
+
+    /// Like [`MarkTrial::run`], but passes the checkpoint to `sink` in small pieces.
+    ///
+    /// # Errors
+    ///
+    /// The same errors as [`Reducer::checkpoint_after`].
+    pub fn run_into(&mut self, sink: &mut dyn FnMut(&[u8])) -> Result<(), CheckpointError> {
         let mut after = self.before.clone();
         after.control.follow(&ControlRecord::Mark {
             ends: self.ends.clone(),
@@ -46,12 +58,12 @@ impl MarkTrial {
         if !self.ends.iter().all(is_reached) {
             return Err(CheckpointError::open());
         }
-        let checkpoint = after.checkpoint()?;
+        encode_to(&after.base_control, &after.base, sink)?;
         self.after = Some(Base {
             control: after.base_control,
             world: after.base,
         });
-        Ok(checkpoint)
+        Ok(())
     }
 }
 

@@ -10,7 +10,6 @@ use crate::compaction::checkpoint::encode;
 use crate::compaction::open_conflicts::OpenConflicts;
 use crate::fault::Fault;
 use crate::log::control::Control;
-use crate::log::delivery::{Delivery, Parked};
 use crate::log::tail::Branch;
 use crate::records::table::RecordTable;
 use crate::tree::world::World;
@@ -209,7 +208,7 @@ impl Reducer {
         let mut head = self.head.clone();
         head.tree.settle(&head.causality);
         let mut kept =
-            OpenConflicts::of(&head, records).table_for(&self.base, &self.base.reduced());
+            OpenConflicts::of(&mut head, records).table_for(&self.base, &self.base.reduced());
         kept.lacks_upto = self.base.kept.lacks_upto;
         self.base.kept = kept.within_limits();
         self.base_control = checkpoint.base_control;
@@ -230,21 +229,7 @@ impl Reducer {
     /// Returns the overruled edits among the events that both this replica and a checkpoint have. Its other events are
     /// withdrawn, or applied again.
     fn overruled_within(&self, checkpoint: &World) -> RecordTable {
-        let mut shared = self.base.clone();
-        let delivery = Delivery {
-            control: &self.control,
-            is_rooted: self.is_rooted,
-            tail: &self.tail,
-            shares_runs: false,
-        };
-        let feeds = Vec::from_iter(self.tail.keys().copied());
-        delivery.run(
-            &mut shared,
-            &feeds,
-            &mut Parked::default(),
-            |feed, last, _| last <= checkpoint.seq(feed),
-        );
-        shared.tree.settle(&shared.causality);
+        let shared = self.replayed_upto(&checkpoint.reduced());
         let mut records = RecordTable::candidates(&shared, self.policies());
         records.add_marked(&shared, checkpoint, self.policies());
         records

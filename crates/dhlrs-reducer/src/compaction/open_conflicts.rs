@@ -35,16 +35,24 @@ struct OpenCell {
 
 impl OpenConflicts {
     /// The tree must be settled. Costs O(bag nodes).
-    pub(crate) fn of(world: &World, records: RecordTable) -> Self {
+    pub(crate) fn of(world: &mut World, records: RecordTable) -> Self {
         let mut cells: BTreeSet<_> = world.kept.cells.keys().cloned().collect();
         let mut removals = Vec::new();
-        for node in world.tree.nodes.nodes() {
+        for node in world.tree.nodes.pages.unusual() {
             let several = node
                 .cells
                 .iter()
                 .filter(|(cell, writes)| writes.len() > 1 && is_data(cell));
             cells.extend(several.map(|(cell, _)| (node.home.id(), cell.clone())));
-            if node.is_alive() {
+        }
+        let slots = if world.tree.removes.is_empty() {
+            0
+        } else {
+            world.tree.nodes.pages.slots()
+        };
+        for slot in 0..slots {
+            world.tree.nodes.pages.pack_surplus();
+            if let Some(node) = world.tree.nodes.at(slot).filter(|node| node.is_alive()) {
                 removals.extend(world.removal(node).map(|removal| (node.home.id(), removal)));
             }
         }

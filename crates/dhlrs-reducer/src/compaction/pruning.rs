@@ -54,6 +54,8 @@ impl Tree {
         }
         self.redo_moves(causality);
         self.purge_overwritten(causality, last);
+        // A bag node has to leave the order of its bag before its slot is freed.
+        self.settle_unread(causality);
         self.purge_blank_nodes();
         // A retained Remove still needs its causal history, to determine which compacted events it deletes.
         if !self.removes.keys().any(|remove| last.contains(remove)) {
@@ -68,7 +70,7 @@ impl Tree {
         let all: BTreeSet<EventDot> = self.removes.keys().copied().collect();
         self.purge_killed(causality, &all);
         self.removes.clear();
-        for id in self.nodes.ids_where(|_| true) {
+        for id in Vec::from_iter(self.nodes.ids()) {
             if let Some(node) = self.nodes.get_mut(&id) {
                 node.rare_mut().placed.clear();
                 node.rare_mut().last_placed.clear();
@@ -84,7 +86,11 @@ impl Tree {
         if dropped.is_empty() {
             return;
         }
-        for id in self.nodes.ids_where(|_| true) {
+        for slot in 0..self.nodes.pages.slots() {
+            self.nodes.pages.pack_surplus();
+            let Some(id) = self.nodes.id_at(slot) else {
+                continue;
+            };
             let mut covering = Covering::whole(self, causality, id);
             covering.restrict(|remove| dropped.contains(remove));
             if covering.is_empty() {
@@ -111,7 +117,7 @@ impl Tree {
     fn purge_overwritten(&mut self, causality: &Causality, last: &VersionVector<FeedId>) {
         let kept: Vec<EventDot> = self.removes.keys().copied().collect();
         let has_several = |node: &Node| node.cells.iter().any(|(_, writes)| writes.len() > 1);
-        for id in self.nodes.ids_where(has_several) {
+        for id in self.nodes.unusual_ids(has_several) {
             let Some(mut node) = self.nodes.get(&id).cloned() else {
                 continue;
             };
@@ -139,7 +145,7 @@ impl Tree {
     }
 
     fn purge_blank_nodes(&mut self) {
-        let mut open = self.nodes.ids_where(Node::is_blank);
+        let mut open = self.nodes.unusual_ids(Node::is_blank);
         while let Some(id) = open.pop() {
             let Some(node) = self.nodes.get(&id) else {
                 continue;
@@ -149,8 +155,6 @@ impl Tree {
             };
             let is_needed = self.is_target_of_move(id);
             if node.is_blank() && self.nodes.children(node).next().is_none() && !is_needed {
-                self.note_view(id);
-                self.changed.push(id);
                 let holder = self.list_share(id, None);
                 self.changed.extend(holder);
                 self.nodes.remove(&id);

@@ -71,9 +71,9 @@ fn id_at(progress: &Progress, seq: u64) -> Option<EventId> {
 /// Returns the events that appear in both trees with the same bag node, sequence number and timestamp.
 fn equal_events<'a>(old: &'a World, new: &'a World) -> impl Iterator<Item = EventDot> + 'a {
     let nodes = old.tree.nodes.nodes();
-    let pairs = nodes.filter_map(|here| Some((here, new.tree.nodes.get(&here.home.id())?)));
-    pairs.flat_map(|(here, there)| {
-        let is_there = move |event: &_| there.events().any(|other| other == *event);
-        here.events().filter(is_there).map(|(_, rank)| rank.dot())
+    let pairs = nodes.filter_map(|here| Some((new.tree.nodes.peek(&here.home.id())?, here)));
+    pairs.flat_map(|(there, here)| {
+        let is_there = |event: &_| there.events().any(|other| other == *event);
+        Vec::from_iter(here.events().filter(is_there).map(|(_, rank)| rank.dot()))
     })
 }

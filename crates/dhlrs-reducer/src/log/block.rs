@@ -70,8 +70,11 @@ impl Block {
 
     /// Returns the batch that contains exactly this block's events, or `None` if the block was not created from a
     /// batch.
-    pub(crate) const fn run(&self) -> Option<&PackedRun> {
-        self.run.as_ref()
+    pub(crate) fn run(&self) -> Option<&PackedRun> {
+        match self.packed.get() {
+            Some(Packed::Run(run)) => Some(run),
+            _ => self.run.as_ref(),
+        }
     }
 
     /// The number of the first event.

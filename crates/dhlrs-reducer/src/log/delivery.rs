@@ -8,6 +8,7 @@ use dhlrs_feed::{Event, EventDot, EventId, FeedId, PackedRun, TRANSACTION_EVENTS
 use smallvec::SmallVec;
 
 use crate::log::control::Control;
+use crate::log::recents::Recent;
 use crate::log::tail::{Branch, Tail};
 use crate::tree::world::World;
 
@@ -58,9 +59,11 @@ pub(crate) struct Delivery<'a> {
     pub(crate) control: &'a Control,
     pub(crate) is_rooted: bool,
     pub(crate) tail: &'a Tail,
-    /// Whether the `World` may keep references to stored event batches. `false` for the compacted snapshot, because it
-    /// outlives the batches.
+    /// Whether the `World` may refer to any stored batch. The compacted snapshot outlives the batches, so it refers only to
+    /// those that are smaller than the list of their events' ids.
     pub(crate) shares_runs: bool,
+    /// The number of events after which the delivery stops, at the end of a transaction.
+    pub(crate) events_max: u64,
 }
 
 impl Delivery<'_> {
@@ -88,7 +91,9 @@ impl Delivery<'_> {
             queue.extend(from.iter().filter_map(|feed| next(world, feed)));
         }
         let mut taken = SmallVec::new();
-        while let Some(feed) = (alone.take()).or_else(|| queue.pop().map(|Reverse((_, feed))| feed))
+        let mut events = 0;
+        'feeds: while let Some(feed) =
+            (alone.take()).or_else(|| queue.pop().map(|Reverse((_, feed))| feed))
         {
             let Some(branch) = self.tail.get(&feed) else {
                 continue;
@@ -110,6 +115,10 @@ impl Delivery<'_> {
                 }
                 if first == begin {
                     taken.push(feed);
+                }
+                events += last + 1 - first;
+                if events >= self.events_max {
+                    break 'feeds;
                 }
                 first = last + 1;
                 let woken = parked.wake(feed, last);
@@ -143,7 +152,7 @@ enum Group<'a> {
 
 impl<'a> Group<'a> {
     /// Returns the transaction that begins at sequence number `first`, or `None` while some of its events are missing.
-    fn beginning(branch: &'a Branch, first: u64, with_run: bool) -> Option<Self> {
+    fn beginning(branch: &'a Branch, first: u64, shares_runs: bool) -> Option<Self> {
         let (event, id) = branch.get(first)?;
         // If an event declares a transaction above the length limit, the event is invalid and is processed on its own.
         let following = match usize::from(event.following) {
@@ -161,7 +170,12 @@ impl<'a> Group<'a> {
             events.extend(stored.map(|(event, id)| (event, *id)));
         }
         let run = branch.run_of(first..first + events.len() as u64);
-        Some(Self::Many(events, run.filter(|_| with_run)))
+        Some(Self::Many(
+            events,
+            run.filter(|run| {
+                shares_runs || run.bytes_len() < (following + 1) * size_of::<Recent>()
+            }),
+        ))
     }
 
     fn last(&self) -> u64 {

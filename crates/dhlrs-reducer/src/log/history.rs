@@ -230,6 +230,7 @@ impl Reducer {
             is_rooted: self.is_rooted,
             tail: &self.tail,
             shares_runs: false,
+            events_max: u64::MAX,
         };
         delivery.run(
             &mut past.head,

@@ -39,6 +39,22 @@ impl Rank {
         Self::new(event.stamp, event.dot)
     }
 
+    /// The differences of timestamp and sequence number; `None` if the feeds differ.
+    pub(crate) fn minus(&self, other: &Self) -> Option<[i64; 2]> {
+        let stamp = self.stamp.to_bits().wrapping_sub(other.stamp.to_bits());
+        std::ptr::eq(self.feed.0, other.feed.0)
+            .then(|| [stamp, self.seq.wrapping_sub(other.seq)].map(u64::cast_signed))
+    }
+
+    /// The inverse of [`Rank::minus`].
+    pub(crate) fn plus(&self, [stamp, seq]: [i64; 2]) -> Self {
+        Self {
+            stamp: Stamp::from_bits(self.stamp.to_bits().wrapping_add_signed(stamp)),
+            seq: self.seq.wrapping_add_signed(seq),
+            feed: self.feed,
+        }
+    }
+
     pub(crate) const fn dot(&self) -> EventDot {
         Dot::new(*self.feed.0, self.seq)
     }

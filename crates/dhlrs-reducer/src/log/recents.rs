@@ -119,9 +119,28 @@ impl Recents {
             .find_map(|(_, recent)| recent.stamp)
     }
 
-    /// The numbers of the events in the list.
-    pub(crate) const fn numbers(&self) -> core::ops::Range<u64> {
-        self.first..self.next
+    /// Returns the events whose numbers pass `is_wanted`. Packed pages stay packed.
+    pub(crate) fn copies(
+        &self,
+        is_wanted: impl Fn(u64) -> bool + Copy,
+    ) -> impl Iterator<Item = (u64, Recent)> {
+        let pages = self
+            .pages
+            .iter()
+            .filter(move |page| (page.first..).take(page.len()).any(is_wanted));
+        let all = pages.flat_map(|page| (page.first..).zip(page.copy()));
+        all.filter(move |(number, _)| *number >= self.first && is_wanted(*number))
+    }
+
+    /// Shares the last page with `other`, if that list has an equal page.
+    pub(crate) fn share_last_page(&mut self, other: &Self) {
+        if let Some(page) = self.pages.last_mut()
+            && let Some(twin) = other.page(page.first).and_then(|at| other.pages.get(at))
+            && twin.first == page.first
+            && twin.recents() == page.recents()
+        {
+            *page = twin.clone();
+        }
     }
 
     /// Returns the events up to `number`, each with its sequence number.
@@ -230,7 +249,8 @@ impl Recents {
             return;
         }
         self.first = self.first.max(number);
-        let passed = self.page(self.first).unwrap_or(0);
+        // The last event of an idle feed must not hold its whole batch.
+        let passed = self.begin_page_at(self.first).unwrap_or(0);
         self.pages.drain(..passed);
     }
 }
@@ -263,6 +283,15 @@ impl Page {
                 are_void,
                 read: known,
             } => known.get_or_init(|| read(events, are_void).collect()),
+        }
+    }
+
+    fn copy(&self) -> Vec<Recent> {
+        match &self.recents {
+            Listed::Plain(recents) => recents.clone(),
+            Listed::Packed {
+                events, are_void, ..
+            } => read(events, are_void).collect(),
         }
     }
 
@@ -316,8 +345,8 @@ impl Serialize for Recents {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let length = usize::try_from(self.next - self.first).ok();
         let mut map = serializer.serialize_map(length)?;
-        for (number, recent) in self.upto(u64::MAX) {
-            map.serialize_entry(&number, recent)?;
+        for (number, recent) in self.copies(|_| true) {
+            map.serialize_entry(&number, &recent)?;
         }
         map.end()
     }

@@ -39,7 +39,8 @@ impl RecordTable {
     pub(crate) fn add_marked(&mut self, old: &World, checkpoint: &World, policies: &Policies) {
         let mut marked: BTreeMap<NodeId, Editors> = BTreeMap::new();
         for node in checkpoint.tree.nodes.nodes() {
-            if let Some((record, (author, stamp))) = node.parent().zip(Marker::Overruled.read(node))
+            if let Some((record, (author, stamp))) =
+                node.parent().zip(Marker::Overruled.read(&node))
             {
                 marked.entry(record).or_default().insert(author, stamp);
             }

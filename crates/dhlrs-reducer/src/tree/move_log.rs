@@ -175,7 +175,7 @@ impl Tree {
             let edge = node.rare().edge.iter();
             edge.flat_map(|edge| &edge.carried).any(&is_dropped)
         };
-        for id in self.nodes.ids_where(carries) {
+        for id in self.nodes.unusual_ids(carries) {
             let node = self.nodes.get_mut(&id);
             if let Some(edge) = node.and_then(|node| node.rare_mut().edge.as_mut()) {
                 edge.carried.retain(|remove| !is_dropped(remove));

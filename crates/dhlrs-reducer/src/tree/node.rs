@@ -13,7 +13,6 @@ use crate::log::rank::Rank;
 use crate::tree::cells::Cells;
 use crate::tree::child_order::Order;
 use crate::tree::claims::Claims;
-use crate::tree::node_map::{Link, Siblings};
 use crate::tree::order_keys::Orders;
 use crate::tree::origin::Origin;
 
@@ -35,7 +34,7 @@ pub(crate) struct Node {
     rare: Option<Box<Rare>>,
     pub(crate) origin: Origin,
     pub(crate) cells: Cells,
-    inside: Option<Box<Inside>>,
+    inside: Option<triomphe::Arc<Inside>>,
     pub(crate) siblings: Siblings,
     pub(crate) living_children: u32,
     /// Whether one of the bag node's own events keeps it alive, regardless of its children.
@@ -45,6 +44,23 @@ pub(crate) struct Node {
     /// Whether the parent lists this bag node as a share. Shares are hidden from readers.
     pub(crate) is_share: bool,
     pub(crate) shows: Shows,
+}
+
+/// The storage slot of a bag node in a list of children. The default is the end of the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Link(pub(crate) u32);
+
+impl Default for Link {
+    fn default() -> Self {
+        Self(u32::MAX)
+    }
+}
+
+/// The neighbours of a bag node in the list of its bag's children.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Siblings {
+    pub(crate) previous: Link,
+    pub(crate) next: Link,
 }
 
 /// The Moves, Renames, Removes and Clears of a bag node. Most bag nodes have none.
@@ -152,7 +168,7 @@ impl Node {
     }
 
     pub(crate) fn inside_mut(&mut self) -> &mut Inside {
-        self.inside.get_or_insert_default()
+        triomphe::Arc::make_mut(self.inside.get_or_insert_default())
     }
 
     /// A copy to serialize. The content of a bag may be large, and is not serialized.
@@ -240,6 +256,20 @@ impl Node {
     /// Whether the bag node has a Move, a Rename, a Remove or a Clear.
     pub(crate) fn has_rare_events(&self) -> bool {
         !self.rare().is_empty()
+    }
+
+    pub(crate) fn has_attributes(&self) -> bool {
+        self.cells.attributes().next().is_some()
+    }
+
+    /// Whether the bag node has only one Create and one Write for each cell, and no contested label, hidden scalar or share.
+    pub(crate) fn is_plain(&self) -> bool {
+        matches!(self.origin, Origin::Created(_))
+            && !self.has_rare_events()
+            && self.cells.iter().all(|(_, writes)| writes.len() == 1)
+            && self.inside().is_none_or(|inside| {
+                inside.labels.is_empty() && inside.hidden.is_none() && inside.shares.is_none()
+            })
     }
 
     /// Whether the bag node has no state of its own that matters, ignoring its descendants.

@@ -1,19 +1,19 @@
 //! A map from ids to bag nodes, stored in copy-on-write pages.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use dhlrs_bag::NodeId;
 use dhlrs_feed::HomePath;
 use hashbrown::hash_table::{Entry, HashTable};
+use serde::ser::{Error, SerializeMap};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use triomphe::Arc;
 
 use crate::tree::new_slots::{Young, hash};
-use crate::tree::node::Node;
+use crate::tree::node::{Link, Node, Siblings};
+use crate::tree::pages::Pages;
 
-/// The number of bag nodes per page. A page then fills 3 KiB, a size that allocators serve without waste.
-const PAGE: usize = 21;
-const _: () = assert!(size_of::<[Option<Node>; PAGE]>() + size_of::<usize>() <= 3 * 1024);
 /// The maximum number of entries that [`NodeMap::age`] leaves in the index of new bag nodes.
 const YOUNG_NODES_MAX: usize = 4096;
 /// The maximum capacity that [`NodeMap::age`] reserves in the index of new bag nodes: about 1 MB.
@@ -29,15 +29,15 @@ pub(crate) struct NodeMap {
     young: Arc<Young>,
     /// The storage slots of all other bag nodes.
     old: Arc<HashTable<Hashed>>,
-    pages: Vec<Page>,
+    /// The bag nodes of an image that is being loaded.
+    unindexed: Vec<Hashed>,
+    pub(crate) pages: Pages,
     /// Storage slots without a bag node.
     free: Vec<u32>,
     /// Whether a bag node's original parent bag may be missing or newer than the node. This happens when compaction
     /// drops the original parent bag of a moved node.
     may_lack_homes: bool,
 }
-
-type Page = Arc<[Option<Node>; PAGE]>;
 
 /// An index entry: a bag node's storage slot, and part of the hash of the node's id. Storing the hash lets the index
 /// grow without reading any bag node.
@@ -59,41 +59,9 @@ impl Hashed {
     }
 }
 
-/// The storage slot of a bag node in a list of children. The default is the end of the list.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Link(u32);
-
-impl Default for Link {
-    fn default() -> Self {
-        Self(u32::MAX)
-    }
-}
-
-/// The neighbours of a bag node in the list of its bag's children.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Siblings {
-    previous: Link,
-    next: Link,
-}
-
-fn node_at(pages: &[Page], slot: u32) -> Option<&Node> {
-    pages.get(slot as usize / PAGE)?[slot as usize % PAGE].as_ref()
-}
-
-/// Copies a shared page. If inlined, this function would give each write a stack frame of 3 KB.
-#[cold]
-#[inline(never)]
-fn unshare(page: &mut Page) {
-    Arc::make_mut(page);
-}
-
-fn id_at(pages: &[Page], slot: u32) -> Option<NodeId> {
-    node_at(pages, slot).map(|node| node.home.id())
-}
-
 impl NodeMap {
     pub(crate) fn len(&self) -> usize {
-        self.pages.len() * PAGE - self.free.len()
+        self.pages.slots() as usize - self.free.len()
     }
 
     #[inline]
@@ -104,7 +72,7 @@ impl NodeMap {
     /// Like `slot`, with a hint: `last` is the storage slot of the previously visited bag node. Siblings are usually
     /// adjacent, so a pass over a branch avoids most index reads and their cache misses.
     pub(crate) fn slot_after(&self, id: &NodeId, last: Option<u32>) -> Option<u32> {
-        let is_it = |slot: &u32| id_at(&self.pages, *slot) == Some(*id);
+        let is_it = |slot: &u32| self.id_at(*slot) == Some(*id);
         let next = || last.map(|last| last + 1).filter(is_it);
         self.young
             .get(id)
@@ -115,9 +83,8 @@ impl NodeMap {
     #[inline(never)]
     fn old_slot(&self, id: &NodeId) -> Option<u32> {
         let sought = Hashed::new(id, 0);
-        let is_it = |hashed: &Hashed| {
-            hashed.part == sought.part && id_at(&self.pages, hashed.slot) == Some(*id)
-        };
+        let is_it =
+            |hashed: &Hashed| hashed.part == sought.part && self.id_at(hashed.slot) == Some(*id);
         self.old
             .find(sought.hash(), is_it)
             .map(|hashed| hashed.slot)
@@ -136,25 +103,47 @@ impl NodeMap {
     /// Like `get`, for a bag node that may be new. The children of a new bag are new too, so looking them up avoids a
     /// cache miss.
     pub(crate) fn find(&self, home: &HomePath) -> Option<&Node> {
-        node_at(&self.pages, self.slot_of(home)?)
+        self.pages.get(self.slot_of(home)?)
     }
 
     pub(crate) fn get(&self, id: &NodeId) -> Option<&Node> {
-        node_at(&self.pages, self.slot(id)?)
+        self.pages.get(self.slot(id)?)
     }
 
     pub(crate) fn get_mut(&mut self, id: &NodeId) -> Option<&mut Node> {
         self.at_mut(self.slot(id)?)
     }
 
+    /// Like `get`, but a packed page stays packed.
+    pub(crate) fn peek(&self, id: &NodeId) -> Option<Cow<'_, Node>> {
+        let sought = Hashed::new(id, 0);
+        let old = self
+            .old
+            .iter_hash(sought.hash())
+            .filter(|hashed| hashed.part == sought.part);
+        let slots = self
+            .young
+            .get(id)
+            .into_iter()
+            .chain(old.map(|hashed| hashed.slot));
+        slots
+            .filter_map(|slot| self.pages.peek(slot))
+            .find(|node| node.home.id() == *id)
+    }
+
+    #[inline]
+    pub(crate) fn id_at(&self, slot: u32) -> Option<NodeId> {
+        self.at(slot).map(|node| node.home.id())
+    }
+
     /// The bag node in a storage slot.
     pub(crate) fn at(&self, slot: u32) -> Option<&Node> {
-        node_at(&self.pages, slot)
+        self.pages.get(slot)
     }
 
     /// Returns the bag node in a storage slot. Until a node is removed, the slots are in the order of insertion.
     pub(crate) fn at_mut(&mut self, slot: u32) -> Option<&mut Node> {
-        self.place(slot)?.as_mut()
+        self.pages.get_mut(slot)?.as_mut()
     }
 
     pub(crate) fn contains_key(&self, id: &NodeId) -> bool {
@@ -169,6 +158,13 @@ impl NodeMap {
                 let slot = self.add(id);
                 self.put(slot, node);
             }
+        }
+    }
+
+    /// Lets a decoded bag node share the creation path of its original parent bag.
+    pub(crate) fn share_home(&self, node: &mut Node) {
+        if let Some(parent) = node.home_parent().and_then(|parent| self.get(&parent)) {
+            node.home = node.home.sharing(&parent.home);
         }
     }
 
@@ -199,7 +195,7 @@ impl NodeMap {
         // The recursion is bounded, because a `HomePath` has at most `DEPTH_MAX` steps.
         let bag = home.home().map(|(bag, _)| self.slot_or_create(bag));
         let slot = self.add(home.id());
-        if let Some(place) = self.place(slot) {
+        if let Some(place) = self.pages.get_mut(slot) {
             *place = Some(Node::new(home.clone()));
         }
         bag.and_then(|bag| self.link(bag, slot));
@@ -218,15 +214,18 @@ impl NodeMap {
         }
         self.may_lack_homes = true;
         self.free.push(slot);
-        self.place(slot)?.take()
+        self.pages.get_mut(slot)?.take()
     }
 
-    /// Adds a child to the bag in storage slot `bag`. The child cannot be looked up by id until [`NodeMap::index_all`]
-    /// has run.
-    pub(crate) fn load(&mut self, bag: u32, node: Node) {
+    /// Adds a child to the bag in storage slot `bag`, and returns the child's slot. The child cannot be looked up by id
+    /// until [`NodeMap::index_all`] has run.
+    pub(crate) fn load(&mut self, bag: u32, node: Node) -> u32 {
+        self.pages.pack_surplus();
         let slot = self.free_slot();
+        self.unindexed.push(Hashed::new(&node.home.id(), slot));
         self.put(slot, node);
         self.link(bag, slot);
+        slot
     }
 
     /// Returns an empty storage slot for a new id.
@@ -238,38 +237,44 @@ impl NodeMap {
 
     fn free_slot(&mut self) -> u32 {
         self.free.pop().unwrap_or_else(|| {
-            // Memory runs out before there are 2^32 bag nodes.
-            let first = (self.pages.len() * PAGE) as u32;
-            self.pages.push(Arc::new([const { None }; PAGE]));
-            self.free.extend((first + 1..first + PAGE as u32).rev());
+            let first = self.pages.slots();
+            self.pages.grow();
+            self.free.extend((first + 1..self.pages.slots()).rev());
             first
         })
     }
 
     fn put(&mut self, slot: u32, node: Node) {
         self.may_lack_homes |= node.was_moved();
-        if let Some(place) = self.place(slot) {
+        if let Some(place) = self.pages.get_mut(slot) {
             *place = Some(node);
         }
     }
 
-    #[inline]
-    fn place(&mut self, slot: u32) -> Option<&mut Option<Node>> {
-        let page = self.pages.get_mut(slot as usize / PAGE)?;
-        if !page.is_unique() {
-            unshare(page);
+    /// Whether [`NodeMap::age`] has much work to do.
+    pub(crate) fn has_grown(&self) -> bool {
+        self.young.len() > YOUNG_NODES_MAX || self.pages.has_large_surplus()
+    }
+
+    /// Packs all pages. Clones then share the packed form.
+    pub(crate) fn pack(&mut self) {
+        self.pages.pack(usize::MAX);
+    }
+
+    /// Packs two maps that were loaded separately, and lets them share their equal parts.
+    pub(crate) fn share_with(&mut self, other: &mut Self) {
+        self.pack();
+        other.pack();
+        self.pages.share_with(&other.pages);
+        if self.old.iter().eq(other.old.iter()) {
+            self.old = other.old.clone();
         }
-        Arc::get_mut(page)?.get_mut(slot as usize % PAGE)
     }
 
-    /// Whether [`NodeMap::age`] has work to do.
-    pub(crate) fn has_many_young(&self) -> bool {
-        self.young.len() > YOUNG_NODES_MAX
-    }
-
-    /// Moves the new bag nodes to the index of old ones, if there are many. Call it between reductions.
+    /// Packs surplus pages, and moves the new bag nodes to the index of old ones if there are many. Call it between reductions.
     pub(crate) fn age(&mut self) {
-        if !self.has_many_young() {
+        self.pages.pack_surplus();
+        if self.young.len() <= YOUNG_NODES_MAX {
             return;
         }
         let (young, old) = (
@@ -285,14 +290,17 @@ impl NodeMap {
         Arc::make_mut(&mut self.young).reserve(young.len().min(YOUNG_ROOM_NODES_MAX));
     }
 
-    /// Rebuilds the index. Returns `None` if two bag nodes have the same id.
+    /// Builds the index of a loaded image. Returns `None` if two bag nodes have the same id.
     pub(crate) fn index_all(&mut self) -> Option<()> {
-        let id = |slot: u32| id_at(&self.pages, slot);
-        let slots = 0..(self.pages.len() * PAGE) as u32;
-        // Two tight loops let the cache misses overlap.
-        let all: Vec<_> = slots
-            .filter_map(|slot| Some(Hashed::new(&id(slot)?, slot)))
-            .collect();
+        debug_assert!(self.old.is_empty());
+        let mut all = std::mem::take(&mut self.unindexed);
+        all.extend(
+            self.young
+                .entries()
+                .iter()
+                .map(|(id, slot)| Hashed::new(id, *slot)),
+        );
+        let id = |slot: u32| self.id_at(slot);
         let mut old = HashTable::with_capacity(all.len());
         for new in all {
             let is_it =
@@ -308,7 +316,7 @@ impl NodeMap {
 
     /// All children of a bag, dead or alive. Their order differs between replicas, and after a restart.
     pub(crate) fn children<'a>(&'a self, bag: &Node) -> impl Iterator<Item = &'a Node> + use<'a> {
-        let linked = |link: Link| node_at(&self.pages, link.0);
+        let linked = |link: Link| self.pages.get(link.0);
         let first = bag.inside().and_then(|inside| linked(inside.first));
         std::iter::successors(first, move |child| linked(child.siblings.next))
     }
@@ -360,26 +368,22 @@ impl NodeMap {
         are_alike: impl Fn(&Node, &Node) -> bool,
     ) -> Vec<NodeId> {
         let (mut ids, mut elsewhere, mut found_elsewhere) = (Vec::new(), Vec::new(), 0);
-        for at in 0..self.pages.len().max(other.pages.len()) {
-            let both = self.pages.get(at).zip(other.pages.get(at));
-            if both.is_some_and(|(ours, other)| Arc::ptr_eq(ours, other)) {
-                continue;
+        // Most bag nodes have the same storage slot in both maps, and need no look-up.
+        for slot in self.pages.unshared_slots(&other.pages) {
+            let ours = self.pages.peek(slot);
+            let mut twin = other.pages.peek(slot);
+            let [id, other_id] =
+                [&ours, &twin].map(|node| node.as_ref().map(|node| node.home.id()));
+            if id != other_id {
+                elsewhere.extend(other_id);
+                twin = id.and_then(|id| other.peek(&id));
+                found_elsewhere += usize::from(twin.is_some());
             }
-            // Most bag nodes have the same storage slot in both maps, and need no look-up.
-            for slot in (at * PAGE) as u32..((at + 1) * PAGE) as u32 {
-                let (ours, mut twin) = (self.at(slot), other.at(slot));
-                let [id, other_id] = [ours, twin].map(|node| node.map(|node| node.home.id()));
-                if id != other_id {
-                    elsewhere.extend(other_id);
-                    twin = id.and_then(|id| other.get(&id));
-                    found_elsewhere += usize::from(twin.is_some());
-                }
-                let both = ours.zip(twin);
-                ids.extend(id.filter(|_| !both.is_some_and(|(ours, twin)| are_alike(ours, twin))));
-            }
+            let both = ours.as_ref().zip(twin.as_ref());
+            ids.extend(id.filter(|_| !both.is_some_and(|(ours, twin)| are_alike(ours, twin))));
         }
         if found_elsewhere < elsewhere.len() {
-            ids.extend(elsewhere.iter().filter(|id| !self.contains_key(id)));
+            ids.extend(elsewhere.iter().filter(|id| self.peek(id).is_none()));
         }
         ids
     }
@@ -389,42 +393,52 @@ impl NodeMap {
         self.nodes().map(|node| node.home.id())
     }
 
-    /// The ids of the bag nodes for which `holds` is true, sorted.
-    pub(crate) fn ids_where(&self, holds: impl Fn(&Node) -> bool) -> Vec<NodeId> {
-        let nodes = self.nodes().filter(|node| holds(node));
+    /// The ids of the bag nodes that are not [plain](Node::is_plain) and for which `holds` is true, sorted.
+    pub(crate) fn unusual_ids(&self, holds: impl Fn(&Node) -> bool) -> Vec<NodeId> {
+        let nodes = self.pages.unusual().filter(|node| holds(node));
         let mut ids: Vec<NodeId> = nodes.map(|node| node.home.id()).collect();
         ids.sort_unstable();
         ids
     }
 
-    /// Returns all bag nodes, in arbitrary order.
-    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Node> {
-        self.pages.iter().flat_map(|page| page.iter().flatten())
-    }
-
-    /// All bag nodes, in the order of their ids.
-    fn sorted(&self) -> Vec<&Node> {
-        let mut nodes: Vec<&Node> = self.nodes().collect();
-        nodes.sort_unstable_by_key(|node| node.home.id());
-        nodes
+    /// Returns all bag nodes, in arbitrary order. Packed pages stay packed.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = Cow<'_, Node>> {
+        (0..self.pages.slots()).filter_map(|slot| self.pages.peek(slot))
     }
 }
 
 impl Serialize for NodeMap {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let sorted = self.sorted().into_iter();
-        serializer.collect_map(sorted.map(|node| (node.home.id(), node)))
+        let mut sorted = Vec::with_capacity(self.len());
+        sorted.extend(
+            (0..self.pages.slots())
+                .filter_map(|slot| Some((self.pages.peek(slot)?.home.id(), slot))),
+        );
+        sorted.sort_unstable();
+        let mut map = serializer.serialize_map(Some(sorted.len()))?;
+        for (id, slot) in sorted {
+            let node = self
+                .pages
+                .peek(slot)
+                .ok_or_else(|| Error::custom("a bag node is missing"))?;
+            map.serialize_entry(&id, &node)?;
+        }
+        map.end()
     }
 }
 
 impl<'de> Deserialize<'de> for NodeMap {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut nodes = Vec::from_iter(BTreeMap::<NodeId, Box<Node>>::deserialize(deserializer)?);
+        // Bag nodes that were created together pack well, and are used together.
+        nodes.sort_by_cached_key(|(_, node)| node.origin.assertions().first().copied());
         let mut map = Self::default();
-        for (id, node) in BTreeMap::<NodeId, Node>::deserialize(deserializer)? {
+        for (id, mut node) in nodes {
             if node.home.id() != id {
                 return Err(serde::de::Error::custom("a bag node under another id"));
             }
-            map.insert(id, node);
+            map.share_home(&mut node);
+            map.insert(id, *node);
         }
         Ok(map)
     }
@@ -472,6 +486,7 @@ mod tests {
                 }
             }
             map.age();
+            map.pages.pack(below(500) as usize);
             assert!(map.young.len() <= YOUNG_NODES_MAX);
             clones.push((map.clone(), held.clone()));
         }

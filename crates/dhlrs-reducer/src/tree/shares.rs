@@ -95,7 +95,7 @@ impl Tree {
     /// All bag nodes that have shares. Costs O(bag nodes), unless there never was a share.
     pub(crate) fn holders(&self) -> Vec<NodeId> {
         match self.may_have_shares {
-            true => self.nodes.ids_where(|node| node.shares().is_some()),
+            true => self.nodes.unusual_ids(|node| node.shares().is_some()),
             false => Vec::new(),
         }
     }

@@ -5,16 +5,20 @@ use std::collections::BTreeMap;
 use core::fmt;
 
 use dhlrs_bag::NodeId;
-use dhlrs_feed::{FeedEnd, FeedId, IdMap, IdSet};
+use dhlrs_feed::{FeedEnd, FeedId, IdSet};
 use serde::Serialize;
 
 use crate::log::causality::Causality;
 use crate::log::rank::Rank;
+use crate::tree::node::Node;
+use crate::tree::node_map::NodeMap;
 use crate::tree::{Covering, Tree};
 
 const NODE: &str = "dhlrs 1 state hash: bag node";
 const STATE: &str = "dhlrs 1 state hash";
 const LANES: usize = 1024;
+/// The number of changed bag nodes that are tracked in a tree of any size.
+const STALE_NODES_MIN: usize = 4096;
 // An upper bound on the encoded size of a bag node, even with the largest value in every attribute.
 const NODE_BYTES_MAX: usize = 1 << 30;
 
@@ -49,8 +53,8 @@ impl fmt::Debug for StateHash {
 #[derive(Clone, Debug)]
 pub(crate) struct Sum {
     lanes: Box<[u16; LANES]>,
-    /// The hash of each bag node in the sum.
-    nodes: IdMap<[u8; 32]>,
+    /// The bag nodes at the last update, from which their old hashes are computed. The tree shares their pages.
+    nodes: NodeMap,
     /// Bag nodes that have changed since the last update. `None`: any bag node may have changed. `None` is the initial
     /// state, so nothing is tracked until the hash is first used.
     stale: Option<IdSet>,
@@ -62,7 +66,7 @@ impl Default for Sum {
     fn default() -> Self {
         Self {
             lanes: Box::new([0; LANES]),
-            nodes: IdMap::default(),
+            nodes: NodeMap::default(),
             stale: None,
             is_lent: false,
         }
@@ -74,12 +78,17 @@ impl Sum {
     pub(crate) fn outdate(&mut self, ids: impl IntoIterator<Item = NodeId>) {
         if let Some(stale) = &mut self.stale {
             stale.extend(ids);
+            // Starting again is then about as fast, and frees the old pages.
+            if !self.is_lent && stale.len() > STALE_NODES_MIN.max(self.nodes.len() / 2) {
+                self.outdate_all();
+            }
         }
     }
 
     /// Notes that any bag node may have changed.
     pub(crate) fn outdate_all(&mut self) {
         self.stale = None;
+        self.nodes = NodeMap::default();
     }
 
     /// Returns the number of bag nodes that the next update must hash, or `None` if it must hash all of them.
@@ -102,31 +111,61 @@ impl Sum {
     /// Takes back the hash state that was lent out for updating. Does nothing if `self` was reset in the meantime.
     pub(crate) fn take_back(&mut self, updated: Self) {
         if self.is_lent {
-            let stale = self.stale.take();
-            *self = Self { stale, ..updated };
+            match std::mem::replace(self, updated).stale {
+                Some(changed) => self.outdate(changed),
+                None => self.outdate_all(),
+            }
         }
     }
 
     /// Updates the sum for the bag nodes that have changed.
-    pub(crate) fn update(&mut self, tree: &Tree, causality: &Causality) {
+    pub(crate) fn update(&mut self, tree: &mut Tree, causality: &Causality) {
         if std::mem::take(&mut self.is_lent) {
             self.outdate_all();
         }
-        let stale = self.stale.replace(IdSet::default());
-        let all = || tree.nodes.ids().chain(self.nodes.keys().copied()).collect();
-        for id in stale.unwrap_or_else(all) {
-            let now = node_hash(tree, causality, id);
-            let before = match now {
-                Some(hash) => self.nodes.insert(id, hash),
-                None => self.nodes.remove(&id),
-            };
-            if before != now {
-                before
-                    .iter()
-                    .for_each(|hash| self.add(hash, u16::wrapping_sub));
-                now.iter()
-                    .for_each(|hash| self.add(hash, u16::wrapping_add));
+        match self.stale.replace(IdSet::default()) {
+            Some(stale) if stale.is_empty() => return,
+            Some(stale) => stale
+                .into_iter()
+                .for_each(|id| self.rehash(tree, causality, id)),
+            None => self.hash_all(tree, causality),
+        }
+        if tree.is_reported() {
+            self.nodes = tree.nodes.clone();
+        } else {
+            // These bag nodes have changes that the sum may lack.
+            self.outdate_all();
+        }
+    }
+
+    fn hash_all(&mut self, tree: &mut Tree, causality: &Causality) {
+        self.lanes.fill(0);
+        for slot in 0..tree.nodes.pages.slots() {
+            tree.nodes.pages.pack_surplus();
+            if let Some(hash) = tree
+                .nodes
+                .pages
+                .peek(slot)
+                .and_then(|node| node_hash(tree, causality, &node))
+            {
+                self.add(&hash, u16::wrapping_add);
             }
+        }
+    }
+
+    fn rehash(&mut self, tree: &mut Tree, causality: &Causality, id: NodeId) {
+        // Until the next rebuild, Removes and causal histories are only added. So the present ones also serve the old bag nodes.
+        let [before, now] = [(); 2].map(|()| {
+            std::mem::swap(&mut tree.nodes, &mut self.nodes);
+            tree.nodes.pages.pack_surplus();
+            node_hash(tree, causality, &*tree.nodes.peek(&id)?)
+        });
+        if before != now {
+            before
+                .iter()
+                .for_each(|hash| self.add(hash, u16::wrapping_sub));
+            now.iter()
+                .for_each(|hash| self.add(hash, u16::wrapping_add));
         }
     }
 
@@ -160,8 +199,8 @@ impl Sum {
 }
 
 /// The hash of the live events and the registers of a bag node; `None` if it has neither.
-fn node_hash(tree: &Tree, causality: &Causality, id: NodeId) -> Option<[u8; 32]> {
-    let node = tree.nodes.get(&id)?;
+fn node_hash(tree: &Tree, causality: &Causality, node: &Node) -> Option<[u8; 32]> {
+    let id = node.home.id();
     let covering = Covering::of(tree, causality, id);
     let live = |ranks: &[Rank]| -> Vec<Rank> {
         let mut live: Vec<Rank> = ranks

@@ -372,15 +372,22 @@ impl<'a> Showing<'a> {
     /// The content of a bag as the rows of a branch, with their ids; `None` if it exceeds the limits of a branch.
     fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
         let tree = &self.reducer.head.tree;
-        let mut open = SmallVec::<[(u16, NodeId); FEW]>::new();
-        tree.children(bag).rev().for_each(|id| open.push((0, id)));
+        let mut open = SmallVec::<[(u16, u32); FEW]>::new();
+        if let Some(inside) = tree.nodes.get(&bag).and_then(|bag| bag.inside()) {
+            inside
+                .order
+                .iter()
+                .rev()
+                .for_each(|slot| open.push((0, slot)));
+        }
         let mut ids = Vec::with_capacity(open.len());
         let mut rows = Vec::with_capacity(open.len());
-        while let Some((depth, id)) = open.pop() {
+        while let Some((depth, slot)) = open.pop() {
             if rows.len() == BRANCH_NODES_MAX || usize::from(depth) == DEPTH_MAX {
                 return None;
             }
-            let node = tree.nodes.get(&id).filter(|node| node.shows.is_shown)?;
+            let node = tree.nodes.at(slot).filter(|node| node.shows.is_shown)?;
+            let id = node.home.id();
             ids.push(id);
             rows.push(Row {
                 depth,
@@ -391,7 +398,7 @@ impl<'a> Showing<'a> {
             });
             if let Some(inside) = node.inside() {
                 let below = depth.checked_add(1)?;
-                open.extend(inside.order.iter().rev().map(|id| (below, id)));
+                open.extend(inside.order.iter().rev().map(|slot| (below, slot)));
             }
         }
         Some((ids, Branch::of_tree_rows(rows)?))

@@ -7,8 +7,11 @@ use dhlrs_feed::Cell;
 use dhlrs_path::Path;
 use dhlrs_policy::Sibling;
 
+use crate::tree::pages::IS_EAGER;
 use crate::tree::shares::sibling;
 use crate::{ConflictKind, NodeConflict, Reducer};
+
+const SHORT_PASS_NODES_MAX: u64 = if IS_EAGER { 1 } else { 16 * 1024 };
 
 impl Reducer {
     /// Returns the conflicts at and below a path of the shown tree in document order, and then its removed records.
@@ -24,14 +27,29 @@ impl Reducer {
             return self.overruled_near(path);
         };
         let mut conflicts = Vec::new();
-        for node in std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node)) {
+        // A long pass continues on a copy, whose pages it can pack again.
+        let mut copy: Option<Self> = None;
+        for (node, count) in std::iter::once(top)
+            .chain(top.stored_walk().map(|visited| visited.node))
+            .zip(0..)
+        {
+            if count >= SHORT_PASS_NODES_MAX {
+                copy.get_or_insert_with(|| self.snapshot_of_tree())
+                    .head
+                    .tree
+                    .nodes
+                    .pages
+                    .pack_surplus();
+            }
+            let reducer = copy.as_ref().unwrap_or(self);
             conflicts.extend(
-                self.conflicts_of(node.id())
+                reducer
+                    .conflicts_of(node.id())
                     .into_iter()
                     .map(|conflict| (node.path(), conflict)),
             );
             if marks::is_marked_list(node) {
-                conflicts.extend(self.duplicates(node));
+                conflicts.extend(reducer.duplicates(node));
             }
         }
         conflicts.extend(self.overruled_near(&top.path()));

@@ -186,11 +186,11 @@ impl Reducer {
         let Ok(cell) = Name::new(FILE_ATTRIBUTES[0]).map(Cell::Attribute) else {
             return Vec::new();
         };
-        let nodes = self.head.tree.nodes.nodes();
+        let nodes = self.head.tree.nodes.pages.with_attributes();
         let attached = nodes.filter(|node| !node.cells.get(&cell).is_empty());
         let hashes = attached.flat_map(|node| {
             let id = node.home.id();
-            self.differing(node, &cell)
+            self.differing(&node, &cell)
                 .into_iter()
                 .map(move |hash| (id, hash.value))
         });

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use std::borrow::Cow;
+
 use dhlrs_bag::{Attributes, Label, Name, NodeId, Value};
 use dhlrs_feed::{Cell, HomePath, HomePathError, OrderKey};
 use dhlrs_policy::{CONFLICT_ATTRIBUTE, MergedValue};
@@ -80,7 +82,12 @@ impl Reducer {
     #[doc(hidden)]
     pub fn live_values<'a>(&'a self, cell: &'a Cell) -> impl Iterator<Item = Value> + 'a {
         let nodes = &self.head.tree.nodes;
-        let ids = nodes.ids_where(|node| !node.cells.get(cell).is_empty());
+        let written = |node: Cow<'_, Node>| node.cells.get(cell).first().map(|_| node.home.id());
+        let mut ids: Vec<_> = match cell {
+            Cell::Scalar => nodes.nodes().filter_map(written).collect(),
+            Cell::Attribute(_) => nodes.pages.with_attributes().filter_map(written).collect(),
+        };
+        ids.sort_unstable();
         let writes = ids.into_iter().flat_map(|id| self.siblings(id, cell));
         writes.map(|(_, value)| value)
     }

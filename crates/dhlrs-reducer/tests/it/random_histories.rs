@@ -81,6 +81,7 @@ pub(crate) fn run(seed: u64, is_rooted: bool, plant: fn(Reducer) -> Reducer) {
     let mut checkpoints: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
     for step in 0..STEPS {
         sim.step();
+        sim.replicas[0].reducer.pack_pages();
         if step % 23 == 0 {
             sim.restart(step / 23 % sim.replicas.len());
         }

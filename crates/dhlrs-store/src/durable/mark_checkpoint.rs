@@ -1,8 +1,8 @@
 //! The checkpoint of a compaction point (`Mark`): one byte string from which the feeds and the reducer can resume.
 
 use dhlrs_blob::{Outline, OutlineBuilder, PIECE_BYTES};
-use dhlrs_feed::Payload;
-use dhlrs_reducer::{FIELD_RECORD_KINDS, MarkTrial, Reducer, Verdict};
+use dhlrs_feed::{HomePath, Payload};
+use dhlrs_reducer::{FIELD_RECORD_KINDS, MarkTrial, Reducer};
 
 /// Concatenates the feeds' part and the reducer's part, prefixed with the length of the feeds' part.
 pub(crate) fn join(feeds: &[u8], reducer: &[u8]) -> Vec<u8> {
@@ -18,11 +18,46 @@ pub(crate) fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 
 /// Returns the hashes that verify the chunks of a checkpoint. `None`: the checkpoint is too large to be sent.
 pub(crate) fn outline(bytes: &[u8]) -> Option<Outline> {
-    let mut outline = OutlineBuilder::new();
-    for piece in bytes.chunks(PIECE_BYTES) {
-        outline.push(piece).ok()?;
+    let mut hasher = PieceHasher::new();
+    hasher.write(bytes);
+    hasher.finish()
+}
+
+/// Hashes a checkpoint that arrives in parts of any size.
+struct PieceHasher {
+    outline: OutlineBuilder,
+    piece: Vec<u8>,
+    is_too_large: bool,
+}
+
+impl PieceHasher {
+    fn new() -> Self {
+        Self {
+            outline: OutlineBuilder::new(),
+            piece: Vec::new(),
+            is_too_large: false,
+        }
     }
-    Some(outline.finish())
+
+    fn write(&mut self, mut bytes: &[u8]) {
+        while let Some(front) = bytes.split_off(..PIECE_BYTES - self.piece.len()) {
+            self.piece.extend_from_slice(front);
+            self.end_piece();
+        }
+        self.piece.extend_from_slice(bytes);
+    }
+
+    fn end_piece(&mut self) {
+        self.is_too_large |= self.outline.push(&self.piece).is_err();
+        self.piece.clear();
+    }
+
+    fn finish(mut self) -> Option<Outline> {
+        if !self.piece.is_empty() {
+            self.end_piece();
+        }
+        (!self.is_too_large).then(|| self.outline.finish())
+    }
 }
 
 /// A compaction point that is not written yet.
@@ -52,22 +87,18 @@ impl NextMark {
         if has_field_records(self.trial.before()) {
             return Err(Obstacle::FieldRecords);
         }
-        let tree = self.trial.run();
-        let tree = tree.map_err(|error| Obstacle::NoCheckpoint(error.to_string()))?;
+        let mut hasher = PieceHasher::new();
+        hasher.write(&join(&self.feeds, &[]));
+        self.trial
+            .run_into(&mut |bytes| hasher.write(bytes))
+            .map_err(|error| Obstacle::NoCheckpoint(error.to_string()))?;
         let too_large = || Obstacle::NoCheckpoint("the checkpoint is too large to be sent".into());
-        let outline = outline(&join(&self.feeds, &tree)).ok_or_else(too_large)?;
+        let outline = hasher.finish().ok_or_else(too_large)?;
         Ok(*outline.hash().as_bytes())
     }
 }
 
 /// Whether events since the last compaction point belong to field records. A compaction point keeps only the tree.
 fn has_field_records(reducer: &Reducer) -> bool {
-    let feeds = reducer.reduced_feeds();
-    let mut events = feeds.flat_map(|(feed, _)| reducer.events_of(feed, 0));
-    events.any(|stored| match &stored.event.payload {
-        Payload::Other { kind, .. } => {
-            stored.verdict == Verdict::Counts && FIELD_RECORD_KINDS.contains(&kind.as_str())
-        }
-        _ => false,
-    })
+    reducer.copied_log_of(&HomePath::root(), None).any(|event| matches!(&event.payload, Payload::Other { kind, .. } if FIELD_RECORD_KINDS.contains(&kind.as_str())))
 }
