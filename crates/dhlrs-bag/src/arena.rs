@@ -5,22 +5,37 @@ mod page;
 mod slot_mut;
 mod slot_ref;
 
-use self::page::{EMPTY_PAGE, PAGE_SLOTS, Page};
+use std::sync::LazyLock;
+
+use triomphe::Arc;
+
+use self::page::{ALL_FREE, EMPTY_PAGE, PAGE_SLOTS, Page};
 pub(crate) use self::{slot_mut::SlotMut, slot_ref::SlotRef};
 use crate::{
+    footprint::NODE_BYTES,
     pages::{NONE, Pages},
     slot::Slot,
 };
 
 const PAGE: u32 = PAGE_SLOTS as u32;
 
+/// Stands in for each page whose nodes were all removed, so that other data can use their memory.
+static FREE_PAGE: LazyLock<Arc<[Page; 1]>> = LazyLock::new(|| {
+    Arc::new([Page {
+        free: ALL_FREE,
+        ..Page::default()
+    }])
+});
+
 /// The slots of a tree. A clone costs O(1).
 #[derive(Clone)]
 pub(crate) struct Arena {
     pages: Pages<Page, 1>,
     len: u32,
-    /// The first free slot, or `NONE`. The revision of a free slot is the number of the next free slot.
-    free: u32,
+    /// The numbers of the pages that have free slots. `None`: no slot was ever freed.
+    roomy: Option<Arc<Vec<u32>>>,
+    /// The estimated memory of all nodes.
+    pub(crate) memory_bytes: u64,
 }
 
 /// Reads slots, and remembers the last page: the next node of a walk is nearly always adjacent.
@@ -37,7 +52,8 @@ impl Arena {
         Self {
             pages: Pages::new(),
             len: 0,
-            free: NONE,
+            roomy: None,
+            memory_bytes: 0,
         }
     }
 
@@ -52,6 +68,7 @@ impl Arena {
         Some(SlotMut::new(
             self.pages.get_mut(at / PAGE)?,
             (at % PAGE) as usize,
+            &mut self.memory_bytes,
         ))
     }
 
@@ -69,11 +86,14 @@ impl Arena {
 
     /// Returns the slot that [`Arena::push`] will use.
     pub(crate) fn next_slot(&self) -> u32 {
-        if self.free == NONE {
-            self.len
-        } else {
-            self.free
-        }
+        let first = self
+            .roomy
+            .as_ref()
+            .and_then(|pages| pages.last())
+            .map(|page| page * PAGE);
+        first.map_or(self.len, |first| {
+            first + self.page(first).free.trailing_zeros()
+        })
     }
 
     /// Stores a node in a free or a new slot.
@@ -94,15 +114,30 @@ impl Arena {
 
     #[inline]
     pub(crate) fn take_free(&mut self) -> Option<u32> {
-        let free = Some(self.free).filter(|free| *free != NONE)?;
-        self.free = self.get(free).revision() as u32;
-        Some(free)
+        let roomy = self.roomy.as_mut()?;
+        let number = *roomy.last()?;
+        let page = self.pages.get_mut(number)?;
+        let place = page.free.trailing_zeros();
+        page.free &= !(1 << place);
+        self.memory_bytes += NODE_BYTES;
+        if page.free == 0 {
+            Arc::make_mut(roomy).pop();
+        }
+        Some(number * PAGE + place)
     }
 
     pub(crate) fn free(&mut self, at: u32) {
-        let next = std::mem::replace(&mut self.free, at);
-        if let Some(slot) = self.get_mut(at) {
-            slot.vacate(next);
+        let Some(page) = self.pages.get_mut(at / PAGE) else {
+            return;
+        };
+        SlotMut::new(page, (at % PAGE) as usize, &mut self.memory_bytes).vacate();
+        self.memory_bytes -= NODE_BYTES;
+        if page.free == 0 {
+            Arc::make_mut(self.roomy.get_or_insert_default()).push(at / PAGE);
+        }
+        page.free |= 1 << (at % PAGE);
+        if page.free == ALL_FREE {
+            self.pages.set_page(at / PAGE, FREE_PAGE.clone());
         }
     }
 
@@ -116,6 +151,7 @@ impl Arena {
             return NONE;
         }
         self.len += slots;
+        self.memory_bytes += u64::from(slots) * NODE_BYTES;
         if self.len > self.pages.len() * PAGE {
             self.add_page(first.saturating_sub(1));
         }
@@ -173,6 +209,22 @@ mod tests {
                 _ => NodeId::counted((1 << 40) - 1 - random.roll(100 * variety)),
             },
             revision: u64::from(u32::MAX) + random.roll(variety),
+        }
+    }
+
+    #[test]
+    fn emptied_pages_hold_no_memory_and_are_used_again() {
+        let mut random = Random::new(1);
+        let mut arena = Arena::new();
+        for _ in 0..2 {
+            let mut slots = Vec::new();
+            for _ in 0..3 * PAGE {
+                slots.push(arena.next_slot());
+                assert_eq!(slots.last(), Some(&arena.push(slot(&mut random, 40))));
+            }
+            slots.into_iter().for_each(|at| arena.free(at));
+            assert_eq!((arena.len, arena.memory_bytes), (3 * PAGE, 0));
+            assert!(std::ptr::eq(arena.page(0), arena.page(2 * PAGE)));
         }
     }
 

@@ -49,6 +49,7 @@ mod draft;
 mod edit;
 mod error;
 mod fit;
+mod footprint;
 #[cfg(feature = "formats")]
 pub mod formats;
 mod id;

@@ -76,6 +76,16 @@ impl<T: Item, const PAGE: usize> Pages<T, PAGE> {
         self.len
     }
 
+    /// Replaces the page that contains the slot `at`.
+    pub(crate) fn set_page(&mut self, at: u32, page: Arc<[T; PAGE]>) {
+        let number = Self::page_number(at);
+        if let Some(high) = Arc::make_mut(&mut self.top).get_mut(number >> (2 * FAN_BITS))
+            && let Some(low) = &mut Arc::make_mut(high)[(number >> FAN_BITS) % FAN]
+        {
+            Arc::make_mut(low)[number % FAN] = Some(page);
+        }
+    }
+
     /// Appends a new slot; `None` if slot numbers are exhausted.
     pub(crate) fn push(&mut self, value: T) -> Option<u32> {
         let at = self.len;

@@ -232,9 +232,7 @@ impl Tree {
             }
             _ => Arc::new(children),
         };
-        if let Some(held) = self.slots.get_mut(at).and_then(|slot| slot.into_held(view)) {
-            *held = Held::Bag(children);
-        }
+        self.edit(at, |slot| slot.set_held(view, Held::Bag(children)));
     }
 
     /// Adds a node without a parent.

@@ -11,6 +11,8 @@ use crate::{
 
 /// With its reference count, a page fills 2 KiB, which is a size class of allocators.
 pub(super) const PAGE_SLOTS: usize = 61;
+/// [`Page::free`] of a page without nodes.
+pub(super) const ALL_FREE: u64 = (1 << PAGE_SLOTS) - 1;
 const _: () = assert!(size_of::<Page>() + size_of::<usize>() <= 2048);
 
 #[derive(Clone)]
@@ -21,6 +23,8 @@ pub(super) struct Page {
     pub(super) extras: Dictionary<Option<Arc<Extra>>>,
     /// The id of each cell. `None`: all ids are counters of at most 40 bits, which cells and families hold.
     pub(super) ids: Option<Box<[NodeId; PAGE_SLOTS]>>,
+    /// One bit for each slot that was freed, and can be used again.
+    pub(super) free: u64,
     pub(super) cells: [Cell; PAGE_SLOTS],
 }
 
@@ -55,6 +59,7 @@ impl Page {
         families: Dictionary::new(),
         extras: Dictionary::new(),
         ids: None,
+        free: 0,
         cells: [Cell::VACANT; PAGE_SLOTS],
     };
 

@@ -20,16 +20,23 @@ const SEARCHED_LABELS_MAX: usize = 32;
 pub(crate) struct SlotMut<'a> {
     page: &'a mut Page,
     place: usize,
+    /// The estimated memory of the whole arena.
+    memory_bytes: &'a mut u64,
 }
 
 impl<'a> SlotMut<'a> {
     #[inline]
-    pub(super) fn new(page: &'a mut Page, place: usize) -> Self {
-        Self { page, place }
+    pub(super) fn new(page: &'a mut Page, place: usize, memory_bytes: &'a mut u64) -> Self {
+        Self {
+            page,
+            place,
+            memory_bytes,
+        }
     }
 
     #[inline]
     pub(super) fn fill(mut self, slot: Slot) {
+        self.count(0, slot.label.heap_bytes() + slot.held.heap_bytes());
         let id_high = self.store_id(slot.id);
         self.set_family(Family {
             parent: slot.parent,
@@ -37,24 +44,36 @@ impl<'a> SlotMut<'a> {
             id_high,
             revision_high: (slot.revision >> u32::BITS) as u32,
         });
-        self.set_label(slot.label);
+        self.store_label(slot.label);
         self.set_extra(slot.extra);
         self.cell().held = slot.held;
         self.cell().revision_low = slot.revision as u32;
     }
 
-    pub(super) fn vacate(mut self, next_free: u32) {
+    pub(super) fn vacate(mut self) {
+        let old = self.get();
+        self.count(old.label().heap_bytes() + old.stored().heap_bytes(), 0);
         self.set_extra(None);
         self.store_id(NodeId::ROOT);
         *self.cell() = Cell::VACANT;
-        self.cell().revision_low = next_free;
     }
 
     #[inline]
     pub(crate) fn replace_stored(&mut self, held: Held) -> Held {
+        self.count(self.get().stored().heap_bytes(), held.heap_bytes());
         std::mem::replace(&mut self.cell().held, held)
     }
 
+    #[inline]
+    pub(crate) fn set_held(&mut self, view: View, held: Held) {
+        if view == View::Shown && self.get().overlay().is_some() {
+            self.edit_extra(|extra| extra.overlay = Some(held));
+        } else {
+            self.replace_stored(held);
+        }
+    }
+
+    /// For changing the children of a bag. Other changes would not be counted.
     #[inline]
     pub(crate) fn into_held(self, view: View) -> Option<&'a mut Held> {
         let is_hidden = view == View::Shown && self.get().overlay().is_some();
@@ -100,8 +119,13 @@ impl<'a> SlotMut<'a> {
         });
     }
 
-    #[inline]
     pub(crate) fn set_label(&mut self, label: Label) {
+        self.count(self.get().label().heap_bytes(), label.heap_bytes());
+        self.store_label(label);
+    }
+
+    #[inline]
+    fn store_label(&mut self, label: Label) {
         // The keys of a large bag do not repeat. Fields mostly come in the same order as in the previous record.
         let may_repeat = self.get().leaf() == NONE && self.page.labels.len() <= SEARCHED_LABELS_MAX;
         let likely = self.previous().label.wrapping_add(1);
@@ -114,10 +138,7 @@ impl<'a> SlotMut<'a> {
 
     /// Edits the rarely used fields, and frees their box if it becomes empty.
     pub(crate) fn edit_extra<T>(&mut self, edit: impl FnOnce(&mut Extra) -> T) -> T {
-        let mut extra = self
-            .extra_entry()
-            .and_then(Option::take)
-            .unwrap_or_default();
+        let mut extra = self.take_extra().unwrap_or_default();
         let result = edit(Arc::make_mut(&mut extra));
         self.set_extra(Some(extra).filter(|extra| !extra.is_empty()));
         result
@@ -125,6 +146,8 @@ impl<'a> SlotMut<'a> {
 
     #[inline]
     pub(crate) fn set_extra(&mut self, extra: Option<Arc<Extra>>) {
+        self.take_extra();
+        self.count(0, extra.as_deref().map_or(0, Extra::heap_bytes));
         let is_needed = extra.is_some();
         if let Some(entry) = self.extra_entry() {
             *entry = extra;
@@ -135,6 +158,18 @@ impl<'a> SlotMut<'a> {
             let Page { extras, cells, .. } = &mut *self.page;
             cells[self.place].extra = extras.add(extra, cells.iter().map(|cell| cell.extra));
         }
+    }
+
+    #[inline]
+    fn take_extra(&mut self) -> Option<Arc<Extra>> {
+        let extra = self.extra_entry()?.take()?;
+        self.count(extra.heap_bytes(), 0);
+        Some(extra)
+    }
+
+    #[inline]
+    fn count(&mut self, old_bytes: usize, new_bytes: usize) {
+        *self.memory_bytes = *self.memory_bytes + new_bytes as u64 - old_bytes as u64;
     }
 
     #[inline]
