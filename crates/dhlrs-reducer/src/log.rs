@@ -9,4 +9,5 @@ pub(crate) mod knowledge;
 pub(crate) mod packed;
 pub(crate) mod rank;
 pub(crate) mod recents;
+mod runs;
 pub(crate) mod tail;

@@ -5,10 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, STAMP_AHEAD_MS_MAX, Stamp, VersionVector};
-use dhlrs_feed::{
-    ControlRecord, Dep, Event, EventDot, EventId, FeedEnd, FeedId, IdMap, PackedRun, Payload,
-    TreeOp,
-};
+use dhlrs_feed::{ControlRecord, Dep, Event, EventDot, EventId, FeedEnd, FeedId, IdMap};
 use smallvec::SmallVec;
 
 use crate::compaction::mark_trial::TriedBase;
@@ -28,6 +25,10 @@ use crate::view::{NodeView, Told, ViewChanges};
 /// Events examined per call of `shrink`: about 1 ms. A reader that repeatedly scans all events has to unpack this many
 /// again after each call.
 const SHRUNK_EVENTS_MAX: u64 = 16 * 1024;
+/// The memory of a packed bag node, with its share of the indexes.
+const NODE_BYTES: u64 = 64;
+/// The memory of an unpacked bag node, with its creation path.
+const UNPACKED_NODE_BYTES: u64 = 224;
 
 /// Builds a store's tree by applying the store's events.
 ///
@@ -153,6 +154,16 @@ impl Reducer {
         now_ms: u64,
     ) -> ViewChanges {
         let came = self.store(events, now_ms);
+        self.reduce_stored(&came, records, now_ms)
+    }
+
+    /// `came` lists the feeds that have new events.
+    pub(crate) fn reduce_stored(
+        &mut self,
+        came: &[FeedId],
+        records: impl IntoIterator<Item = (u64, ControlRecord)>,
+        now_ms: u64,
+    ) -> ViewChanges {
         let unseen = |(number, _): &(u64, ControlRecord)| *number > self.control.number;
         let records: Vec<_> = records.into_iter().filter(unseen).collect();
         if !records.is_empty() {
@@ -164,7 +175,7 @@ impl Reducer {
         while self.follow_next_record() {
             self.deliver(now_ms);
         }
-        self.pack(&came);
+        self.pack(came);
         let changes = self.settle();
         if IS_EAGER {
             self.pack_pages();
@@ -191,37 +202,8 @@ impl Reducer {
         self.pack(&came);
     }
 
-    /// Like [`Reducer::take_in`], for a caller that also has the encoded batch: `events` must be the unpacked content
-    /// of `run`. The reducer keeps the batch instead of the events, which saves time and memory for long batches.
-    pub fn take_in_run(&mut self, run: PackedRun, events: Vec<(Event, EventId)>, now_ms: u64) {
-        let (feed, first) = (*run.feed(), run.numbers().start);
-        let after = self.base.seq(&feed);
-        let branch = self.tail.get(&feed);
-        let is_next = branch.map_or(first == after + 1, |branch| branch.ends_before(first));
-        // Do not keep a batch packed if it contains a Remove or Clear. Their timestamps are read at every startup,
-        // which would require unpacking the batch.
-        let removes = |(event, _): &(Event, EventId)| {
-            matches!(
-                event.payload,
-                Payload::Tree(TreeOp::Remove { .. } | TreeOp::Clear { .. })
-            )
-        };
-        let begins = |(event, _): &(Event, EventId)| event.dot == Dot::new(feed, first);
-        let is_whole = events.first().is_some_and(begins) && events.len() == run.numbers().count();
-        if !is_next || !is_whole || events.iter().any(removes) {
-            return self.take_in(events, now_ms);
-        }
-        let branch = self.tail.entry(feed);
-        branch
-            .or_insert_with(|| Branch::after(after))
-            .append_run(run, events);
-        self.try_again(feed);
-        self.take_in([], now_ms);
-        self.pack(&[feed]);
-    }
-
     /// Adds events to the tail, and returns their feeds.
-    fn store(
+    pub(crate) fn store(
         &mut self,
         events: impl IntoIterator<Item = (Event, EventId)>,
         now_ms: u64,
@@ -273,7 +255,7 @@ impl Reducer {
     }
 
     /// Packs the applied events of these feeds.
-    fn pack(&mut self, feeds: &[FeedId]) {
+    pub(crate) fn pack(&mut self, feeds: &[FeedId]) {
         for feed in feeds {
             let progress = self.head.feeds.get_mut(feed);
             if let Some((branch, progress)) = self.tail.get_mut(feed).zip(progress) {
@@ -338,7 +320,7 @@ impl Reducer {
         self.reduce([], [], now_ms)
     }
 
-    fn try_again(&mut self, feed: FeedId) {
+    pub(crate) fn try_again(&mut self, feed: FeedId) {
         wait(&mut self.waiting, feed);
     }
 
@@ -544,6 +526,25 @@ impl Reducer {
     #[must_use]
     pub fn has_grown(&self) -> bool {
         self.head.tree.nodes.has_grown()
+    }
+
+    /// Estimates the memory of the merge state, without events and long values. O(1).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn memory_bytes(&self) -> u64 {
+        self.head.tree.nodes.len() as u64 * NODE_BYTES
+    }
+
+    /// Estimates the further memory for removing this many bag nodes at once, and for a compaction. Both unpack bag nodes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reserve_bytes(&self, visible_nodes: u64) -> u64 {
+        let compacted = if self.is_rooted {
+            self.head.tree.nodes.len() as u64
+        } else {
+            0
+        };
+        (visible_nodes + compacted) * UNPACKED_NODE_BYTES
     }
 
     /// The last applied event of each feed.

@@ -1,12 +1,13 @@
 //! Packed batches: the events of a batch as their author encoded them, which a replica decodes only on demand.
 
 use dhlrs_clock::Dot;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use triomphe::Arc;
 
+use crate::run::SIGNATURE_BYTES;
 use crate::run::cursor::Cursor;
 use crate::run::dictionary::Dictionary;
-use crate::{Event, EventId, FeedId, RUN_BYTES_MAX, RunError, RunHeader};
+use crate::{Event, EventId, FeedId, RUN_BYTES_MAX, RunError, RunHeader, StoreId};
 
 /// The events of a batch, without their ids: about 8 bytes for a small event.
 ///
@@ -21,11 +22,14 @@ struct Encoded {
     header: RunHeader,
     /// The initial hash for the chain of event ids.
     opening: EventId,
-    #[serde(
-        serialize_with = "dhlrs_codec::as_bytes",
-        deserialize_with = "dhlrs_codec::bounded_bytes::<_, RUN_BYTES_MAX>"
-    )]
-    bodies: Vec<u8>,
+    bodies: Bodies,
+}
+
+/// The encoded events: the end of a buffer, which may hold the whole signed batch.
+#[derive(Debug, Eq)]
+struct Bodies {
+    buffer: std::sync::Arc<[u8]>,
+    start: usize,
 }
 
 impl PackedRun {
@@ -34,8 +38,39 @@ impl PackedRun {
             feed,
             header,
             opening,
-            bodies: bodies.to_vec(),
+            bodies: Bodies::copy_of(bodies),
         }))
+    }
+
+    /// Refers to the events in `signed`, without a copy. The arguments are those of [`Run::read_own`](crate::Run::read_own).
+    /// `None`: the header is invalid.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within(
+        store: &StoreId,
+        feed: FeedId,
+        prev: &EventId,
+        signed: &std::sync::Arc<[u8]>,
+    ) -> Option<Self> {
+        let mut from = Cursor::new(signed);
+        let header = RunHeader::take(&mut from).ok()?;
+        from.array::<SIGNATURE_BYTES>().ok()?;
+        Some(Self(Arc::new(Encoded {
+            feed,
+            header,
+            opening: header.opening(store, &feed, prev),
+            bodies: Bodies {
+                buffer: signed.clone(),
+                start: from.at(),
+            },
+        })))
+    }
+
+    /// Whether both are clones of one value.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_clone_of(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
     }
 
     /// The feed.
@@ -60,7 +95,7 @@ impl PackedRun {
     /// The size of the encoded events.
     #[must_use]
     pub fn bytes_len(&self) -> usize {
-        self.0.bodies.len()
+        self.0.bodies.bytes().len()
     }
 
     /// Decodes the events with their ids. Never panics, and uses memory proportional to the encoded size.
@@ -70,8 +105,39 @@ impl PackedRun {
     /// When the bytes are damaged.
     pub fn unpack(&self) -> Result<Vec<(Event, EventId)>, RunError> {
         let run = &*self.0;
-        let mut from = Cursor::new(&run.bodies);
+        let mut from = Cursor::new(run.bodies.bytes());
         decode_events(&run.feed, &run.header, run.opening, &mut from)
+    }
+}
+
+impl Bodies {
+    fn copy_of(bytes: &[u8]) -> Self {
+        Self {
+            buffer: bytes.into(),
+            start: 0,
+        }
+    }
+
+    fn bytes(&self) -> &[u8] {
+        self.buffer.get(self.start..).unwrap_or_default()
+    }
+}
+
+impl PartialEq for Bodies {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes() == other.bytes()
+    }
+}
+
+impl Serialize for Bodies {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_bytes(self.bytes())
+    }
+}
+
+impl<'de> Deserialize<'de> for Bodies {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        dhlrs_codec::bounded_bytes::<_, RUN_BYTES_MAX>(from).map(|bytes| Self::copy_of(&bytes))
     }
 }
 

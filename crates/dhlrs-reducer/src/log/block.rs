@@ -88,8 +88,8 @@ impl Block {
     }
 
     /// Whether the next event of the feed belongs in this block.
-    pub(crate) const fn is_unfinished(&self) -> bool {
-        has_room(self.count, self.next())
+    pub(crate) fn is_unfinished(&self) -> bool {
+        self.run().is_none() && has_room(self.count, self.next())
     }
 
     /// Returns the events. The first call unpacks and caches them.

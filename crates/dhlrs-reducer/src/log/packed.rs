@@ -12,7 +12,7 @@ use crate::log::block::StoredEvent;
 pub(crate) enum Packed {
     /// Events that the reducer has packed.
     Events(PackedEvents),
-    /// A long signed batch, kept in the encoding in which the caller passed it.
+    /// A signed batch, kept in the encoding in which the caller passed it.
     Run(PackedRun),
 }
 

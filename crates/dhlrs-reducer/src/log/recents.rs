@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use dhlrs_clock::Stamp;
-use dhlrs_feed::EventId;
+use dhlrs_feed::{EventId, PackedRun};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use triomphe::Arc;
@@ -113,7 +113,7 @@ impl Recents {
     /// `control`.
     pub(crate) fn first_with_control(&self, control: u64, last: u64) -> Option<Stamp> {
         let pages = self.pages.iter().take_while(|page| page.first <= last);
-        let pages = pages.filter(|page| !page.is_run_before(control));
+        let pages = pages.filter(|page| page.run().is_none_or(|run| run.control() >= control));
         let all = pages.flat_map(|page| (page.first..=last).zip(page.recents()));
         all.filter(|(number, recent)| *number >= self.first && recent.control >= control)
             .find_map(|(_, recent)| recent.stamp)
@@ -156,7 +156,9 @@ impl Recents {
         };
         self.next = next;
         match self.pages.last_mut() {
-            Some(page) if has_room(page.len(), number) => Arc::make_mut(page).push(recent),
+            Some(page) if has_room(page.len(), number) && page.run().is_none() => {
+                Arc::make_mut(page).push(recent)
+            }
             _ => {
                 // Most feeds of a store with many authors stay short: the first page grows as it fills.
                 let room = if self.pages.is_empty() { 1 } else { BLOCK };
@@ -199,7 +201,11 @@ impl Recents {
         };
         let end = self.begin_page_at(numbers.end).unwrap_or(self.pages.len());
         let pages = self.pages.get(begin..end).unwrap_or_default();
-        if pages.iter().all(|page| page.is_shrunk()) {
+        let is_shared = |page: &Page| match events {
+            Packed::Run(run) => page.run().is_some_and(|own| own.is_clone_of(run)),
+            Packed::Events(_) => true,
+        };
+        if pages.iter().all(|page| page.is_shrunk() && is_shared(page)) {
             return;
         }
         let mut are_void = Vec::with_capacity(numbers.clone().count());
@@ -317,10 +323,15 @@ impl Page {
         matches!(&self.recents, Listed::Packed { read, .. } if read.get().is_none())
     }
 
-    /// Whether the page is a packed event batch that was written before its author had applied the control record
-    /// `control`.
-    fn is_run_before(&self, control: u64) -> bool {
-        matches!(&self.recents, Listed::Packed { events: Packed::Run(run), .. } if run.control() < control)
+    /// The event batch that the page refers to, if any.
+    const fn run(&self) -> Option<&PackedRun> {
+        match &self.recents {
+            Listed::Packed {
+                events: Packed::Run(run),
+                ..
+            } => Some(run),
+            _ => None,
+        }
     }
 
     fn push(&mut self, recent: Recent) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 use std::ops::Range;
 
-use dhlrs_feed::{FeedId, PackedRun};
+use dhlrs_feed::{FeedId, PackedRun, Payload, TreeOp};
 use triomphe::Arc;
 
 use crate::CheckpointError;
@@ -27,6 +27,8 @@ pub(crate) struct Branch {
     open: Arc<Vec<StoredEvent>>,
     /// The events that follow a gap in the sequence, keyed by sequence number.
     strays: BTreeMap<u64, StoredEvent>,
+    /// The number of the last event for which [`is_removal`] holds, among those that were stored unpacked. 0: there is none.
+    last_removal: u64,
 }
 
 impl Branch {
@@ -39,6 +41,7 @@ impl Branch {
             blocks: Vec::new(),
             open: Arc::default(),
             strays: BTreeMap::new(),
+            last_removal: 0,
         }
     }
 
@@ -60,11 +63,38 @@ impl Branch {
         }
     }
 
-    /// Stores the events of a long batch as one block. The events must be next in sequence, and no later event may be
+    /// Stores the events of a batch as one block. The events must be next in sequence, and no later event may be
     /// stored.
     pub(crate) fn append_run(&mut self, run: PackedRun, events: Vec<StoredEvent>) {
         debug_assert!(self.ends_before(run.numbers().start));
         self.append_block(Block::of(self.next, events, Some(run)));
+    }
+
+    /// Replaces the last events, which must be applied, by their batch. Calls `tell` for each block that is packed.
+    pub(crate) fn end_with_run(&mut self, run: PackedRun, mut tell: impl FnMut(&Packed)) {
+        let Range { start, end } = run.numbers();
+        if !self.ends_before(end) || start < self.first || start <= self.last_removal {
+            return;
+        }
+        self.drop_above(start - 1);
+        self.end_block();
+        self.pack_upto(start - 1, &mut tell);
+        let packed = Packed::Run(run);
+        tell(&packed);
+        self.append_block(Block::packed(packed));
+    }
+
+    /// Replaces an equal batch by this one. Returns whether there was such a batch.
+    pub(crate) fn share_run(&mut self, run: &PackedRun) -> bool {
+        let at = find_block(&self.blocks, |block| block.first(), run.numbers().start);
+        let Some(block) = at
+            .and_then(|at| self.blocks.get_mut(at))
+            .filter(|block| block.run() == Some(run))
+        else {
+            return false;
+        };
+        *block = Arc::new(Block::packed(Packed::Run(run.clone())));
+        true
     }
 
     fn append_block(&mut self, block: Block) {
@@ -89,6 +119,9 @@ impl Branch {
         if self.open.is_empty() {
             self.begin_block();
         }
+        if is_removal(&stored) {
+            self.last_removal = self.next;
+        }
         Arc::make_mut(&mut self.open).push(stored);
         self.next += 1;
         if self.next % BLOCK == 1 {
@@ -106,11 +139,12 @@ impl Branch {
     }
 
     fn end_block(&mut self) {
+        if self.open.is_empty() {
+            return;
+        }
         let events = std::mem::take(Arc::make_mut(&mut self.open));
         let first = self.next - events.len() as u64;
-        if !events.is_empty() {
-            self.blocks.push(Arc::new(Block::of(first, events, None)));
-        }
+        self.blocks.push(Arc::new(Block::of(first, events, None)));
     }
 
     /// Moves the events of the last block to `open`, so that events can be appended.
@@ -339,6 +373,15 @@ impl Branch {
         }
         examined
     }
+}
+
+/// Whether the event is a Remove or a Clear. Their timestamps are read at every start, so they are not kept in a batch, which
+/// would have to be unpacked.
+pub(crate) const fn is_removal((event, _): &StoredEvent) -> bool {
+    matches!(
+        event.payload,
+        Payload::Tree(TreeOp::Remove { .. } | TreeOp::Clear { .. })
+    )
 }
 
 /// The block at which the next search for unpacked copies begins.

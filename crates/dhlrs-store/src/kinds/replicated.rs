@@ -26,6 +26,7 @@ mod returning;
 pub(crate) mod salvage;
 mod sharing;
 mod starting;
+mod stored_runs;
 pub(crate) mod writing;
 
 use dhlrs_clock::Time;

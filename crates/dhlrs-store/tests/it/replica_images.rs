@@ -52,7 +52,7 @@ fn import(node: &mut Bench, bag: &str) {
 }
 
 #[test]
-fn the_writer_of_a_long_transaction_keeps_no_ids_of_its_events() {
+fn no_replica_keeps_the_event_ids_of_a_long_transaction() {
     let mut mesh = Mesh::of(2);
     mesh.link(0, 1);
     import(&mut mesh.nodes[0], "a");
@@ -62,7 +62,11 @@ fn the_writer_of_a_long_transaction_keeps_no_ids_of_its_events() {
         node.request_of(local(), Request::Checkpoint);
         node.image.as_ref().unwrap().0.concat().len()
     });
-    assert!(writer + 600 * 32 < reader, "{writer} and {reader} bytes");
+    // The image has about 33,000 bytes without the ids of its 600 events.
+    assert!(
+        writer.max(reader) < 33_000 + 600 * 32 / 4,
+        "{writer} and {reader} bytes"
+    );
 }
 
 #[test]

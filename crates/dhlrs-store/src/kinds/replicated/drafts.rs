@@ -182,6 +182,7 @@ impl Replica {
                 .unwrap_or_default();
         }
         self.run_bytes -= above.values().map(|run| run.bytes.len()).sum::<usize>();
+        self.history_memory_bytes -= above.values().map(StoredRun::memory_bytes).sum::<usize>();
         let first = above.first_key_value();
         let after = first.map(|(seq, run)| FeedEnd {
             seq: *seq,

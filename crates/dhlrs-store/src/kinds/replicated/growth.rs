@@ -4,15 +4,9 @@ use crate::kinds::replicated::replica::Replica;
 
 /// The estimated memory use of a history at which a node first warns. The node warns again at each doubling.
 const HISTORY_BYTES_WARNED: usize = 1 << 30;
-/// The memory overhead per stored event batch in the indexes of the replica and of the feeds.
-const RUN_MEMORY_BYTES: usize = 150;
-/// The history's size is re-estimated after this many bytes of new signed event batches. An estimate costs O(feeds).
-const ESTIMATE_EVERY_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Default)]
 pub(crate) struct Growth {
-    /// The bytes of all signed event batches at the last estimate.
-    run_bytes: usize,
     /// The estimate at the last warning, in bytes. 0: there was no warning.
     warned_bytes: usize,
     /// The number of dropped conflicts at the last warning.
@@ -28,19 +22,11 @@ impl Growth {
                 "there was no room for the oldest open conflicts: compaction has dropped {dropped} so far"
             ));
         }
-        let runs = || replica.runs.values().map(|runs| runs.len()).sum();
-        (!replica.is_rooted()).then(|| self.warning(replica.run_bytes, runs))?
+
+        (!replica.is_rooted()).then(|| self.warning(replica.history_memory_bytes))?
     }
 
-    fn warning(&mut self, run_bytes: usize, runs: impl FnOnce() -> usize) -> Option<String> {
-        if run_bytes < self.run_bytes + ESTIMATE_EVERY_BYTES {
-            return None;
-        }
-        self.run_bytes = run_bytes;
-        // The reducer keeps a second copy of the events.
-        let bytes = run_bytes
-            .saturating_mul(2)
-            .saturating_add(runs() * RUN_MEMORY_BYTES);
+    fn warning(&mut self, bytes: usize) -> Option<String> {
         if bytes < HISTORY_BYTES_WARNED.max(self.warned_bytes.saturating_mul(2)) {
             return None;
         }
@@ -61,8 +47,7 @@ mod tests {
     fn a_sensor_is_warned_once_at_each_doubling() {
         let mut growth = Growth::default();
         let writes = (0..15_000_000).step_by(1_000);
-        let warned =
-            writes.filter_map(|writes| Some((writes, growth.warning(writes * 93, || writes)?)));
+        let warned = writes.filter_map(|writes| Some((writes, growth.warning(writes * 336)?)));
         let (writes, texts): (Vec<_>, Vec<_>) = warned.unzip();
         assert!(
             matches!(writes[..], [3_000_000..3_500_000, _, _]),

@@ -155,9 +155,13 @@ impl ReplicaReader {
         replica.clock.raise(replica.reducer.greatest_stamp());
         replica.drafts = self.drafts;
         replica.decided = self.decided;
-        let stored = self.runs.values().flat_map(BTreeMap::values);
-        replica.run_bytes = stored.map(|run| run.bytes.len()).sum();
+        for (feed, runs) in &self.runs {
+            for run in runs.values().filter_map(|run| run.shared(&head.id, *feed)) {
+                replica.reducer.share_run(run);
+            }
+        }
         replica.runs = self.runs;
+        replica.count_runs();
         if let Some(mut own) = head.own_feed(head.id, replication) {
             for record in self.unsigned {
                 let events = own.writer.replay(&record);

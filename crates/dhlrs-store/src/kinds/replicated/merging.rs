@@ -1,9 +1,7 @@
 //! Merges data from other replicas, and handles its effects on this replica's feed.
 
 use dhlrs_bag::{Bag, Change};
-use dhlrs_feed::{
-    Accepted, ControlRecord, Event, EventId, FeedClosed, FeedCut, NewRun, SignedRecord,
-};
+use dhlrs_feed::{Accepted, ControlRecord, FeedClosed, FeedCut, NewRun, SignedRecord};
 use dhlrs_wire::DraftCause;
 
 use crate::durable::lost::Lost;
@@ -97,12 +95,11 @@ impl Replica {
             self.withdraw(&cut.feed, cut.at, self.why_ended(&cut.feed));
             self.reducer.take_back(&cut.feed, cut.at, now_ms);
         }
-        let mut events: Vec<(Event, EventId)> = Vec::new();
+        let mut runs = Vec::new();
         for new in incoming.runs {
-            self.store_run(&new.run);
-            events.extend(new.events);
+            runs.push((self.store_run(&new.run), new.events));
         }
-        for (event, id) in &events {
+        for (event, id) in runs.iter().flat_map(|(_, events)| events) {
             // The event of this draft was received from a peer, so other replicas have it.
             let name = (event.dot.feed, event.dot.seq);
             if self.drafts.get(&name).is_some_and(|draft| draft.id == *id) {
@@ -110,9 +107,10 @@ impl Replica {
             }
         }
         if let Some(step) = incoming.step {
-            self.unreduced.extend(events);
+            self.unreduced
+                .extend(runs.drain(..).flat_map(|(_, events)| events));
             let step = self.unreduced.len().min(step as usize);
-            events = self.unreduced.drain(..step).collect();
+            runs.push((None, self.unreduced.drain(..step).collect()));
         }
         let records = incoming.records.iter();
         let records: Vec<_> = records
@@ -123,7 +121,7 @@ impl Replica {
                 self.promised.remove(author);
             }
         }
-        let changes = self.reducer.reduce(events, records, now_ms);
+        let changes = self.reducer.reduce_runs(runs, records, now_ms);
         list.extend(self.show(&changes, bag, revision, &mut lost));
         if !incoming.closed.is_empty() {
             for closed in &incoming.closed {

@@ -10,8 +10,7 @@ use dhlrs_bag::{Bag, Change, Changes, Meta, NodeId};
 use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_MAX};
 use dhlrs_feed::{
     AntiEntropy, Capability, ControlLog, Dep, Epoch, Event, EventId, FeedEnd, FeedId, FeedLinkId,
-    FeedSet, OwnRecord, Payload, Run, RunError, RunLimits, RunWriter, SignedRecord, StoreId,
-    WrittenEvents,
+    FeedSet, OwnRecord, Payload, RunLimits, RunWriter, SignedRecord, StoreId, WrittenEvents,
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_policy::ShareWriter;
@@ -55,6 +54,8 @@ pub(crate) struct Replica {
     pub(crate) runs: BTreeMap<FeedId, BTreeMap<u64, StoredRun>>,
     /// Bytes of all stored signed event batches.
     pub(crate) run_bytes: usize,
+    /// The estimated memory of all stored events.
+    pub(crate) history_memory_bytes: usize,
     pub(crate) drafts: BTreeMap<DraftId, Draft>,
     /// Drafts that were applied or dropped, with the id of their first event. An entry is kept as long as that event is
     /// stored, so that the event does not become a draft again.
@@ -154,24 +155,6 @@ impl OwnFeed {
     }
 }
 
-impl StoredRun {
-    pub(crate) fn of(run: &Run) -> Self {
-        Self {
-            prev: run.claim().prev,
-            bytes: run.bytes().into(),
-        }
-    }
-
-    /// Decodes the signed batch and its events. Fails if the batch does not belong to this feed.
-    pub(crate) fn read(
-        &self,
-        store: &StoreId,
-        feed: &FeedId,
-    ) -> Result<(Run, Vec<(Event, EventId)>), RunError> {
-        Run::read_own(store, feed, &self.prev, &self.bytes)
-    }
-}
-
 impl Feeds {
     pub(crate) fn set(&self) -> &FeedSet {
         match self {
@@ -214,6 +197,7 @@ impl Replica {
             has_unnamed: true,
             runs: BTreeMap::new(),
             run_bytes: 0,
+            history_memory_bytes: 0,
             drafts: BTreeMap::new(),
             decided: BTreeMap::new(),
             unheard: None,
@@ -408,7 +392,7 @@ impl Replica {
             )
         })?;
         own.sign(run.claim().end());
-        self.store_run(&run);
+        self.store_own_run(&run);
         if let Feeds::Reading(set) = &mut self.feeds
             && !set.restore_own(&run)
             && set.control().is_none()
@@ -502,26 +486,6 @@ impl Replica {
             self.arriving.clear();
         }
         self.arriving.extend_from_slice(bytes);
-    }
-
-    /// Stores a signed event batch, so that it can be sent to peers that request it.
-    pub(crate) fn store_run(&mut self, run: &Run) {
-        self.run_bytes += run.bytes().len();
-        let feed = self.runs.entry(*run.feed()).or_default();
-        feed.insert(run.claim().header.first - 1, StoredRun::of(run));
-    }
-
-    /// Returns the feed's stored run that follows `after`, if any.
-    pub(crate) fn run_after(&self, feed: &FeedId, after: &FeedEnd) -> Option<Vec<u8>> {
-        let stored = self.runs.get(feed)?.get(&after.seq)?;
-        (stored.prev == after.id).then(|| stored.bytes.to_vec())
-    }
-
-    /// Whether a batch of events that we signed is still stored. Invalidated batches are not stored.
-    pub(crate) fn has_run(&self, run: &Run) -> bool {
-        let runs = self.runs.get(run.feed());
-        let stored = runs.and_then(|runs| runs.get(&(run.claim().header.first - 1)));
-        stored.is_some_and(|stored| *stored.bytes == *run.bytes())
     }
 
     /// Records newly written local events and their dependencies.

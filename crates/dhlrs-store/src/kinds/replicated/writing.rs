@@ -53,9 +53,14 @@ impl Replica {
         transactions: &[Vec<Payload>],
     ) -> Result<(), Refusal> {
         self.check_granted(store, bag, transactions)?;
+        self.check_feeds()
+    }
+
+    /// Checks that this process has a feed, or may begin one.
+    pub(crate) fn check_feeds(&self) -> Result<(), Refusal> {
         if self.own.is_none() && self.continued.is_none() && !self.has_room() {
             let message = "the replica has reached authors_max, its limit of feeds, and this process has no feed yet: \
-                           raise authors_max";
+                           raise authors_max (--authors-max), or write at a node that has written before";
             return Err(Refusal::new(RefusalKind::StoreFull, message));
         }
         Ok(())
@@ -160,7 +165,7 @@ impl Replica {
         if let Some(sealed) = &written.sealed {
             own.sign(sealed.run.claim().end());
             wrote.runs.push(sealed.run.clone());
-            self.store_run(&sealed.run);
+            self.store_own_run(&sealed.run);
         }
         self.note_own(written.record.clone(), &written.events);
         for (event, _) in written
@@ -188,7 +193,7 @@ impl Replica {
         let own = self.own.as_mut()?;
         let sealed = own.writer.seal(now, &*self.replication.keys.signer)?;
         own.sign(sealed.run.claim().end());
-        self.store_run(&sealed.run);
+        self.store_own_run(&sealed.run);
         Some(sealed)
     }
 }

@@ -247,8 +247,7 @@ impl Replica {
         }
         self.runs.retain(|_, runs| !runs.is_empty());
         (self.decided).retain(|(feed, seq), _| *seq > set.base(feed).seq);
-        let stored = self.runs.values().flat_map(|runs| runs.values());
-        self.run_bytes = stored.map(|run| run.bytes.len()).sum();
+        self.count_runs();
     }
 }
 
