@@ -1,10 +1,13 @@
 //! The replay window: recent changes of a store, for readers that proceed at their own pace.
 
-use std::collections::VecDeque;
+mod entries;
+mod entry;
+
 use std::sync::Arc;
 
 use dhlrs_bag::{AttributeChange, Change, ChangeKind, Changes, NodeId, Shown, Value};
 
+use self::entries::Entries;
 use crate::departed::Departed;
 use crate::error::{WindowError, WindowErrorKind};
 use crate::reach::{Selector, ancestors_before};
@@ -22,7 +25,7 @@ pub const WINDOW_BYTES_MAX: usize = 64 * 1024 * 1024;
 pub struct WindowLimits {
     /// The maximum number of changes.
     pub changes_max: usize,
-    /// The maximum estimated memory use of the changes, in bytes.
+    /// The maximum sum of [`change_bytes`]. Most changes are stored packed, and use less memory.
     pub bytes_max: usize,
 }
 
@@ -42,25 +45,16 @@ impl Default for WindowLimits {
 #[derive(Debug)]
 pub struct Window {
     limits: WindowLimits,
-    entries: VecDeque<Entry>,
+    entries: Entries,
     // The sequence number of the first entry; an entry keeps its number for ever.
     first: u64,
-    changes: usize,
-    bytes: usize,
+
     // The oldest retained revision. All later revisions are retained too.
     oldest: u64,
     next: u64,
     /// The index of touched branches; `None` until a reader falls behind. Lagging readers update the index, so it adds
     /// no cost to writes.
     touches: Option<Touches>,
-}
-
-#[derive(Debug)]
-struct Entry {
-    changes: Arc<Changes>,
-    departed: Departed,
-    bytes: usize,
-    is_overlay: bool,
 }
 
 /// A reader's position in a replay window.
@@ -106,10 +100,9 @@ impl Window {
     pub fn new(next: u64, limits: WindowLimits) -> Self {
         Self {
             limits,
-            entries: VecDeque::new(),
+            entries: Entries::default(),
             first: 0,
-            changes: 0,
-            bytes: 0,
+
             oldest: next,
             next,
             touches: None,
@@ -136,7 +129,7 @@ impl Window {
     pub fn push_with(
         &mut self,
         changes: impl Into<Arc<Changes>>,
-        mut departed: Departed,
+        departed: Departed,
     ) -> Result<(), WindowError> {
         let changes = changes.into();
         let is_overlay = changes.list.iter().all(is_overlay);
@@ -152,38 +145,43 @@ impl Window {
                 found,
             }));
         }
+        self.next = self.next.max(found.saturating_add(1));
         if changes.list.is_empty() {
-            self.next = self.next.max(found.saturating_add(1));
             return Ok(());
         }
-        departed.sort();
-        let bytes = changes.list.iter().map(change_bytes).sum::<usize>() + departed.bytes();
-        self.changes += changes.list.len();
-        self.bytes += bytes;
-        self.next = self.next.max(found.saturating_add(1));
-        self.entries.push_back(Entry {
-            changes,
-            departed,
-            bytes,
-            is_overlay,
-        });
+        self.entries.push(changes, departed, is_overlay);
         while self.entries.len() > 1
-            && (self.changes > self.limits.changes_max || self.bytes > self.limits.bytes_max)
+            && (self.entries.changes > self.limits.changes_max
+                || self.entries.bytes > self.limits.bytes_max)
         {
             self.drop_oldest();
         }
         Ok(())
     }
 
+    /// Estimates the memory that [`shrink_to`](Self::shrink_to) can free.
+    #[doc(hidden)]
+    pub fn memory_bytes(&self) -> usize {
+        self.entries.older_memory_bytes()
+    }
+
+    /// Evicts the oldest changes until [`memory_bytes`](Self::memory_bytes) is at most `bytes`.
+    #[doc(hidden)]
+    pub fn shrink_to(&mut self, bytes: usize) {
+        self.entries.pack(usize::MAX);
+        while self.memory_bytes() > bytes {
+            self.drop_oldest();
+        }
+    }
+
     fn drop_oldest(&mut self) {
-        let Some(entry) = self.entries.pop_front() else {
+        let Some(entry) = self.entries.pop() else {
             return;
         };
         self.first += 1;
-        self.changes -= entry.changes.list.len();
-        self.bytes -= entry.bytes;
+
         if !entry.is_overlay {
-            self.oldest = entry.changes.meta.revision.saturating_add(1);
+            self.oldest = entry.revision.saturating_add(1);
         }
     }
 
@@ -201,11 +199,9 @@ impl Window {
     /// no longer retained. `O(log n)`.
     #[doc(hidden)]
     pub fn after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
-        let is_before = |entry: &Entry| entry.changes.meta.revision <= revision;
-        let later = self
-            .entries
-            .range(self.entries.partition_point(is_before)..);
-        (revision.saturating_add(1) >= self.oldest).then(|| later.map(|entry| &*entry.changes))
+        let next = revision.saturating_add(1);
+        let later = self.entries.from(self.entries.count_before(next));
+        (next >= self.oldest).then(|| later.map(|(_, changes)| &**changes))
     }
 
     fn end(&self) -> u64 {
@@ -225,8 +221,8 @@ impl Window {
     /// a reader that has seen all earlier changes.
     pub fn begin_at_last(&self) -> Cursor {
         let entry = self.end().saturating_sub(1).max(self.first);
-        let revision = match self.entries.back() {
-            Some(last) if !last.is_overlay => last.changes.meta.revision,
+        let revision = match self.entries.last() {
+            Some(last) if !last.is_overlay => last.revision,
             _ => self.next,
         };
         Cursor {
@@ -252,10 +248,7 @@ impl Window {
                 next: self.next,
             }));
         }
-        // Overlay changes carry the preceding revision, so revisions never decrease.
-        let before = self
-            .entries
-            .partition_point(|entry| entry.changes.meta.revision < revision);
+        let before = self.entries.count_before(revision);
         Ok(Cursor {
             entry: self.first + before as u64,
             live_from: self.end(),
@@ -280,16 +273,17 @@ impl Window {
         let from = usize::try_from(cursor.entry.saturating_sub(self.first)).unwrap_or(usize::MAX);
         let mut around = now.map(|place| place.ancestors);
         let mut is_known = true;
-        for entry in self.entries.iter().skip(from).rev() {
-            is_known &= around.is_some() || !entry.departed.is_incomplete();
-            for change in entry.changes.list.iter().rev() {
+        for (entry, changes) in self.entries.from(from).rev() {
+            let departed = entry.departed.as_deref();
+            is_known &= around.is_some() || !departed.is_some_and(Departed::is_incomplete);
+            for change in changes.list.iter().rev() {
                 let before = match &around {
                     Some(ancestors) => ancestors_before(id, ancestors, change),
                     None if change.id == id => {
                         let was_made = change.kind == ChangeKind::Insert;
                         (!was_made).then(|| change.ancestors.clone())
                     }
-                    None => entry.departed.around(id, change),
+                    None => departed.and_then(|departed| departed.around(id, change)),
                 };
                 around = before.or(around);
             }
@@ -324,8 +318,8 @@ impl Window {
         let touches = self.touches.get_or_insert_with(|| Touches::with_seed(seed));
         touches.forget_before(self.first);
         let noted = (touches.next_entry - self.first) as usize;
-        for entry in self.entries.range(noted..) {
-            touches.note(&entry.changes.list);
+        for changes in self.entries.peek_from(noted) {
+            touches.note(&changes.list);
         }
         if !touches.has_since(&top, cursor.entry) {
             self.skip(cursor);
@@ -343,13 +337,13 @@ impl Window {
                 oldest: self.oldest,
             };
         }
-        while let Some(entry) = self.entries.get((cursor.entry - self.first) as usize) {
+        for (entry, changes) in self.entries.from((cursor.entry - self.first) as usize) {
             let is_history = entry.is_overlay && cursor.entry < cursor.live_from;
             cursor.entry += 1;
             if is_history {
                 continue;
             }
-            let changes = &entry.changes;
+
             if !entry.is_overlay {
                 cursor.revision = changes.meta.revision.saturating_add(1);
             }

@@ -325,3 +325,36 @@ fn what_a_change_takes_grows_with_what_it_holds() {
     change.new = Shown::Branch { nodes: 1_000_000 };
     assert!(change_bytes(&change) <= before);
 }
+
+#[test]
+fn old_changes_are_packed_again_after_a_reader_got_them_unchanged() {
+    let mut window = window(10_000);
+    let first = value(1, "a");
+    let nth = |revision: u64| {
+        let mut changes = first.clone();
+        changes.meta.revision = revision;
+        changes.list[0].new =
+            Shown::Scalar("x".repeat(if revision == 77 { 300_000 } else { 9 }).into());
+        changes
+    };
+    (1..=10_000).for_each(|revision| window.push(nth(revision)).unwrap());
+    let packed_bytes = window.memory_bytes();
+    assert!(packed_bytes < 10_000 * 220, "{packed_bytes}");
+    assert!(window.after(0).unwrap().cloned().eq((1..=10_000).map(nth)));
+    assert!(window.memory_bytes() > 2 * packed_bytes);
+    (10_001..=14_000).for_each(|revision| window.push(nth(revision)).unwrap());
+    assert!(window.memory_bytes() < packed_bytes);
+    assert_eq!(window.oldest(), 4_001);
+}
+
+#[test]
+fn a_shrunk_window_keeps_its_newest_revision_and_tells_a_slow_reader() {
+    let mut window = window(100);
+    let mut cursor = window.begin_now();
+    (1..=5).for_each(|revision| window.push(value(revision, "a")).unwrap());
+    window.shrink_to(0);
+    assert_eq!(
+        read(&window, &mut cursor, &mut selector("a")),
+        ["lagged 4 5", "5 value"]
+    );
+}
