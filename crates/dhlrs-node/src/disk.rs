@@ -1,10 +1,13 @@
-//! The data directory, and the driver's handle to the thread of each store.
+//! The data directory, and the driver's handle to the log of each store.
 
 mod attributions;
+mod berth;
 pub(crate) mod blobs;
 mod kept_log;
-mod log_thread;
+mod log_worker;
 pub(crate) mod names;
+mod open_log;
+mod pool;
 pub(crate) mod roster;
 pub(crate) mod spool;
 pub(crate) mod text_file;
@@ -14,7 +17,6 @@ use std::cell::Cell;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::thread::{self};
 
 use dhlrs_engine::port::Input;
 use dhlrs_feed::StoreId;
@@ -24,12 +26,15 @@ use dhlrs_store::{AttributionBatch, AttributionSource, Image, LogSource, Replica
 use tokio::sync::{mpsc, oneshot};
 use tracing::warn;
 
+use crate::disk::berth::Berth;
 use crate::disk::blobs::BlobStore;
-use crate::disk::log_thread::Worker;
+use crate::disk::log_worker::{Failed, Worker};
+use crate::disk::open_log::OpenLog;
+use crate::disk::pool::Pool;
 use crate::disk::spool::OpenSpool;
 
-/// The capacity of the job queue of a store's thread. It cannot overflow: only one commit group and one checkpoint read are
-/// in flight at a time, and a check of the log file is added only to an empty queue.
+/// The capacity of the job queue of a log. It cannot overflow: only one commit group and one checkpoint read are
+/// in flight at a time.
 const JOBS_MAX: usize = 8;
 /// The capacity of the queue from all disk threads to the driver.
 pub(crate) const DISK_INPUTS_MAX: usize = 8;
@@ -42,7 +47,7 @@ pub(crate) trait Disks: Send + Sync {
     fn is_real(&self) -> bool;
 }
 
-/// A data directory that stays locked until its last thread has ended.
+/// A data directory that stays locked until its last log is closed.
 pub(crate) trait DataDirectory: Send + Sync {
     fn stores(&self) -> Result<Vec<String>, StorageError>;
     fn identity_path(&self) -> PathBuf;
@@ -65,7 +70,7 @@ pub(crate) trait DataDirectory: Send + Sync {
         store: &StoreName,
         limits: BlobLimits,
     ) -> Result<Box<dyn BlobStore>, StorageError>;
-    /// Starts the thread of a store, which first recovers the log. `inputs` receives the thread's messages.
+    /// Begins to read the log of a store. `inputs` receives its content, and the results of later jobs.
     fn open_store(
         &self,
         store: &StoreName,
@@ -76,19 +81,28 @@ pub(crate) trait DataDirectory: Send + Sync {
     ) -> std::io::Result<Opening>;
 }
 
-/// A store's thread, and the signal that its log has been read.
+/// A store's log, and the signal that it has been read.
 pub(crate) struct Opening {
     pub(crate) disk: Disk,
     pub(crate) ready: oneshot::Receiver<Result<(), StorageError>>,
 }
 
-/// The driver's handle to a store's thread. When the handle is dropped, the thread exits on its own.
-#[derive(Debug)]
+/// The driver's handle to a store's log. When the handle is dropped, the log closes on its own.
 pub(crate) struct Disk {
     jobs: mpsc::Sender<Job>,
+    // Dropped after `jobs`, so that the log finds its queue closed.
+    berth: WakeOnDrop,
     ended: oneshot::Receiver<()>,
     /// The number of completed replays of the log.
     recoveries: u64,
+}
+
+struct WakeOnDrop(Arc<Berth>);
+
+impl Drop for WakeOnDrop {
+    fn drop(&mut self) {
+        self.0.wake_in_turn();
+    }
 }
 
 #[derive(Debug)]
@@ -111,16 +125,16 @@ pub(crate) enum Job {
     Remove {
         prunable: Prunable,
     },
-    /// Checks that the log file still exists.
-    Look,
 }
 
 impl Disk {
-    /// Queues a job. Hands the job back as an error if the thread has ended or its queue is full.
+    /// Queues a job. Hands the job back as an error if the log is closed or its queue is full.
     pub(crate) fn take(&self, job: Job) -> Result<(), Job> {
         self.jobs
             .try_send(job)
-            .map_err(mpsc::error::TrySendError::into_inner)
+            .map_err(mpsc::error::TrySendError::into_inner)?;
+        self.berth.0.wake();
+        Ok(())
     }
 
     pub(crate) fn recoveries(&self) -> u64 {
@@ -132,20 +146,21 @@ impl Disk {
         self.recoveries += 1;
     }
 
-    /// Asks an idle thread to check that the log file exists. A busy thread checks anyway.
-    pub(crate) fn look(&self) {
-        if self.jobs.capacity() == self.jobs.max_capacity() {
-            // An error means that the thread has stopped, which is reported elsewhere.
-            let _ = self.jobs.try_send(Job::Look);
+    /// Checks in the background that the files of these logs still exist.
+    pub(crate) fn check_files<'a>(disks: impl Iterator<Item = &'a Self>) {
+        let berths = Vec::from_iter(disks.map(|disk| disk.berth.0.clone()));
+        if let Some(pool) = berths.first().map(|berth| berth.pool.clone())
+            && !pool.has_waiting_chores()
+        {
+            pool.run_chore(move || berths.iter().for_each(|berth| berth.check_files()));
         }
     }
 
     /// Waits until all jobs are done and the log is closed.
     pub(crate) async fn close(self) {
-        let Self { jobs, ended, .. } = self;
-        drop(jobs);
-        // An error also means that the thread has ended.
-        let _ = ended.await;
+        drop(self.jobs);
+        self.berth.0.wake();
+        let _ = self.ended.await;
     }
 }
 
@@ -178,7 +193,10 @@ impl<V: Vfs> Disks for VfsDisks<V> {
                  from a backup"
             );
         }
-        Ok(Box::new(VfsDataDirectory { dir: Arc::new(dir) }))
+        Ok(Box::new(VfsDataDirectory {
+            dir: Arc::new(dir),
+            pool: Arc::default(),
+        }))
     }
 
     fn is_real(&self) -> bool {
@@ -188,6 +206,13 @@ impl<V: Vfs> Disks for VfsDisks<V> {
 
 struct VfsDataDirectory<V: Vfs> {
     dir: Arc<DataDir<V>>,
+    pool: Arc<Pool>,
+}
+
+impl<V: Vfs> Drop for VfsDataDirectory<V> {
+    fn drop(&mut self) {
+        self.pool.close();
+    }
 }
 
 impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
@@ -262,22 +287,22 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
             recoveries: Cell::new(0),
         };
         let dir = self.dir.clone();
-        thread::Builder::new()
-            .name(format!("dhlrs {store}"))
-            .spawn(move || {
-                worker.run(&dir, id, is_ready);
-                // The directory's lock is released before the thread reports its end.
-                drop(dir);
-                let _ = has_ended.send(());
-            })?;
-        Ok(Opening {
-            disk: Disk {
-                jobs,
-                ended,
-                recoveries: 0,
+        let berth = Berth::new(self.pool.clone());
+        let disk = Disk {
+            jobs,
+            berth: WakeOnDrop(berth.clone()),
+            ended,
+            recoveries: 0,
+        };
+        self.pool.start()?;
+        self.pool.run_chore(
+            move || match OpenLog::start(worker, &berth, has_ended, dir, id) {
+                Ok(()) => drop(is_ready.send(Ok(()))),
+                Err(Failed::Storage(error)) => drop(is_ready.send(Err(error))),
+                Err(Failed::DriverGone) => {}
             },
-            ready,
-        })
+        );
+        Ok(Opening { disk, ready })
     }
 }
 

@@ -37,8 +37,10 @@ use crate::runtime::watchdog::Watchdog;
 /// The maximum number of pending local calls, including watches. `dhlrs serve` raises this limit by its maximum number
 /// of event streams.
 pub const CALLS_MAX: usize = 65_536;
-/// How often each store's thread checks that its log still exists, in ms. Each write checks too.
+/// How often the node checks that the files of logs still exist, in ms. Each write checks too.
 const LOOK_MS: u64 = 1_000;
+/// The number of logs in one such check. Further logs take turns.
+const LOOKED_LOGS_MAX: usize = 32;
 /// The maximum number of commands per turn. Their frames are sent before the next batch is handled,
 /// to keep the peer busy.
 const BATCH_MAX: usize = 31;
@@ -88,6 +90,8 @@ pub(crate) struct State {
     pub(crate) log: LimitedLog,
     /// Whether a store was opening when this turn began.
     was_opening: bool,
+    /// The number of logs that were checked in this round.
+    checked_logs: usize,
     /// The queues from replicas to the tasks of topics, keyed by link.
     pub(crate) topics: BTreeMap<dhlrs_feed::FeedLinkId, mpsc::Sender<dhlrs_engine::ToTopic>>,
 }
@@ -122,6 +126,7 @@ impl State {
             results: VecDeque::new(),
             log: LimitedLog::new(),
             was_opening: true,
+            checked_logs: 0,
             topics: BTreeMap::new(),
         }
     }
@@ -167,11 +172,20 @@ impl Driver {
                 Some(done) = self.state.work.join_next(), if !self.state.work.is_empty() => self.worked(done),
                 Some(_) = self.state.connection_tasks.join_next() => {}
                 () = wake, if wake_ms.is_some() => {}
-                _ = look.tick(), if !self.disks.is_empty() => self.disks.values().for_each(Disk::look),
+                _ = look.tick(), if !self.disks.is_empty() => self.check_logs(),
             }
         };
         self.shut_down().await;
         let _ = stopped.send(());
+    }
+
+    fn check_logs(&mut self) {
+        let checked = &mut self.state.checked_logs;
+        if *checked >= self.disks.len() {
+            *checked = 0;
+        }
+        Disk::check_files(self.disks.values().skip(*checked).take(LOOKED_LOGS_MAX));
+        *checked += LOOKED_LOGS_MAX;
     }
 
     /// Handles queued commands, stopping at the batch limit or at a shutdown command.

@@ -330,7 +330,7 @@ impl Driver {
                     .results
                     .push_back(Input::Checkpointed { store, is_written });
             }
-            Err(Job::Prune | Job::Remove { .. } | Job::Look) => {}
+            Err(Job::Prune | Job::Remove { .. }) => {}
         }
     }
 

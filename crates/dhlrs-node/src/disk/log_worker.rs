@@ -1,7 +1,7 @@
-//! The thread that reads and writes the log of one store.
+//! Reads the log of one store for the driver: at the start, and again after each failure.
 
 use std::cell::Cell;
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::Duration;
 
 use dhlrs_clock::RetryDelay;
@@ -9,14 +9,13 @@ use dhlrs_engine::port::Input;
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{
-    CheckpointWriter, DataDir, Log, LogOptions, LogPosition, PruneCheck, RecoverFrom,
-    Recovered as Piece, Recovery, Salvaged, StorageError, StorageErrorKind, Vfs,
+    DataDir, Log, LogOptions, LogPosition, RecoverFrom, Recovered as Piece, Recovery, Salvaged,
+    StorageError, StorageErrorKind, Vfs,
 };
-use dhlrs_store::{Image, Recovered, Replication, Salvage};
-use tokio::sync::{mpsc, oneshot};
+use dhlrs_store::{Recovered, Replication, Salvage};
+use tokio::sync::mpsc;
 use tracing::{info, warn};
 
-use crate::disk::attributions::Recorder;
 use crate::disk::{Cause, Job};
 
 /// The size of one batch of recovered records.
@@ -29,7 +28,7 @@ const REOPEN_MS_MAX: u64 = 5_000;
 pub(super) struct Worker {
     pub(super) store: StoreName,
     pub(super) jobs: mpsc::Receiver<Job>,
-    // A weak sender for helper threads. Only the driver's sender keeps this thread alive.
+    // A weak sender for helper threads. Only the driver's sender keeps the log open.
     pub(super) to_jobs: mpsc::WeakSender<Job>,
     pub(super) inputs: mpsc::Sender<Input>,
     pub(super) skips_replay: bool,
@@ -40,9 +39,9 @@ pub(super) struct Worker {
 }
 
 /// The driver is gone.
-struct DriverGone;
+pub(super) struct DriverGone;
 
-enum Failed {
+pub(super) enum Failed {
     Storage(StorageError),
     DriverGone,
 }
@@ -60,106 +59,26 @@ impl From<DriverGone> for Failed {
 }
 
 impl Worker {
-    pub(super) fn run<V: Vfs>(
-        mut self,
+    /// Opens and reads the log, and heals a damaged replica. An error returned together with the log means that it is
+    /// read-only because the disk is full.
+    pub(super) fn start<V: Vfs>(
+        &self,
         dir: &DataDir<V>,
         id: [u8; 16],
-        is_ready: oneshot::Sender<Result<(), StorageError>>,
-    ) {
-        let opened = match self.open(dir, id) {
+    ) -> Result<(Log<V>, Option<StorageError>), Failed> {
+        let (log, full) = match self.open(dir, id) {
             Err(Failed::Storage(error)) if error.is_damage() => {
-                self.heal(dir, id, error).and_then(|()| self.open(dir, id))
+                self.heal(dir, id, error)?;
+                self.open(dir, id)?
             }
-            opened => opened,
-        };
-        let opened = opened.and_then(|log| Ok((log, dir.attributions(self.store.as_str())?)));
-        let ((mut log, full), attribution_files) = match opened {
-            Ok(opened) => opened,
-            Err(Failed::Storage(error)) => {
-                let _ = is_ready.send(Err(error));
-                return;
-            }
-            Err(Failed::DriverGone) => return,
+            opened => opened?,
         };
         for repair in log.repairs() {
             info!(store = %self.store, ?repair, "the log was repaired");
         }
-        let _ = is_ready.send(Ok(()));
-        if full.is_some_and(|error| self.reopen(&mut log, error).is_err()) {
-            return;
-        }
-        let mut checkpoint: Option<JoinHandle<()>> = None;
-        let mut check: Option<JoinHandle<()>> = None;
-        let mut last_ticket = 0;
-        let mut recorder = Recorder::new(attribution_files, dir.kept_history(self.store.as_str()));
-        while let Some(job) = self.jobs.blocking_recv() {
-            let went_on = match job {
-                Job::Persist { recoveries, .. } if recoveries < self.recoveries.get() => Ok(()),
-                Job::Persist {
-                    ticket,
-                    records,
-                    syncs,
-                    attributions,
-                    ..
-                } => match append(&mut log, &records, syncs) {
-                    Ok(()) => {
-                        // Record attributions before answering, so that every acknowledged write has its principal even
-                        // if the process is killed.
-                        recorder.record(&self.store, log.durable(), attributions);
-                        last_ticket = ticket;
-                        let store = self.store.clone();
-                        self.report(Input::Durable { store, ticket })
-                    }
-                    Err(error) => self.reopen(&mut log, error),
-                },
-                Job::Checkpoint { ticket, image } => {
-                    join(&mut checkpoint);
-                    if ticket == last_ticket {
-                        log.end_segment();
-                        checkpoint = self.checkpoint(&log, image);
-                        Ok(())
-                    } else {
-                        self.report(Input::Checkpointed {
-                            store: self.store.clone(),
-                            is_written: false,
-                        })
-                    }
-                }
-                Job::Prune => {
-                    // Skip this if the previous checkpoint is still being verified. The next
-                    // checkpoint catches up on pruning.
-                    if check.as_ref().is_none_or(JoinHandle::is_finished) {
-                        join(&mut check);
-                        check = self.check(&log);
-                    }
-                    Ok(())
-                }
-                Job::Look => match log.check_files() {
-                    Ok(()) => Ok(()),
-                    Err(error) => self.reopen(&mut log, error),
-                },
-                Job::Remove { prunable } => {
-                    if let Err(error) = log.remove_prunable(prunable) {
-                        not_removed(&self.store, &error);
-                    }
-                    Ok(())
-                }
-            };
-            if went_on.is_err() {
-                break;
-            }
-        }
-        // No thread may wait for room in a queue that is no longer read.
-        self.jobs.close();
-        join(&mut checkpoint);
-        join(&mut check);
-        if let Err(error) = log.close() {
-            warn!(store = %self.store, error = %Cause(&error), "the log failed");
-        }
+        Ok((log, full))
     }
 
-    /// Opens and reads the log. An error returned together with the log means that it is read-only
-    /// because the disk is full.
     fn open<V: Vfs>(
         &self,
         dir: &DataDir<V>,
@@ -212,7 +131,7 @@ impl Worker {
         Ok(())
     }
 
-    fn report(&self, input: Input) -> Result<(), DriverGone> {
+    pub(super) fn report(&self, input: Input) -> Result<(), DriverGone> {
         self.inputs.blocking_send(input).map_err(|_| DriverGone)
     }
 
@@ -232,7 +151,11 @@ impl Worker {
 
     /// Retries opening a failed log until it succeeds. The batch in flight has an unknown outcome; the log continues from the
     /// last batch that is known to be durable.
-    fn reopen<V: Vfs>(&self, log: &mut Log<V>, mut error: StorageError) -> Result<(), DriverGone> {
+    pub(super) fn reopen<V: Vfs>(
+        &self,
+        log: &mut Log<V>,
+        mut error: StorageError,
+    ) -> Result<(), DriverGone> {
         let mut delay = RetryDelay::new(REOPEN_MS_MIN, REOPEN_MS_MAX);
         loop {
             warn!(store = %self.store, error = %Cause(&error), "the log failed");
@@ -338,102 +261,4 @@ impl Worker {
             last,
         })
     }
-
-    /// Writes a checkpoint beside the log, on a thread of its own, so that no commit group waits for it.
-    fn checkpoint<V: Vfs>(&self, log: &Log<V>, image: Box<Image>) -> Option<JoinHandle<()>> {
-        let covers: LogPosition = log.durable();
-        let (store, inputs) = (self.store.clone(), self.inputs.clone());
-        let writer = log.checkpoint(covers);
-        let write = move || {
-            let written = writer
-                .map_err(|error| Cause(&error).to_string())
-                .and_then(|w| write(w, &image));
-            let is_written = written.is_ok();
-            match written {
-                Ok(()) => info!(%store, %covers, "checkpoint written"),
-                // The log is kept from the last good checkpoint on, so this failure loses no data.
-                Err(error) => warn!(%store, %error, "a checkpoint could not be written"),
-            }
-            // Release the image, so that the store can free the data that only the image shares.
-            drop(image);
-            let _ = inputs.blocking_send(Input::Checkpointed { store, is_written });
-        };
-        let thread = thread::Builder::new().name(format!("dhlrs {} checkpoint", self.store));
-        match thread.spawn(write) {
-            Ok(thread) => Some(thread),
-            Err(error) => {
-                warn!(store = %self.store, %error, "a checkpoint could not be written");
-                let _ = self.report(Input::Checkpointed {
-                    store: self.store.clone(),
-                    is_written: false,
-                });
-                None
-            }
-        }
-    }
-
-    /// Verifies the newest checkpoint on a separate thread, so that no commit group has to wait. Older files are
-    /// deleted only if the checkpoint is intact.
-    fn check<V: Vfs>(&self, log: &Log<V>) -> Option<JoinHandle<()>> {
-        let check = log.checkpoints().and_then(|all| match all.last() {
-            Some(newest) => log.check_prune(*newest).map(Some),
-            None => Ok(None),
-        });
-        let (store, jobs) = (self.store.clone(), self.to_jobs.clone());
-        let read = move |check: PruneCheck<V>| match check.run() {
-            Ok(Some(prunable)) => {
-                // If the store is closing, pruning is left for a later run.
-                if let Some(jobs) = jobs.upgrade() {
-                    let _ = jobs.blocking_send(Job::Remove { prunable });
-                }
-            }
-            Ok(None) => {}
-            Err(error) => not_removed(&store, &error),
-        };
-        let thread = thread::Builder::new().name(format!("dhlrs {} prune", self.store));
-        match check {
-            Ok(Some(check)) => match thread.spawn(move || read(check)) {
-                Ok(thread) => return Some(thread),
-                Err(error) => {
-                    warn!(store = %self.store, %error, "old parts of the log could not be removed");
-                }
-            },
-            Ok(None) => {}
-            Err(error) => not_removed(&self.store, &error),
-        }
-        None
-    }
-}
-
-fn append<V: Vfs>(log: &mut Log<V>, records: &[Vec<u8>], syncs: bool) -> Result<(), StorageError> {
-    let written = match syncs {
-        true => log.append(records).and_then(|_| log.sync()),
-        false => log.append_deferred(records),
-    };
-    written.and_then(|_| log.check_file())
-}
-
-fn not_removed(store: &StoreName, error: &StorageError) {
-    warn!(%store, error = %Cause(error), "old parts of the log could not be removed");
-}
-
-fn join(thread: &mut Option<JoinHandle<()>>) {
-    if let Some(thread) = thread.take()
-        && thread.join().is_err()
-    {
-        warn!("a thread that writes or reads checkpoints panicked");
-    }
-}
-
-fn write<V: Vfs>(mut writer: CheckpointWriter<V>, image: &Image) -> Result<(), String> {
-    for chunk in image.chunks() {
-        let chunk = chunk.map_err(|error| error.to_string())?;
-        writer
-            .push(&chunk)
-            .map_err(|error| Cause(&error).to_string())?;
-    }
-    writer
-        .finish()
-        .map(drop)
-        .map_err(|error| Cause(&error).to_string())
 }

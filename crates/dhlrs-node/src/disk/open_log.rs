@@ -1,0 +1,249 @@
+//! Executes the jobs of one store's log: commit groups, checkpoints and pruning.
+
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+
+use dhlrs_engine::port::Input;
+use dhlrs_path::StoreName;
+use dhlrs_storage::{CheckpointWriter, DataDir, Log, LogPosition, PruneCheck, StorageError, Vfs};
+use dhlrs_store::Image;
+use tokio::sync::mpsc::error::TryRecvError;
+use tokio::sync::oneshot;
+use tracing::{info, warn};
+
+use crate::disk::attributions::Recorder;
+use crate::disk::berth::{Berth, Parked};
+use crate::disk::log_worker::{DriverGone, Failed, Worker};
+use crate::disk::{Cause, Job};
+
+// Fields are dropped in order: the directory's lock is released before the end is reported.
+pub(super) struct OpenLog<V: Vfs> {
+    worker: Worker,
+    berth: Arc<Berth>,
+    log: Log<V>,
+    recorder: Recorder<V>,
+    /// The error after which the log has to be opened again.
+    failure: Option<StorageError>,
+    last_ticket: u64,
+    checkpoint: Option<JoinHandle<()>>,
+    check: Option<JoinHandle<()>>,
+    _dir: Arc<DataDir<V>>,
+    _has_ended: oneshot::Sender<()>,
+}
+
+impl<V: Vfs> Parked for OpenLog<V> {
+    fn is_idle(&self) -> bool {
+        self.failure.is_none() && self.worker.jobs.is_empty() && !self.worker.jobs.is_closed()
+    }
+
+    fn check_files(&mut self) {
+        self.failure = self.log.check_files().err();
+    }
+
+    fn work(mut self: Box<Self>) {
+        if self.execute_all().is_ok() {
+            return self.berth.clone().park(self);
+        }
+        // No thread may wait for room in a queue that is no longer read.
+        self.worker.jobs.close();
+        join(&mut self.checkpoint);
+        join(&mut self.check);
+        if let Err(error) = self.log.close() {
+            warn!(store = %self.worker.store, error = %Cause(&error), "the log failed");
+        }
+    }
+}
+
+impl<V: Vfs> OpenLog<V> {
+    /// Reads the log, and parks it. Blocks. `has_ended` is dropped when the log is closed.
+    pub(super) fn start(
+        worker: Worker,
+        berth: &Arc<Berth>,
+        has_ended: oneshot::Sender<()>,
+        dir: Arc<DataDir<V>>,
+        id: [u8; 16],
+    ) -> Result<(), Failed> {
+        if worker.jobs.is_closed() {
+            return Err(Failed::DriverGone);
+        }
+        let (log, failure) = worker.start(&dir, id)?;
+        let store = worker.store.as_str();
+        berth.park(Box::new(Self {
+            recorder: Recorder::new(dir.attributions(store)?, dir.kept_history(store)),
+            worker,
+            berth: berth.clone(),
+            log,
+            failure,
+            last_ticket: 0,
+            checkpoint: None,
+            check: None,
+            _dir: dir,
+            _has_ended: has_ended,
+        }));
+        Ok(())
+    }
+
+    fn execute_all(&mut self) -> Result<(), DriverGone> {
+        loop {
+            if let Some(error) = self.failure.take() {
+                self.worker.reopen(&mut self.log, error)?;
+            }
+            match self.worker.jobs.try_recv() {
+                Ok(job) => self.execute(job)?,
+                Err(TryRecvError::Empty) => return Ok(()),
+                Err(TryRecvError::Disconnected) => return Err(DriverGone),
+            }
+        }
+    }
+
+    fn execute(&mut self, job: Job) -> Result<(), DriverGone> {
+        let store = self.worker.store.clone();
+        match job {
+            Job::Persist { recoveries, .. } if recoveries < self.worker.recoveries.get() => {}
+            Job::Persist {
+                ticket,
+                records,
+                syncs,
+                attributions,
+                ..
+            } => {
+                self.failure = append(&mut self.log, &records, syncs).err();
+                if self.failure.is_none() {
+                    // Record attributions before answering, so that every acknowledged write has its principal even
+                    // if the process is killed.
+                    self.recorder
+                        .record(&store, self.log.durable(), attributions);
+                    self.last_ticket = ticket;
+                    self.worker.report(Input::Durable { store, ticket })?;
+                }
+            }
+            Job::Checkpoint { ticket, image } => {
+                join(&mut self.checkpoint);
+                if ticket != self.last_ticket {
+                    return self.worker.report(Input::Checkpointed {
+                        store,
+                        is_written: false,
+                    });
+                }
+                self.log.end_segment();
+                self.checkpoint = self.checkpoint(image);
+            }
+            // If the previous checkpoint is still being verified, the next one catches up on pruning.
+            Job::Prune
+                if self
+                    .check
+                    .as_ref()
+                    .is_some_and(|check| !check.is_finished()) => {}
+            Job::Prune => {
+                join(&mut self.check);
+                self.check = self.check();
+            }
+            Job::Remove { prunable } => {
+                if let Err(error) = self.log.remove_prunable(prunable) {
+                    not_removed(&store, &error);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes a checkpoint beside the log, on a thread of its own, so that no commit group waits for it.
+    fn checkpoint(&self, image: Box<Image>) -> Option<JoinHandle<()>> {
+        let covers: LogPosition = self.log.durable();
+        let (store, inputs) = (self.worker.store.clone(), self.worker.inputs.clone());
+        let writer = self.log.checkpoint(covers);
+        let write = move || {
+            let written = writer
+                .map_err(|error| Cause(&error).to_string())
+                .and_then(|w| write(w, &image));
+            let is_written = written.is_ok();
+            match written {
+                Ok(()) => info!(%store, %covers, "checkpoint written"),
+                // The log is kept from the last good checkpoint on, so this failure loses no data.
+                Err(error) => warn!(%store, %error, "a checkpoint could not be written"),
+            }
+            // Release the image, so that the store can free the data that only the image shares.
+            drop(image);
+            let _ = inputs.blocking_send(Input::Checkpointed { store, is_written });
+        };
+        let thread = thread::Builder::new().name(format!("dhlrs {} checkpoint", self.worker.store));
+        match thread.spawn(write) {
+            Ok(thread) => Some(thread),
+            Err(error) => {
+                warn!(store = %self.worker.store, %error, "a checkpoint could not be written");
+                let _ = self.worker.report(Input::Checkpointed {
+                    store: self.worker.store.clone(),
+                    is_written: false,
+                });
+                None
+            }
+        }
+    }
+
+    /// Verifies the newest checkpoint on a separate thread, so that no commit group has to wait. Older files are
+    /// deleted only if the checkpoint is intact.
+    fn check(&self) -> Option<JoinHandle<()>> {
+        let check = self.log.checkpoints().and_then(|all| match all.last() {
+            Some(newest) => self.log.check_prune(*newest).map(Some),
+            None => Ok(None),
+        });
+        let (store, jobs) = (self.worker.store.clone(), self.worker.to_jobs.clone());
+        let berth = self.berth.clone();
+        let read = move |check: PruneCheck<V>| match check.run() {
+            Ok(Some(prunable)) => {
+                // If the store is closing, pruning is left for a later run.
+                if let Some(jobs) = jobs.upgrade() {
+                    let _ = jobs.blocking_send(Job::Remove { prunable });
+                }
+                berth.wake();
+            }
+            Ok(None) => {}
+            Err(error) => not_removed(&store, &error),
+        };
+        let thread = thread::Builder::new().name(format!("dhlrs {} prune", self.worker.store));
+        match check {
+            Ok(Some(check)) => match thread.spawn(move || read(check)) {
+                Ok(thread) => return Some(thread),
+                Err(error) => {
+                    warn!(store = %self.worker.store, %error, "old parts of the log could not be removed");
+                }
+            },
+            Ok(None) => {}
+            Err(error) => not_removed(&self.worker.store, &error),
+        }
+        None
+    }
+}
+
+fn append<V: Vfs>(log: &mut Log<V>, records: &[Vec<u8>], syncs: bool) -> Result<(), StorageError> {
+    let written = match syncs {
+        true => log.append(records).and_then(|_| log.sync()),
+        false => log.append_deferred(records),
+    };
+    written.and_then(|_| log.check_file())
+}
+
+fn not_removed(store: &StoreName, error: &StorageError) {
+    warn!(%store, error = %Cause(error), "old parts of the log could not be removed");
+}
+
+fn join(thread: &mut Option<JoinHandle<()>>) {
+    if let Some(thread) = thread.take()
+        && thread.join().is_err()
+    {
+        warn!("a thread that writes or reads checkpoints panicked");
+    }
+}
+
+fn write<V: Vfs>(mut writer: CheckpointWriter<V>, image: &Image) -> Result<(), String> {
+    for chunk in image.chunks() {
+        let chunk = chunk.map_err(|error| error.to_string())?;
+        writer
+            .push(&chunk)
+            .map_err(|error| Cause(&error).to_string())?;
+    }
+    writer
+        .finish()
+        .map(drop)
+        .map_err(|error| Cause(&error).to_string())
+}
