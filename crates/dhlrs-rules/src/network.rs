@@ -57,6 +57,8 @@ pub(crate) struct Network {
     /// A counter that gives each new conclusion a sequence number, so that causes can be distinguished from their
     /// consequences.
     births: u32,
+    /// The sum of [`Node::held`].
+    held: u64,
     /// The nodes with pending work, sorted by component number (`part`).
     queue: BTreeSet<(u32, NodeId)>,
     // Tables that may have lost rows in this step.
@@ -76,6 +78,14 @@ pub(crate) struct Network {
     pub(crate) exploded: Vec<Exploded>,
 }
 impl Network {
+    /// Estimates the memory of all facts and tuples. O(tables).
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        /// A tuple, with its links and its entries in hash tables.
+        const TUPLE_BYTES: u64 = 48;
+        let facts: usize = self.tables.iter().map(Table::memory_bytes).sum();
+        facts as u64 + self.held * TUPLE_BYTES
+    }
+
     pub(crate) fn new(functions: Functions, matches_max: u64) -> Self {
         Self {
             tables: Vec::new(),
@@ -89,6 +99,7 @@ impl Network {
             free: Vec::new(),
             by_op: HashMap::default(),
             births: 0,
+            held: 0,
             queue: BTreeSet::new(),
             touched_tables: Vec::new(),
             dropped_tables: Vec::new(),

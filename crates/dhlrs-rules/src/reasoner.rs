@@ -178,6 +178,12 @@ impl Reasoner {
         self.network.faults.nulls.get()
     }
 
+    /// Estimates the memory of all facts and matches. O(types and groupings).
+    #[doc(hidden)]
+    pub fn memory_bytes(&self) -> u64 {
+        self.network.memory_bytes()
+    }
+
     /// Returns the rules that were halted by the rate limit or a resource limit, in source order.
     pub fn halted(&self) -> Vec<Halted> {
         let rules = self.rules.rules.iter().zip(&self.planned.rules);

@@ -229,6 +229,7 @@ impl Network {
         node.state = State::Empty;
         node.outputs = Outputs::default();
         (node.left, node.right, node.values) = Default::default();
+        self.held -= std::mem::take(&mut node.held);
         node.is_stopped = true;
         self.free.push(id);
     }

@@ -107,7 +107,9 @@ impl Network {
         }
         let node = &mut self.nodes[id as usize];
         node.state = state;
-        node.held += (back.plus.len() / node.width) as u64;
+        let restored = (back.plus.len() / node.width) as u64;
+        node.held += restored;
+        self.held += restored;
         self.deliver(id, &back);
     }
 
@@ -279,8 +281,10 @@ impl Network {
         let node = &mut self.nodes[id as usize];
         node.state = state;
         let held = if out.clears { 0 } else { node.held };
+        self.held -= node.held;
         node.held = (held + (out.plus.len() / width) as u64)
             .saturating_sub((out.minus.len() / width) as u64);
+        self.held += node.held;
         self.deliver(id, &out);
     }
 

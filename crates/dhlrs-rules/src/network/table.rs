@@ -28,6 +28,10 @@ struct Row {
 }
 
 impl Table {
+    pub(crate) fn memory_bytes(&self) -> usize {
+        (self.rows.len() - self.free.len()) * (size_of::<Row>() + self.width * size_of::<Value>())
+    }
+
     pub(crate) fn new(width: usize) -> Self {
         Self {
             width: width.max(1),
