@@ -33,6 +33,7 @@ use crate::port::{Input, Output, Turn};
 use crate::replication::Replication;
 use crate::requests::{Requests, Router};
 use crate::stores::Stores;
+use crate::stores::budget::{MemoryLimit, MemoryReport};
 
 /// One whole process as a state machine without IO.
 ///
@@ -244,6 +245,19 @@ impl Engine {
     #[doc(hidden)]
     pub const fn limit_links(&mut self, links: usize) {
         self.peers.limit_links(links);
+    }
+
+    /// Limits the memory of all stores. Call it before the first input.
+    #[doc(hidden)]
+    pub const fn limit_memory(&mut self, limit: MemoryLimit) {
+        self.stores.limit_memory(limit);
+    }
+
+    /// Estimates the memory of all stores.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn memory(&self) -> MemoryReport {
+        self.stores.memory()
     }
 
     /// Whether an established connection is encrypted. `None`: the connection is not established, or has ended.

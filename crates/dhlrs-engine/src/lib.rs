@@ -73,3 +73,5 @@ pub use port::member::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutp
 
 #[doc(hidden)]
 pub use access::AccessList;
+#[doc(hidden)]
+pub use stores::budget::{MemoryLimit, MemoryReport};

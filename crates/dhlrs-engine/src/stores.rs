@@ -1,20 +1,30 @@
 //! The stores of this process, and the queue of their outputs.
 
+pub(crate) mod budget;
 mod shards;
 mod sources;
+mod table;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_store::port::{Input, Output, Turn};
-use dhlrs_store::{Recovered, Role, Store};
+use dhlrs_store::{MemoryPressure, Recovered, Role, Store, StrongOutput};
+use dhlrs_wire::Problem;
 
+use budget::{Budget, MemoryLimit, MemoryReport};
 use shards::ShardNotes;
+use table::Table;
 
 #[derive(Debug, Default)]
 pub(crate) struct Stores {
-    by_name: BTreeMap<StoreName, Store>,
+    table: Table,
+    budget: Budget,
+    /// The memory pressure at the end of the last step.
+    last_pressure: MemoryPressure,
+    /// Whether the catalog of the stores lacks a new store.
+    is_catalog_stale: bool,
     /// The store names, keyed by the id that all replicas of a store share.
     names: BTreeMap<[u8; 32], StoreName>,
     /// Outputs that the engine has not processed yet. With this queue, stores that answer each other cause no recursion.
@@ -30,7 +40,7 @@ pub(crate) struct Stores {
     awaits_stores: bool,
     /// For each store, the stores that its rules read. Empty for a store without rules.
     reads: BTreeMap<StoreName, BTreeSet<StoreName>>,
-    /// Like `reads`, but including the stores that are read indirectly through other rule stores.
+    /// Like `reads`, but including the stores that are read indirectly through other rule stores. Only rule stores have an entry.
     follows: BTreeMap<StoreName, BTreeSet<StoreName>>,
 }
 
@@ -44,8 +54,22 @@ impl Stores {
         store.allow_extra_watches(self.extra_watches);
         store.await_readers(true);
         self.awaits_stores = true;
-        self.by_name.insert(name.clone(), store);
-        self.note_readers(name, BTreeSet::new());
+        self.budget.strong_stores += u64::from(store.role().is_some());
+        self.table.insert(name.clone(), store);
+        self.reads.insert(name, BTreeSet::new());
+        self.is_catalog_stale = true;
+    }
+
+    pub(crate) const fn limit_memory(&mut self, limit: MemoryLimit) {
+        self.budget.limit = Some(limit);
+    }
+
+    pub(crate) fn memory(&self) -> MemoryReport {
+        self.budget.report(&self.table)
+    }
+
+    pub(crate) fn memory_problem(&self) -> Option<Problem> {
+        self.budget.problem(&self.table)
     }
 
     pub(crate) const fn extra_watches(&self) -> usize {
@@ -59,23 +83,23 @@ impl Stores {
     }
 
     pub(crate) fn get(&self, name: &StoreName) -> Option<&Store> {
-        self.by_name.get(name)
+        self.table.get(name)
     }
 
     pub(crate) fn get_mut(&mut self, name: &StoreName) -> Option<&mut Store> {
-        self.by_name.get_mut(name)
+        Some(&mut self.table.row_mut(name)?.store)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&StoreName, &Store)> {
-        self.by_name.iter()
+        self.table.iter()
     }
 
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Store> {
-        self.by_name.values_mut()
+        self.table.rows_mut().map(|row| &mut *row.store)
     }
 
     pub(crate) fn names(&self) -> Vec<StoreName> {
-        self.by_name.keys().cloned().collect()
+        self.iter().map(|(name, _)| name.clone()).collect()
     }
 
     /// Returns the store whose replicas have this id.
@@ -98,13 +122,24 @@ impl Stores {
         self.turn
     }
 
-    pub(crate) const fn set_turn(&mut self, turn: Turn) {
+    pub(crate) fn begin_step(&mut self, turn: Turn) {
         self.turn = turn;
+        if self.is_catalog_stale {
+            self.share_catalog();
+        }
+    }
+
+    /// Returns the problem of the memory, if it is new.
+    pub(crate) fn end_step(&mut self) -> Option<Problem> {
+        self.table.queue_timers();
+        let pressure = self.budget.state.pressure;
+        (std::mem::replace(&mut self.last_pressure, pressure) != pressure)
+            .then(|| self.memory_problem())?
     }
 
     /// Passes an input to a store, and queues its outputs.
     pub(crate) fn input(&mut self, now: Time, name: &StoreName, input: Input) {
-        self.shard_notes.prepare(&self.by_name, name, &input);
+        self.shard_notes.prepare(&self.table, name, &input);
         self.inputs(now, name, [input]);
     }
 
@@ -115,9 +150,10 @@ impl Stores {
         name: &StoreName,
         inputs: impl IntoIterator<Item = Input, IntoIter: ExactSizeIterator>,
     ) {
-        let Some(store) = self.by_name.get_mut(name) else {
+        let Some(row) = self.table.row_mut(name) else {
             return;
         };
+        row.store.set_memory(self.budget.state);
         let (mut inputs, mut outputs) = (inputs.into_iter(), Vec::new());
         while let Some(input) = inputs.next() {
             let turn = if inputs.len() > 0 {
@@ -125,17 +161,36 @@ impl Stores {
             } else {
                 self.turn
             };
-            store.step(now, input, turn, &mut outputs);
+            row.store.step(now, input, turn, &mut outputs);
         }
         self.outputs
             .extend(outputs.into_iter().map(|output| (name.clone(), output)));
+        self.budget.count(row);
+        self.balance_memory();
+    }
+
+    fn balance_memory(&mut self) {
+        let before = self.budget.state;
+        self.budget.balance(&mut self.table);
+        if self.budget.state != before {
+            for (name, _) in self
+                .table
+                .iter()
+                .filter(|(_, store)| store.role().is_some())
+            {
+                self.outputs.push_back((
+                    name.clone(),
+                    Output::Strong(StrongOutput::Memory(self.budget.state)),
+                ));
+            }
+        }
     }
 
     /// Passes a part of a store's log to that store.
     pub(crate) fn recover(&mut self, now: Time, name: StoreName, chunk: Recovered, last: bool) {
         self.input(now, &name, Input::Recovered { chunk, last });
         // The log may contain a root key, which changes the store's id.
-        if let Some(store) = self.by_name.get(&name) {
+        if let Some(store) = self.table.get(&name) {
             self.names.insert(*store.id().as_bytes(), name);
         }
     }
@@ -147,15 +202,12 @@ impl Stores {
     }
 
     pub(crate) fn tick(&mut self, now: Time) {
-        for name in self.names() {
-            let due_ms = self.get(&name).and_then(Store::next_wake_ms);
-            if due_ms.is_some_and(|at_ms| at_ms <= now.monotonic_ms) {
-                self.input(now, &name, Input::Tick);
-            }
+        for name in self.table.take_due(now.monotonic_ms) {
+            self.input(now, &name, Input::Tick);
         }
     }
 
     pub(crate) fn next_wake_ms(&self) -> Option<u64> {
-        self.by_name.values().filter_map(Store::next_wake_ms).min()
+        self.table.next_wake_ms()
     }
 }

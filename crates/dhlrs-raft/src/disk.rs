@@ -1,5 +1,6 @@
 //! The log of a member on its disk.
 
+mod entries;
 pub(crate) mod files;
 mod floor;
 pub(crate) mod journal;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use dhlrs_engine::MemberInput;
 use dhlrs_path::StoreName;
-use dhlrs_store::StrongInput;
+use dhlrs_store::{MemoryState, StrongInput};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
@@ -45,6 +45,7 @@ pub(crate) struct Shared {
     pub(crate) commits: Mutex<Stopwatch>,
     /// The URL at which the process listens. `None`: no URL has been reported.
     pub(crate) address: Mutex<Option<String>>,
+    pub(crate) memory: Mutex<MemoryState>,
     pub(crate) is_draining: AtomicBool,
     pub(crate) is_closing: AtomicBool,
     pub(crate) may_found: AtomicBool,
@@ -87,6 +88,7 @@ impl Shared {
             rollbacks: Mutex::default(),
             commits: Mutex::default(),
             address: Mutex::default(),
+            memory: Mutex::default(),
             is_draining: AtomicBool::new(false),
             is_closing: AtomicBool::new(false),
             stop: watch::Sender::default(),

@@ -5,6 +5,7 @@
 #[doc(hidden)]
 pub mod cluster_layout;
 mod difference;
+pub(crate) mod growth;
 pub(crate) mod image;
 pub(crate) mod mirror;
 pub(crate) mod native;

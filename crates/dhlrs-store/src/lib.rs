@@ -110,6 +110,8 @@ pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
 pub use port::attribution::{AttributedSpan, AttributionBatch, AttributionSource};
 #[doc(hidden)]
 pub use port::kept_log::{LogPiece, LogSource};
+#[doc(hidden)]
+pub use port::memory::{Footprint, MemoryPressure, MemoryState};
 pub use port::provenance::{Provenance, Upstream};
 #[doc(hidden)]
 pub use port::strong::{GroupFacts, Role, StrongInput, StrongOutput};
@@ -125,7 +127,7 @@ pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication};
 #[doc(hidden)]
 pub use serving::forward::recent::PendingRevision;
 #[doc(hidden)]
-pub use serving::readers::{CatchUp, stores_behind};
+pub use serving::readers::{CatchUp, StoreCatalog, stores_behind};
 
 pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
 #[doc(hidden)]

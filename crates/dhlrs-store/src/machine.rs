@@ -2,6 +2,7 @@
 
 mod attributions;
 mod backlogs;
+mod capacity;
 mod derived;
 mod drafted;
 mod expiry;

@@ -3,6 +3,7 @@
 pub(crate) mod attribution;
 pub(crate) mod kept_log;
 pub(crate) mod long_read;
+pub(crate) mod memory;
 pub(crate) mod provenance;
 pub(crate) mod spool;
 pub(crate) mod strong;

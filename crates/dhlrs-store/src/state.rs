@@ -23,6 +23,7 @@ use crate::durable::record::Record;
 use crate::durable::standing::Standing;
 use crate::durable::ticket::Tickets;
 use crate::port::kept_log::LogSource;
+use crate::port::memory::MemoryState;
 use crate::port::{Neighbour, Output, Outputs, Source};
 use crate::request::{ErrandId, RequestId};
 use crate::state::attributions::Attributions;
@@ -66,6 +67,7 @@ pub(crate) struct State {
     pub(crate) saves_drafts: bool,
     /// Whether a replica refuses writes.
     pub(crate) is_read_only: bool,
+    pub(crate) memory: MemoryState,
     /// The functions that merge concurrent values of a replica.
     pub(crate) policies: Policies,
     pub(crate) names: Names,
@@ -122,6 +124,7 @@ impl State {
             earlier_replicas: Vec::new(),
             saves_drafts: false,
             is_read_only: false,
+            memory: MemoryState::default(),
             policies: Policies::default(),
             names: Names::new(config.entropy),
             last_errand: 0,

@@ -282,6 +282,15 @@ kinds! {
     /// A replica that is configured to fetch all attachments cannot fetch some of them.
     AttachmentsMissing, "attachments_missing",
         "`dhlrs attachments missing '//STORE'` lists the files; connect a replica that has them, attach them again, or remove their bag nodes";
+    /// The stores of this node, or of another member, need 80 % of its memory limit.
+    MemoryLow, "memory_low",
+        "remove data, or give the node more memory and a larger --memory-max";
+    /// The stores of this node, or of another member, have reached its memory limit.
+    MemoryFull, "memory_full",
+        "remove data, and writes resume automatically; or give the node more memory and a larger --memory-max";
+    /// Within the last day, a full store has refused writes of triggers.
+    TriggerRefused, "trigger_refused",
+        "make room, then write the missing values yourself: a trigger does not fire again";
     /// A later version reports a kind that this version does not know.
     Other, "other",
         "upgrade this program";

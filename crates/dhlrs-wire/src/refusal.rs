@@ -75,8 +75,8 @@ pub enum RefusalKind {
     Overloaded,
     /// The peer's version does not support this request.
     Unsupported,
-    /// A replicated store has reached its feed limit, and this process has no feed there yet: raise the limit. Also
-    /// used when the disks of a cluster have room only for removals.
+    /// The memory of the node or the disks of a cluster have room only for removals. Or a replicated store has reached
+    /// its feed limit, and this process has no feed there yet. The message has the remedy.
     StoreFull,
     /// The timestamps that the store has seen are too far ahead of the clock. Correct the clock, or wait.
     ClockAhead {

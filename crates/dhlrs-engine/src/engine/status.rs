@@ -205,6 +205,7 @@ impl Step<'_> {
                 .problems(now, self.router.peers, self.router.stores),
         );
         problems.extend(self.router.cluster.clock_problems(now));
+        problems.extend(self.router.stores.memory_problem());
         let topics = self.topics();
         problems.extend(topics.filter_map(|(topic, phase)| topic.problem(phase)));
         let of_driver = self.reports.problems.iter();

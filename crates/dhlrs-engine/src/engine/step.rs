@@ -30,7 +30,7 @@ pub(super) struct Step<'a> {
 
 impl Step<'_> {
     pub(super) fn run(&mut self, input: Input, turn: Turn) {
-        self.router.stores.set_turn(turn);
+        self.router.stores.begin_step(turn);
         self.replication.catch_up(&mut self.router);
         // The writes of this process are sent before its later requests.
         if turn == Turn::Ends || !matches!(input, Input::Write { .. }) {
@@ -41,6 +41,10 @@ impl Step<'_> {
         self.drain_all();
         while self.replication.send_packs(&mut self.router) {
             self.drain_all();
+        }
+        if let Some(problem) = self.router.stores.end_step() {
+            self.router
+                .warn(format!("{}: {}", problem.message, problem.remedy));
         }
     }
 

@@ -84,8 +84,13 @@ impl Step<'_> {
             } => {
                 let write = Write::atomic(vec![edit], reason);
                 let write = self.writer.stamped(now, write, Vec::new(), cause);
-                self.writer
-                    .write(router, Origin::Trigger, &target, write, REACTION_TIMEOUT_MS);
+                self.writer.write(
+                    router,
+                    Origin::Trigger(store),
+                    &target,
+                    write,
+                    REACTION_TIMEOUT_MS,
+                );
             }
             StoreOutput::Records {
                 errand,

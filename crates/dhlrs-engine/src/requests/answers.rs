@@ -76,8 +76,11 @@ impl Router<'_> {
             Origin::Store { store, errand } | Origin::Rule { store, errand } => {
                 self.store_input(&store, StoreInput::ErrandDone { errand, result });
             }
-            Origin::Trigger => {
+            Origin::Trigger(store) => {
                 if let Err(refusal) = result {
+                    if let Some(store) = self.stores.get_mut(&store) {
+                        store.note_refused_trigger(self.now, &refusal);
+                    }
                     self.warn(format!("a trigger's message was refused: {refusal}"));
                 }
             }

@@ -29,8 +29,8 @@ pub(crate) enum Origin {
     Store { store: StoreName, errand: ErrandId },
     /// A write by a rule. If the write is lost, the rule retries it as long as its conditions hold.
     Rule { store: StoreName, errand: ErrandId },
-    /// A write by a trigger. A refusal becomes a warning.
-    Trigger,
+    /// A write by a trigger of this store. A refusal becomes a warning.
+    Trigger(StoreName),
     /// A part of the engine that uses the router.
     Part(Requester),
 }

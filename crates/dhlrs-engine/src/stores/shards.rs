@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use dhlrs_bag::{BagNode, Tree};
 use dhlrs_path::{Pattern, StoreName};
+use dhlrs_store::RequestId;
 use dhlrs_store::cluster_layout::MAPS;
 use dhlrs_store::port::{Input, Output};
-use dhlrs_store::{RequestId, Store};
 use dhlrs_wire::{AnyReply, AnyRequest, Note, NoteKind, SEARCH_FIELDS_MAX, Search};
+
+use super::table::Table;
 
 /// The notes of the searches that are not answered yet.
 #[derive(Debug, Default)]
@@ -15,12 +17,7 @@ pub(super) struct ShardNotes(BTreeMap<RequestId, Note>);
 
 impl ShardNotes {
     /// Inspects an input for the store `name`, and prepares a note if the input is a search that needs one.
-    pub(super) fn prepare(
-        &mut self,
-        stores: &BTreeMap<StoreName, Store>,
-        name: &StoreName,
-        input: &Input,
-    ) {
+    pub(super) fn prepare(&mut self, stores: &Table, name: &StoreName, input: &Input) {
         let (id, search) = match input {
             Input::Request {
                 id,
@@ -51,7 +48,7 @@ impl ShardNotes {
     }
 }
 
-fn note(stores: &BTreeMap<StoreName, Store>, name: &StoreName, search: &Search) -> Option<Note> {
+fn note(stores: &Table, name: &StoreName, search: &Search) -> Option<Note> {
     // A removal starts with a counting search, and any note on that search would abort the removal. So only the
     // removal's later searches get the note.
     let begins_removal = search.is_shallow && search.counts && search.limit == 1;

@@ -1,51 +1,53 @@
 //! The stores as sources of rule stores.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_rules::FunctionOptions;
 use dhlrs_store::port::Input;
-use dhlrs_store::{Provenance, Role, Source, Store, stores_behind};
+use dhlrs_store::{Provenance, Role, Source, Store, StoreCatalog, stores_behind};
 
 use crate::stores::Stores;
 
 impl Stores {
     /// Lets rules read each store, including stores that are added later.
     pub(crate) fn expect_rules(&mut self) {
-        self.has_rules = true;
-        self.by_name.values_mut().for_each(Store::show_to_rules);
+        if !std::mem::replace(&mut self.has_rules, true) {
+            self.iter_mut().for_each(Store::show_to_rules);
+        }
     }
 
-    /// Records which stores the rules of `reader` read, and notifies all stores, so that they can refuse rules that read each
-    /// other in a cycle.
-    pub(super) fn note_readers(&mut self, reader: StoreName, stores: BTreeSet<StoreName>) {
-        self.reads.insert(reader, stores);
-        let follows = self
-            .reads
+    /// Tells all stores which stores exist and which read each other, so that they can refuse rules that form a cycle.
+    pub(super) fn share_catalog(&mut self) {
+        self.is_catalog_stale = false;
+        let readers = self.reads.iter().filter(|(_, reads)| !reads.is_empty());
+        self.follows = readers
+            .map(|(name, reads)| (name.clone(), stores_behind(reads, &self.reads)))
+            .collect();
+        let mirrors = self
             .iter()
-            .map(|(name, reads)| (name.clone(), stores_behind(reads, &self.reads)));
-        self.follows = follows.collect();
-        let mirrors = self.by_name.iter().filter(|(_, store)| store.is_mirror());
-        let mirrors = mirrors.map(|(name, _)| name.clone()).collect();
-        for store in self.by_name.values_mut() {
-            store.know_stores(&self.reads);
-            store.know_mirrors(&mirrors);
+            .filter(|(_, store)| store.is_mirror())
+            .map(|(name, _)| name.clone());
+        let catalog = Arc::new(StoreCatalog::new(self.reads.clone(), mirrors.collect()));
+        for store in self.iter_mut() {
+            store.use_catalog(catalog.clone());
         }
     }
 
     /// Registers the functions of the process with their options. Call it after the stores were added.
     pub(crate) fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
-        for store in self.by_name.values_mut() {
+        for store in self.iter_mut() {
             store.know_functions(functions);
         }
     }
 
     /// Notifies all stores when the last store has opened, and thus all rules have declared the stores that they read.
     pub(crate) fn note_open_stores(&mut self) {
-        if self.awaits_stores && self.by_name.values().all(Store::is_open) {
+        if self.awaits_stores && self.iter().all(|(_, store)| store.is_open()) {
             self.awaits_stores = false;
-            for store in self.by_name.values_mut() {
+            for store in self.iter_mut() {
                 store.await_readers(false);
             }
         }
@@ -57,7 +59,8 @@ impl Stores {
         // The data directory may contain a rule store that the configuration does not declare as a rule store.
         self.expect_rules();
         let followed = std::mem::take(&mut self.follows);
-        self.note_readers(reader.clone(), stores);
+        self.reads.insert(reader.clone(), stores);
+        self.share_catalog();
         let open = self.followed_by(&reader).map(|(_, store)| store);
         let mut sources: Vec<_> = open
             .filter_map(|store| Some((store.source()?, store.provenance())))
@@ -94,14 +97,14 @@ impl Stores {
 
     fn followed_by(&self, reader: &StoreName) -> impl Iterator<Item = (&StoreName, &Store)> {
         let names = self.follows.get(reader).into_iter().flatten();
-        names.filter_map(|name| self.by_name.get_key_value(name))
+        names.filter_map(|name| Some((name, self.get(name)?)))
     }
 
     /// Passes the new content of a store to the rule stores that read it.
     pub(crate) fn pass_to_readers(&mut self, now: Time, source: &Source, provenance: &Provenance) {
-        let catch_up = self.by_name.get(&source.store).map(Store::catch_up);
+        let catch_up = self.get(&source.store).map(Store::catch_up);
         for reader in self.followers(&source.store) {
-            if let (Some(store), Some(catch_up)) = (self.by_name.get_mut(&reader), catch_up) {
+            if let (Some(store), Some(catch_up)) = (self.get_mut(&reader), catch_up) {
                 store.note_catch_up(&source.store, catch_up);
             }
             self.input(
@@ -126,7 +129,7 @@ impl Stores {
     /// Notifies all rules whether this member leads a strong store.
     pub(crate) fn note_role(&mut self, now: Time, strong: &StoreName) {
         let role = self.role(strong).cloned().unwrap_or(Role::Follows(None));
-        for store in self.by_name.values_mut() {
+        for store in self.iter_mut() {
             store.note_role(strong, role.clone());
         }
         let readers = self.reads.iter().filter(|(_, read)| read.contains(strong));

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
-use std::ops::RangeBounds;
+use std::ops::{Bound, RangeBounds};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use openraft::{LogState, RaftLogReader};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep};
 
+use crate::disk::entries::compress;
 use crate::disk::files::{Files, blocking};
 use crate::disk::floor::Floor;
 use crate::disk::log::Content;
@@ -168,13 +169,27 @@ impl Journal {
             .as_ref()
             .map(|vote| Record::Vote(vote.into()));
         let next = meta.last_log_id.map_or(0, |applied| applied.index + 1);
-        let later = state.content.entries.range(next..);
-        let later = later.map(|(_, entry)| Record::Entry(entry.into()));
+        let later = state.content.entries.from(next);
+        let later = later.map(|entry| Record::Entry((&entry).into()));
         let records = std::iter::once(member.clone()).chain(vote).chain(later);
         let records = records.chain([Record::Applied(meta.into())]).collect();
         let (done, covers) = oneshot::channel();
         self.queue(&mut state, member, Done::Checkpoint(done));
         Mark { records, covers }
+    }
+
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        lock(&self.state).content.entries.memory_bytes() as u64
+    }
+
+    /// Compresses the old entries before the index `applied`. Only one call may run at a time.
+    pub(crate) async fn compress(self, applied: u64) {
+        let next_block = || lock(&self.state).content.entries.next_block(applied);
+        while let Some((last, entries)) = next_block()
+            && let Ok(block) = blocking(move || Ok(compress(&entries))).await
+        {
+            lock(&self.state).content.entries.keep_block(last, block);
+        }
     }
 
     /// Why the log cannot be written. `None`: the log is writable.
@@ -289,13 +304,17 @@ impl RaftLogReader<Types> for Journal {
         range: R,
     ) -> io::Result<Vec<Entry>> {
         let state = lock(&self.state);
-        // `range` of a map panics if the end lies before the start.
-        let from = state
+        let first = match range.start_bound() {
+            Bound::Included(first) => *first,
+            Bound::Excluded(before) => before + 1,
+            Bound::Unbounded => 0,
+        };
+        Ok(state
             .content
             .entries
-            .range((range.start_bound(), std::ops::Bound::Unbounded));
-        let within = from.take_while(|(index, _)| range.contains(index));
-        Ok(within.map(|(_, entry)| entry.clone()).collect())
+            .from(first)
+            .take_while(|entry| range.contains(&entry.log_id.index))
+            .collect())
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
@@ -305,12 +324,17 @@ impl RaftLogReader<Types> for Journal {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let state = lock(&self.state);
         let (mut entries, mut bytes) = (Vec::new(), 0);
-        for (_, entry) in state.content.entries.range(start..end.max(start)) {
-            bytes += entry_bytes(entry);
+        for entry in state
+            .content
+            .entries
+            .from(start)
+            .take_while(|entry| entry.log_id.index < end)
+        {
+            bytes += entry_bytes(&entry);
             if bytes > APPEND_BYTES_MAX && !entries.is_empty() {
                 break;
             }
-            entries.push(entry.clone());
+            entries.push(entry);
         }
         Ok(entries)
     }
@@ -353,7 +377,7 @@ impl RaftLogStorage<Types> for Journal {
             if place > 0 {
                 self.queue(&mut state, record, Done::Nobody);
             }
-            state.content.entries.insert(entry.log_id.index, entry);
+            state.content.entries.insert(entry);
         }
         self.queue(&mut state, last, Done::Raft(flushed));
         Ok(())
@@ -362,7 +386,10 @@ impl RaftLogStorage<Types> for Journal {
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         let mut state = lock(&self.state);
         let after = last.map(|last| last.index);
-        state.content.cut_from(after.map_or(0, |after| after + 1));
+        state
+            .content
+            .entries
+            .cut_from(after.map_or(0, |after| after + 1));
         self.queue(&mut state, Record::Cut { after }, Done::Nobody);
         Ok(())
     }

@@ -1,6 +1,5 @@
 //! Opens the logs of a member, and reads them into memory.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -10,6 +9,7 @@ use dhlrs_storage::{DataDir, LogOptions, LogPosition, RecoverFrom, Recovered, Vf
 use dhlrs_store::{RAFT_LOG_MARK, StrongFault};
 use openraft::EntryPayload;
 
+use crate::disk::entries::Entries;
 use crate::disk::files::{Files, OpenFiles};
 use crate::disk::floor::Floor;
 use crate::error::{RaftError, RaftErrorKind};
@@ -31,7 +31,7 @@ pub(crate) struct Content {
     pub(crate) vote: Option<Vote>,
     /// The last entry that is no longer kept. `None`: no entry has been purged.
     pub(crate) purged: Option<LogId>,
-    pub(crate) entries: BTreeMap<u64, Entry>,
+    pub(crate) entries: Entries,
     pub(crate) floor: Floor,
 }
 
@@ -45,24 +45,13 @@ pub(crate) struct Checkpoint {
 
 impl Content {
     pub(crate) fn last_id(&self) -> Option<LogId> {
-        let last = self.entries.values().next_back();
+        let last = self.entries.plain().values().next_back();
         last.map(|entry| entry.log_id).or(self.purged)
-    }
-
-    /// Drops the entries from this index on.
-    pub(crate) fn cut_from(&mut self, index: u64) {
-        while self
-            .entries
-            .last_key_value()
-            .is_some_and(|(last, _)| *last >= index)
-        {
-            self.entries.pop_last();
-        }
     }
 
     /// Drops the entries up to and including `last`.
     pub(crate) fn purge(&mut self, last: LogId) {
-        self.entries = self.entries.split_off(&(last.index + 1));
+        self.entries.purge(last.index);
         self.purged = self.purged.max(Some(last));
     }
 }
@@ -203,6 +192,7 @@ pub(crate) fn open_one<V: Vfs>(
     if !read
         .content
         .entries
+        .plain()
         .keys()
         .zip(first..)
         .all(|(index, expected)| *index == expected)
@@ -274,7 +264,7 @@ impl MemberReading {
     pub fn tickets(&self) -> impl Iterator<Item = &[u8]> {
         let first = self.content.purged.map_or(0, |purged| purged.index + 1);
         (first..)
-            .map_while(|index| self.content.entries.get(&index))
+            .map_while(|index| self.content.entries.plain().get(&index))
             .filter_map(|entry| match &entry.payload {
                 EntryPayload::Normal(ticket) => Some(&ticket.records[..]),
                 _ => None,
@@ -297,11 +287,11 @@ impl MemberReading {
                 let entry = Entry::from(entry);
                 let index = entry.log_id.index;
                 if content.purged.is_none_or(|purged| purged.index < index) {
-                    content.cut_from(index);
-                    content.entries.insert(index, entry);
+                    content.entries.cut_from(index);
+                    content.entries.insert(entry);
                 }
             }
-            Record::Cut { after } => content.cut_from(after.map_or(0, |after| after + 1)),
+            Record::Cut { after } => content.entries.cut_from(after.map_or(0, |after| after + 1)),
             Record::Applied(meta) => {
                 let (meta, bytes) = (SnapshotMeta::from(meta), 0);
                 content.purged = meta.last_log_id;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use dhlrs_store::MemoryPressure;
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::format::{
@@ -41,7 +42,7 @@ impl Message {
             Self::Info(MemberInfo {
                 details: Some(details),
                 ..
-            }) => encode(&(self, details)).into(),
+            }) => encode(&(self, details, details.memory)).into(),
             _ => encode(self).into(),
         }
     }
@@ -49,7 +50,12 @@ impl Message {
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let (mut message, rest) = postcard::take_from_bytes(bytes).ok()?;
         if let Self::Info(info) = &mut message {
-            info.details = decode(rest);
+            info.details = postcard::take_from_bytes(rest)
+                .ok()
+                .map(|(details, rest)| Details {
+                    memory: decode(rest).unwrap_or_default(),
+                    ..details
+                });
         }
         Some(message)
     }
@@ -99,6 +105,9 @@ pub(crate) struct Details {
     pub(crate) disk_needs_timeout_s: Option<u64>,
     /// The leader's view of each member. Empty unless the sender is the leader.
     pub(crate) standings: BTreeMap<MemberId, Standing>,
+    /// Encoded after the other fields. Releases up to 0.1.2 neither send nor read it.
+    #[serde(skip)]
+    pub(crate) memory: MemoryPressure,
 }
 
 /// A member as its leader sees it.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use dhlrs_path::NodeName;
-use dhlrs_store::GroupFacts;
+use dhlrs_store::{GroupFacts, MemoryPressure};
 use dhlrs_wire::{MemberRole, MemberState, Problem, ProblemKind, RosterRow};
 
 use crate::protocol::message::{Details, MemberInfo};
@@ -44,6 +44,9 @@ impl<'a> Roster<'a> {
     /// Returns the facts about the group that the store needs, such as whether the voters lack disk space.
     pub(crate) fn facts(&self) -> GroupFacts {
         let running = self.voters.iter().filter_map(|id| self.running(*id));
+        let lacks_memory = running
+            .clone()
+            .any(|info| info.has(|details| details.memory == MemoryPressure::Full));
         let (low, roomy): (Vec<_>, Vec<_>) =
             running.partition(|info| info.has(|details| details.lacks_room));
         let agrees = |details: &Details| {
@@ -51,6 +54,7 @@ impl<'a> Roster<'a> {
         };
         GroupFacts {
             lacks_room: !low.is_empty() && roomy.len() * 2 <= self.voters.len(),
+            lacks_memory,
             has_equal_outlets: self
                 .accounts
                 .values()
@@ -89,6 +93,8 @@ impl<'a> Roster<'a> {
                 .map_or("this member", |(_, link)| link.name.as_str());
             self.check_disk(info, name, &mut problems);
             self.check_options(info, name, &mut problems);
+            // The node reports its own memory, with the figures.
+            problems.extend(memory_problem(info, name).filter(|_| info.id != self.shared.id));
         }
         problems
     }
@@ -218,6 +224,18 @@ impl<'a> Roster<'a> {
             );
         }
     }
+}
+
+fn memory_problem(info: &MemberInfo, name: &str) -> Option<Problem> {
+    let (kind, state) = match info.details.as_ref()?.memory {
+        MemoryPressure::Normal => return None,
+        MemoryPressure::Low => (ProblemKind::MemoryLow, "nearly full"),
+        MemoryPressure::Full => (ProblemKind::MemoryFull, "full"),
+    };
+    Some(Problem::new(
+        kind,
+        format!("the memory of {name} is {state}"),
+    ))
 }
 
 /// Returns an election timeout that suits this delay. The value is rounded coarsely, so that messages that quote it

@@ -65,7 +65,14 @@ fn spare_bytes(shared: &Shared) -> u64 {
     free_bytes.map_or(u64::MAX, |free| free.saturating_sub(needed))
 }
 
+/// Returns the log's share of the memory limit, if the log exceeds it.
+pub(crate) fn exceeded_log_bytes(shared: &Shared) -> Option<u64> {
+    let bytes_max = lock(&shared.memory).log_bytes_max;
+    bytes_max.filter(|bytes_max| shared.journal.memory_bytes() > *bytes_max)
+}
+
 pub(crate) fn is_due(shared: &Shared) -> bool {
+    let log_bytes_max = exceeded_log_bytes(shared).unwrap_or(u64::MAX);
     let spare_bytes = spare_bytes(shared);
     let state = lock(&shared.checkpoints.state);
     let has_rested = state
@@ -85,7 +92,8 @@ pub(crate) fn is_due(shared: &Shared) -> bool {
             .max(state.newest_bytes())
             .min(spare_bytes.max(RESERVE_BYTES / 8)),
     };
-    state.bytes_since >= bytes_min
+    // Only a checkpoint lets Raft drop entries from memory.
+    state.bytes_since >= bytes_min.min(log_bytes_max)
 }
 
 /// An image that can be encoded more than once.

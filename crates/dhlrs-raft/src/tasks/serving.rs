@@ -74,6 +74,9 @@ impl Serving {
             MemberOutput::Store(StrongOutput::Drain(is_wanted)) => {
                 self.shared.is_draining.store(is_wanted, Ordering::Relaxed);
             }
+            MemberOutput::Store(StrongOutput::Memory(memory)) => {
+                *lock(&self.shared.memory) = memory
+            }
             MemberOutput::Store(StrongOutput::Failed(why)) => {
                 self.shared
                     .stop(RaftError::new(RaftErrorKind::Unreadable, why));

@@ -58,6 +58,8 @@ pub(crate) struct Upkeep {
     facts: GroupFacts,
     /// The Raft call that may take a long time. At most one runs at a time.
     change: JoinSet<()>,
+    /// The task that compresses old entries.
+    compressing: JoinSet<()>,
 }
 
 impl Upkeep {
@@ -74,6 +76,7 @@ impl Upkeep {
             lags: (BTreeMap::new(), Instant::now()),
             facts: GroupFacts::default(),
             change: JoinSet::new(),
+            compressing: JoinSet::new(),
         }
     }
 
@@ -182,6 +185,7 @@ impl Upkeep {
             })
         });
         let applied = shared.applied.borrow().clone();
+        let pressure = lock(&shared.memory).pressure;
         let lacks_acknowledged = shared.journal.floor().is_above(applied.index);
         let has_led_long = self
             .leads
@@ -201,6 +205,7 @@ impl Upkeep {
             lacks_room: checkpoints::lacks_room(shared),
             disk_needs_timeout_s: shared.journal.slow_sync().map(timeout_for_s),
             standings: standings.collect(),
+            memory: pressure,
         }
     }
 
@@ -388,7 +393,7 @@ impl Upkeep {
     }
 
     /// Starts a checkpoint if one is due. After each checkpoint, purges the entries that the
-    /// previous checkpoint covers.
+    /// previous checkpoint covers. If memory is short, purges all that it can.
     async fn compact(&mut self, metrics: &RaftMetrics<Types>) {
         let trigger = self.raft.trigger();
         if checkpoints::is_due(&self.shared) {
@@ -398,6 +403,19 @@ impl Upkeep {
             && let Some(before) = std::mem::replace(&mut self.checkpointed, metrics.snapshot)
         {
             drop(trigger.purge_log(before.index).await);
+        } else if let Some(newest) = metrics
+            .snapshot
+            .filter(|newest| metrics.purged < Some(*newest))
+            && checkpoints::exceeded_log_bytes(&self.shared).is_some()
+        {
+            drop(trigger.purge_log(newest.index).await);
+        }
+        self.compressing.try_join_next();
+        if self.compressing.is_empty()
+            && let Some(applied) = metrics.last_applied
+        {
+            self.compressing
+                .spawn(self.shared.journal.clone().compress(applied.index));
         }
     }
 }

@@ -304,6 +304,7 @@ impl Replicated {
 
     pub(crate) fn note_time(&mut self, now: Time) {
         self.held_wake_ms = self.held_until_ms(now);
+        self.resume_looks(now);
     }
 
     pub(crate) fn next_wake_ms(&self, state: &State, neighbours: &Neighbours) -> Option<u64> {

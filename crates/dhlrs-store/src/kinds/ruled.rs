@@ -237,7 +237,7 @@ impl Ruled {
         if self.is_new {
             return;
         }
-        let followed = stores_behind(&self.wanted, &readers.stores);
+        let followed = stores_behind(&self.wanted, &readers.catalog.stores);
         self.sources.retain(&followed);
         self.history.retain(|store, _| followed.contains(store));
         self.is_woken = true;

@@ -2,7 +2,6 @@
 //! replay its records.
 
 pub(crate) mod confirming;
-mod growth;
 pub(crate) mod timed_nodes;
 
 use std::collections::VecDeque;
@@ -96,21 +95,6 @@ impl Strong {
         Refusal::new(RefusalKind::Unavailable, message)
     }
 
-    /// Refuses a write that would grow the store while disk space is low.
-    pub(crate) fn check_room(
-        &self,
-        state: &State,
-        intent: &Intent,
-        extras: &[Extra],
-    ) -> Result<(), Refusal> {
-        if !self.group.lacks_room || !growth::may_grow(&state.head.bag, intent, extras) {
-            return Ok(());
-        }
-        let message =
-            "the disks of the cluster are nearly full: remove data, or free space on the disks";
-        Err(Refusal::new(RefusalKind::StoreFull, message))
-    }
-
     /// Validates an intent as an owned store does.
     pub(crate) fn order(
         &self,
@@ -126,7 +110,7 @@ impl Strong {
                            value, and set it";
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
-        self.check_room(state, intent, extras)?;
+
         let intent = replacing_attributes(&state.head.bag, intent, extras);
         let (mut ordered, decided) = owned::order(state, &intent, extras, revision, room)?;
         end_replaced_deadlines(state, &mut ordered);

@@ -1,6 +1,7 @@
 //! The store as a source for the rules of other stores, and the information that its own rules receive about the process.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use dhlrs_path::StoreName;
 use dhlrs_rules::FunctionOptions;
@@ -14,7 +15,7 @@ use crate::planted::MirrorFault;
 use crate::port::provenance::Provenance;
 use crate::port::strong::Role;
 use crate::port::{Output, Outputs, Revised, Source};
-use crate::serving::readers::CatchUp;
+use crate::serving::readers::{CatchUp, StoreCatalog};
 
 impl Store {
     /// Lets the rules of other stores read this store. Call it before the log is read.
@@ -25,7 +26,13 @@ impl Store {
     /// Registers the stores of the process, each with the stores that its rules read. If any rules read this store, the
     /// store sends its tree through [`Output::Shown`].
     pub fn know_stores(&mut self, stores: &BTreeMap<StoreName, BTreeSet<StoreName>>) {
-        self.serving.readers.stores.clone_from(stores);
+        self.use_catalog(Arc::new(StoreCatalog::new(stores.clone(), BTreeSet::new())));
+    }
+
+    /// Like [`know_stores`](Self::know_stores), without a copy. Rules that write to a mirror of the catalog are refused.
+    #[doc(hidden)]
+    pub fn use_catalog(&mut self, catalog: Arc<StoreCatalog>) {
+        self.serving.readers.catalog = catalog;
         self.note_process();
     }
 
@@ -88,12 +95,6 @@ impl Store {
     #[must_use]
     pub fn is_mirror(&self) -> bool {
         self.kind.mirror().is_some() || self.setup.mirroring.is_some()
-    }
-
-    /// Registers the mirrors of the process, so that rules that write to a mirror are refused.
-    #[doc(hidden)]
-    pub fn know_mirrors(&mut self, mirrors: &BTreeSet<StoreName>) {
-        self.serving.readers.mirrors.clone_from(mirrors);
     }
 
     /// Records the role of the process in a strong store. Rules act on the role at the next input.

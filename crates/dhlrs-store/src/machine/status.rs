@@ -94,6 +94,7 @@ impl Store {
             problems.push(Problem::new(ProblemKind::CheckpointFailing, message));
         }
         problems.extend(forwards.problems(&state.head));
+        problems.extend(state.emitted.problem(now));
         problems.extend(self.link_problems());
         let in_store = |problem: Problem| problem.in_store(self.state.config.name.as_str());
         problems.into_iter().map(in_store).collect()

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind, WriteOrigin};
+use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind};
 
 use crate::durable::record::Record;
 use crate::kinds::ruled::Ruled;
@@ -39,19 +39,10 @@ impl Store {
             Admission::Judge { session: None } if self.kind.strong().is_some() => {
                 self.state.tickets.answer(id, Err(unknown_session()));
             }
-            // A forward skips a refused message if its counter was consumed. This refusal consumes no counter, so the
-            // forward retries.
             Admission::Judge { .. }
-                if intent.origin() == WriteOrigin::Forward
-                    && let Some(Err(full)) = self
-                        .kind
-                        .strong()
-                        .map(|strong| strong.check_room(&self.state, intent, extras)) =>
+                if let Some(refusal) = self.forward_obstacle(intent, extras) =>
             {
-                self.state.tickets.answer(
-                    id,
-                    Err(Refusal::new(RefusalKind::Unavailable, full.message())),
-                );
+                self.state.tickets.answer(id, Err(refusal));
             }
             Admission::Judge { .. }
                 if let Some(keyed) = Keyed::of(now, extras)
@@ -80,6 +71,15 @@ impl Store {
             }
             Admission::Answered { ticket, result } => {
                 self.state.tickets.answer_with(ticket, id, result);
+            }
+            // The messages behind one that waits for room get its reason, which their sender shows in its status.
+            Admission::Refused(refusal)
+                if matches!(refusal.kind(), RefusalKind::OutOfOrder { .. })
+                    && let Some(full) = self.forward_obstacle(intent, extras) =>
+            {
+                self.state
+                    .tickets
+                    .answer(id, Err(Refusal::new(refusal.kind(), full.message())));
             }
             Admission::Refused(refusal) => self.state.tickets.answer(id, Err(refusal)),
         }
@@ -143,6 +143,7 @@ impl Store {
             lead: self.lead(),
         };
         guards.check(intent, extras)?;
+        self.check_room(intent, extras)?;
         let revision = self.state.head.next_revision();
         let mut room = Room::new(self.state.config.logged);
         room.take_meta(revision, caller, intent)?;
@@ -163,6 +164,7 @@ impl Store {
             let caller = Caller::own(self.state.config.node.clone());
             let origin = self.begin_attribution(None, emitted.intent.reason.as_deref());
             if let Err(refusal) = self.execute(now, &caller, &emitted.intent, &[], None) {
+                self.note_refused_trigger(now, &refusal);
                 out.push(Output::Warning(format!(
                     "a trigger's write was refused: {refusal}"
                 )));

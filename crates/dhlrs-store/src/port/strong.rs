@@ -4,6 +4,7 @@ use bytes::Bytes;
 use dhlrs_path::NodeName;
 
 use crate::durable::image::Image;
+use crate::port::memory::MemoryState;
 
 /// A message from the Raft group to a strong store.
 #[doc(hidden)]
@@ -52,6 +53,8 @@ pub enum StrongInput {
 pub struct GroupFacts {
     /// Whether every possible quorum includes a member whose disk is nearly full.
     pub lacks_room: bool,
+    /// Whether a running voter has reached its memory limit.
+    pub lacks_memory: bool,
     /// Whether all members that can lead are known to have the same forwards and topics as this member.
     pub has_equal_outlets: bool,
     /// Whether a member is known to run the release a7a8b6a, which leaves cursors out of its checkpoints.
@@ -66,6 +69,7 @@ impl Default for GroupFacts {
     fn default() -> Self {
         Self {
             lacks_room: false,
+            lacks_memory: false,
             has_equal_outlets: false,
             has_old_member: false,
             has_unheard_member: false,
@@ -101,6 +105,8 @@ pub enum StrongOutput {
     Failed(String),
     /// A client asks the member to give up leadership and its vote. `false` cancels the drain.
     Drain(bool),
+    /// The state of the memory of the process has changed.
+    Memory(MemoryState),
 }
 
 /// The role of a strong store in its Raft group.

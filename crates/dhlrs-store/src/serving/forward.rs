@@ -205,6 +205,13 @@ impl Forwards {
         self.list.is_empty() && self.publishing.is_empty()
     }
 
+    /// The size of the backlogs that have no files.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.outlets()
+            .map(|outlet| outlet.backlog.unwritten_bytes)
+            .sum()
+    }
+
     fn outlets(&self) -> impl Iterator<Item = &Outlet> {
         let forwards = self.list.iter().map(|own| &own.outlet);
         forwards.chain(self.publishing.iter().map(|own| &own.outlet))

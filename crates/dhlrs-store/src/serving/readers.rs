@@ -1,6 +1,7 @@
 //! Tracks the rule stores that read this store: which revisions they receive, and which revisions are kept for them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use dhlrs_path::StoreName;
 use dhlrs_trigger::change_bytes;
@@ -17,10 +18,7 @@ pub(crate) const BACKLOG_BYTES_MAX: usize = 16 << 20;
 /// The rule stores of the process that read this store.
 #[derive(Debug, Default)]
 pub(crate) struct Readers {
-    /// The stores of the process, each with the stores that its rules read.
-    pub(crate) stores: BTreeMap<StoreName, BTreeSet<StoreName>>,
-    /// The mirrors among `stores`.
-    pub(crate) mirrors: BTreeSet<StoreName>,
+    pub(crate) catalog: Arc<StoreCatalog>,
     /// Whether the rules of other stores may ask for the changes of a revision.
     pub(crate) may_be_read: bool,
     /// The newest revisions that were read from the log at start-up. They are kept until the rules of other stores have
@@ -31,6 +29,16 @@ pub(crate) struct Readers {
     pub(crate) catch_up: CatchUp,
     /// This store's snapshots after complete rule steps. Empty unless this store has rules.
     pub(crate) states: WholeStates,
+}
+
+/// The stores of a process. They all share one catalog.
+#[derive(Debug, Default)]
+pub struct StoreCatalog {
+    /// Each store, with the stores that its rules read.
+    pub(crate) stores: BTreeMap<StoreName, BTreeSet<StoreName>>,
+    pub(crate) mirrors: BTreeSet<StoreName>,
+    /// The stores that any rules read.
+    read: BTreeSet<StoreName>,
 }
 
 /// The newest revisions of a store, without a gap.
@@ -50,11 +58,25 @@ pub struct CatchUp {
     pub(crate) goes_on: bool,
 }
 
+impl StoreCatalog {
+    /// `stores` maps each store to the stores that its rules read.
+    #[must_use]
+    pub fn new(
+        stores: BTreeMap<StoreName, BTreeSet<StoreName>>,
+        mirrors: BTreeSet<StoreName>,
+    ) -> Self {
+        Self {
+            read: stores.values().flatten().cloned().collect(),
+            stores,
+            mirrors,
+        }
+    }
+}
+
 impl Readers {
     /// Whether the rules of another store read this store, or may do so when they have opened.
     pub(crate) fn is_read(&self, name: &StoreName) -> bool {
-        let mut reads = self.stores.values();
-        self.awaits_readers && self.may_be_read || reads.any(|reads| reads.contains(name))
+        self.awaits_readers && self.may_be_read || self.catalog.read.contains(name)
     }
 
     /// Returns the changes of these revisions, if the rules of another store read this store.

@@ -101,6 +101,24 @@ impl Watches {
         self.window.after(revision)
     }
 
+    /// Estimates the memory of the replay window, and of the trees that it keeps.
+    pub(crate) fn memory_bytes(&self, replaced: &Replaced) -> u64 {
+        self.window.memory_bytes() as u64 + self.branches.pinned_bytes(replaced)
+    }
+
+    /// Drops the oldest changes and trees until they use at most `bytes`. Each of the two may keep half.
+    pub(crate) fn shrink_to(&mut self, bytes: u64, replaced: &Replaced) {
+        if self.memory_bytes(replaced) <= bytes {
+            return;
+        }
+        let for_changes = bytes - self.branches.pinned_bytes(replaced).min(bytes / 2);
+        self.window
+            .shrink_to(for_changes.try_into().unwrap_or(usize::MAX));
+        self.branches.forget_before(self.window.oldest());
+        self.branches
+            .shrink_to(bytes - self.window.memory_bytes() as u64, replaced);
+    }
+
     /// Begins the history after this revision. Watches cannot start at an earlier revision.
     pub(crate) fn begin_history(&mut self, revision: u64) {
         self.branches = Branches::default();

@@ -62,6 +62,10 @@ pub(crate) struct Deadlines {
 }
 
 impl Deadlines {
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.schedule.memory_bytes()
+    }
+
     pub(crate) fn get(&self, id: NodeId) -> Option<Entry> {
         self.schedule.get(id)
     }

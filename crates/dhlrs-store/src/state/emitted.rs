@@ -5,14 +5,17 @@
 
 use std::collections::VecDeque;
 
+use dhlrs_clock::Time;
 use dhlrs_codec as codec;
-use dhlrs_wire::Intent;
+use dhlrs_wire::{Intent, Problem, ProblemKind, Refusal, RefusalKind};
 
 use crate::port::{Output, Outputs};
 
 /// The maximum number of bytes of encoded edits that may wait. Over the limit, further writes of triggers are dropped
 /// with a warning.
 const EMITTED_BYTES_MAX: usize = 256 << 20;
+/// The time for which the status reports a write that a full store has refused.
+const REPORTED_MS: u64 = 24 * 3_600_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Emitted {
@@ -22,6 +25,8 @@ pub(crate) struct Emitted {
     /// validated.
     ordered: VecDeque<(u64, Waiting)>,
     bytes: usize,
+    /// The number of writes that a full store has refused, and the monotonic time in ms of the last one.
+    refused: (u64, u64),
 }
 
 #[derive(Debug)]
@@ -47,6 +52,20 @@ impl Emitted {
                 "a trigger's write was dropped: more than {EMITTED_BYTES_MAX} bytes wait for the disk"
             ))),
         }
+    }
+
+    pub(crate) fn note_refused(&mut self, now: Time, refusal: &Refusal) {
+        if refusal.kind() == RefusalKind::StoreFull {
+            self.refused = (self.refused.0 + 1, now.monotonic_ms);
+        }
+    }
+
+    pub(crate) fn problem(&self, now: Time) -> Option<Problem> {
+        let (count, last_ms) = self.refused;
+        (count > 0 && now.monotonic_ms < last_ms + REPORTED_MS).then(|| {
+            let message = format!("writes of triggers that a full store has refused: {count}");
+            Problem::new(ProblemKind::TriggerRefused, message)
+        })
     }
 
     pub(crate) fn pop(&mut self) -> Option<Waiting> {

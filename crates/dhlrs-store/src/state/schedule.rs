@@ -18,6 +18,11 @@ pub(crate) struct Schedule<T> {
 }
 
 impl<T: Copy> Schedule<T> {
+    /// Estimates the memory of all entries. The nodes of a B-tree are at least half full.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        (2 * self.by_node.len() * (2 * size_of::<(NodeId, u64)>() + size_of::<T>())) as u64
+    }
+
     pub(crate) fn get(&self, id: NodeId) -> Option<(u64, T)> {
         self.by_node.get(&id).copied()
     }

@@ -69,12 +69,22 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Ext
 /// acknowledged write, and a lock must not get a second holder.
 pub(crate) fn requires_sync(intent: &Intent, extras: &[Extra], result: &AnyAnswer) -> bool {
     let is_held = Extra::ttls(extras).any(|(_, ttl)| ttl.is_some_and(|ttl| ttl.is_held));
-    let is_consumed = matches!(
-        intent.edits.last().map(|last| &last.edit),
-        Some(Edit::SetAttributes { path, attributes })
-            if path.depth() == 0 && attributes.iter().any(|(name, _)| name.as_str().starts_with(CONSUMED_PREFIX))
-    );
+    let is_consumed = intent
+        .edits
+        .last()
+        .is_some_and(|last| is_consumed_position(&last.edit));
     intent.origin() != WriteOrigin::Caller || is_consumed || is_held && result.is_ok()
+}
+
+/// Whether an edit records the position in a topic of commands.
+pub(crate) fn is_consumed_position(edit: &Edit) -> bool {
+    let Edit::SetAttributes { path, attributes } = edit else {
+        return false;
+    };
+    path.depth() == 0
+        && attributes
+            .iter()
+            .any(|(name, _)| name.as_str().starts_with(CONSUMED_PREFIX))
 }
 
 /// Returns the refusal for a session that was dropped, never existed, or belongs to another source. The refusal does

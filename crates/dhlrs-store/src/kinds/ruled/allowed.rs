@@ -109,10 +109,11 @@ impl Ruled {
     pub(super) fn read_rules(&self, cx: &RuleContext<'_>, text: &str) -> Result<Rules, Refusal> {
         let ruling = Ruling::default();
         let ruling = cx.setup.ruling.as_ref().unwrap_or(&ruling);
-        let rules = ruling.checked(text, &cx.state.config.name, &cx.readers.stores);
+        let rules = ruling.checked(text, &cx.state.config.name, &cx.readers.catalog.stores);
         let leader_of = self.leading.as_ref().map(|leading| &leading.store);
-        let rules = rules
-            .and_then(|rules| check_writes(&rules, &cx.readers.mirrors, leader_of).map(|()| rules));
+        let rules = rules.and_then(|rules| {
+            check_writes(&rules, &cx.readers.catalog.mirrors, leader_of).map(|()| rules)
+        });
         rules.map_err(|what| Refusal::new(RefusalKind::Invalid, what))
     }
 }

@@ -144,11 +144,17 @@ impl Ruled {
             }
             shown.set(["rules", name], list(rules.into_iter().map(Text::new)));
         }
-        let analysis = Analysis::new(&rules, &BTreeSet::new(), &self.sources, &cx.readers.mirrors);
+        let analysis = Analysis::new(
+            &rules,
+            &BTreeSet::new(),
+            &self.sources,
+            &cx.readers.catalog.mirrors,
+        );
         let mut warnings = self.warnings_of(&analysis);
         let lost = self.analysis.types_lost_in(&analysis).join(", ");
         let readers = cx
             .readers
+            .catalog
             .stores
             .iter()
             .filter(|(_, reads)| !lost.is_empty() && reads.contains(&cx.state.config.name));

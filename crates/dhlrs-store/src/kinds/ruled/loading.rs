@@ -175,7 +175,7 @@ impl Ruled {
     /// rules.
     pub(super) fn awaits(&self, readers: &Readers, store: &StoreName) -> bool {
         self.sources.newest_revision(store).is_none()
-            && (readers.awaits_readers || !readers.mirrors.contains(store))
+            && (readers.awaits_readers || !readers.catalog.mirrors.contains(store))
     }
 
     /// Returns the stores that have no tree in the current cut. Checks `stores` and the sources of their rules.
@@ -216,7 +216,12 @@ impl Ruled {
             .iter()
             .for_each(|mirror| self.ages.note(mirror, Some(UpToDate::NEVER)));
         self.text_hash = text_hash(text);
-        self.analysis = Analysis::new(text, &BTreeSet::new(), &self.sources, &cx.readers.mirrors);
+        self.analysis = Analysis::new(
+            text,
+            &BTreeSet::new(),
+            &self.sources,
+            &cx.readers.catalog.mirrors,
+        );
         self.ages.limit_by(text, &self.analysis);
         self.stale = self.ages.stale(now);
         let unknown = self.analysis.types_of(&absent);
@@ -342,7 +347,7 @@ impl Ruled {
             .iter()
             .for_each(|halted| reasoner.halt(halted));
         let doubted = match self.leading.as_ref().is_some_and(Leading::doubts_mirrors) {
-            true => &cx.readers.mirrors,
+            true => &cx.readers.catalog.mirrors,
             false => &self.absent,
         };
         reasoner.set_uncertain(self.analysis.reactions_of(doubted));
@@ -360,7 +365,7 @@ impl Ruled {
             text,
             &reasoner.frozen_types(),
             &self.sources,
-            &cx.readers.mirrors,
+            &cx.readers.catalog.mirrors,
         );
         self.ages.limit_by(text, &self.analysis);
         reasoner.hold(self.analysis.held_reactions(&self.stale));

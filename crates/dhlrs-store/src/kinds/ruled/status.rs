@@ -14,6 +14,12 @@ use crate::kinds::shown::clamped;
 use crate::state::State;
 
 impl Ruled {
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.reasoner
+            .as_ref()
+            .map_or(0, |reasoner| reasoner.memory_bytes())
+    }
+
     pub(crate) fn problems(&self, state: &State, now: Time) -> Vec<Problem> {
         let stopped = |message| Problem::new(ProblemKind::RuleStopped, message);
         let Some(reasoner) = self.whole_reasoner() else {

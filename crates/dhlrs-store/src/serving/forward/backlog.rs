@@ -31,7 +31,7 @@ pub(crate) struct Backlog {
     /// The total size of `chunks` in bytes.
     chunk_bytes: u64,
     /// The total size in bytes of the chunks that exist only in memory.
-    unwritten_bytes: u64,
+    pub(super) unwritten_bytes: u64,
     /// The revision up to which every entry has been delivered or dropped.
     passed: u64,
     /// The revision after which the reader continues. It is at least `passed`.

@@ -4,7 +4,7 @@ use dhlrs_bag::{Changes, Edit, Snapshot, SubscriberId};
 use dhlrs_clock::{RetryDelay, Stamp, Time};
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{CAUSE_MAX, Refusal};
+use dhlrs_wire::{CAUSE_MAX, Refusal, RefusalKind};
 
 use crate::config::Forward;
 use crate::config::outlets::ForwardMode;
@@ -317,7 +317,17 @@ impl Running {
     }
 
     pub(super) fn pause(&mut self, now: Time, failure: Option<Refusal>) {
-        self.failure = failure;
+        // A message that was refused for its order says nothing about the cause.
+        let kinds = [&self.failure, &failure].map(|failure| failure.as_ref().map(Refusal::kind));
+        if !matches!(
+            kinds,
+            [
+                Some(RefusalKind::Unavailable),
+                Some(RefusalKind::OutOfOrder { .. })
+            ]
+        ) {
+            self.failure = failure;
+        }
         self.window.narrow();
         if self.retry_at_ms.is_none() {
             self.retry_at_ms = Some(now.monotonic_ms + self.retry_delay.advance_ms());

@@ -13,6 +13,8 @@ use crate::error::{StoreError, StoreErrorKind};
 
 /// The maximum number of indexes per store, and of missing indexes that are reported in the log.
 const INDEXES_MAX: usize = 64;
+/// The memory of an entry, with the spare room of its chunk.
+const ENTRY_BYTES: u64 = 72;
 
 #[derive(Debug, Default)]
 pub(crate) struct Indexes {
@@ -63,6 +65,13 @@ impl Indexes {
             .filter(|index| index.declared.pattern == *pattern)
             .cloned()
             .collect()
+    }
+
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.all
+            .iter()
+            .map(|index| index.entries.len() as u64 * ENTRY_BYTES)
+            .sum()
     }
 
     pub(crate) fn reports(&self, store: &StoreName) -> Vec<IndexReport> {

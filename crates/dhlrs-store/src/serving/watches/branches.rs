@@ -56,7 +56,11 @@ impl Branches {
                 pages_bytes: 0,
             });
         }
-        while self.pinned_bytes(&replaced) > bytes_max {
+        self.shrink_to(bytes_max, &replaced);
+    }
+
+    pub(crate) fn shrink_to(&mut self, bytes_max: u64, replaced: &Replaced) {
+        while self.pinned_bytes(replaced) > bytes_max {
             self.forget_first();
         }
     }
@@ -97,7 +101,7 @@ impl Branches {
 
     /// [`Replaced::pinned_bytes`] of all entries, computed without visiting each entry, because this function runs for
     /// every revision.
-    fn pinned_bytes(&self, replaced: &Replaced) -> u64 {
+    pub(crate) fn pinned_bytes(&self, replaced: &Replaced) -> u64 {
         let (Some(first), Some(last)) = (self.kept.front(), self.kept.back()) else {
             return 0;
         };

@@ -8,11 +8,16 @@ use dhlrs_feed::{ControlRecord, FeedEnd, FeedId, Payload, SignedRecord};
 use crate::durable::mark_checkpoint::{NextMark, Obstacle, join};
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::port::memory::MemoryPressure;
 use crate::port::work::{Task, Work};
 use crate::port::{Output, Outputs};
 
 /// The interval at which the root-key node checks whether a compaction point is due, in ms.
 const MARK_LOOK_MS: u64 = 1_000;
+/// After this many checks without new events, the store is idle.
+const IDLE_LOOKS: u8 = 10;
+/// The interval between the checks of an idle store, in ms.
+const IDLE_LOOK_MS: u64 = 30_000;
 /// Bag nodes per ms of cool-down between compactions. The cool-down is about ten times as long as a compaction.
 const NODES_A_REST_MS: u64 = 20;
 /// Number of new bag nodes between two checks that indicates an import. Compaction waits until the import ends, because
@@ -31,6 +36,8 @@ pub(crate) struct Marking {
     marked_ms: Option<u64>,
     /// The number of bag nodes in the store at the last check.
     nodes_at_look: u64,
+    /// The number of successive checks that found nothing to compact.
+    quiet_looks: u8,
     /// Whether a trial compaction is running.
     is_trying: bool,
     /// Whether compaction is disabled because the root-key node has found field records, which must stay in the
@@ -39,6 +46,21 @@ pub(crate) struct Marking {
 }
 
 impl Replicated {
+    /// Whether compaction ever drops the history of this replica.
+    pub(crate) fn can_compact(&self) -> bool {
+        self.replica.is_rooted()
+            && !self.replica.replication.retains_all
+            && !self.marking.keeps_history
+    }
+
+    /// Resumes the frequent checks if an idle store has new events.
+    pub(crate) fn resume_looks(&mut self, now: Time) {
+        if self.marking.quiet_looks >= IDLE_LOOKS && self.replica.reducer.wants_mark() {
+            self.marking.quiet_looks = 0;
+            self.marking.next_look_ms = Some(now.monotonic_ms.saturating_add(MARK_LOOK_MS));
+        }
+    }
+
     /// Starts compaction if it is due and this process holds the root key.
     pub(crate) fn look_for_mark(
         &mut self,
@@ -106,7 +128,19 @@ impl Replicated {
         if is_early || self.replica.replication.keeper.is_none() || marking.keeps_history {
             return false;
         }
-        marking.next_look_ms = Some(now.monotonic_ms.saturating_add(MARK_LOOK_MS));
+        let wants_mark = self.replica.reducer.wants_mark();
+        let is_quiet = !wants_mark && self.replica.reducer.control_number() > 0;
+        marking.quiet_looks = if is_quiet {
+            marking.quiet_looks.saturating_add(1)
+        } else {
+            0
+        };
+        let pause_ms = if marking.quiet_looks < IDLE_LOOKS {
+            MARK_LOOK_MS
+        } else {
+            IDLE_LOOK_MS
+        };
+        marking.next_look_ms = Some(now.monotonic_ms.saturating_add(pause_ms));
         let is_first = marking.marked_ms.is_none();
         let marked_ms = *marking.marked_ms.get_or_insert(now.monotonic_ms);
         let since_ms = now.monotonic_ms.saturating_sub(marked_ms);
@@ -114,7 +148,11 @@ impl Replicated {
         let grown = nodes.saturating_sub(std::mem::replace(&mut marking.nodes_at_look, nodes));
         // A short-lived process exits before its second check, so the first check needs no cool-down.
         let is_rested = is_first || grown < IMPORT_NODES_MIN && since_ms >= nodes / NODES_A_REST_MS;
-        !marking.is_trying && self.replica.has_much_to_mark(nodes, is_rested, since_ms)
+        // A single event can remove or replace much data, which only compaction frees.
+        let is_urgent = is_rested && cx.state.memory.pressure != MemoryPressure::Normal;
+        !marking.is_trying
+            && (self.replica.has_much_to_mark(nodes, is_rested, since_ms)
+                || is_urgent && wants_mark)
     }
 
     /// Writes a compaction point after its trial compaction has finished. If the trial's result is outdated, a new

@@ -1,0 +1,163 @@
+//! Divides the memory limit of a process between data, replay windows and Raft logs.
+//!
+//! Data comes first. Windows and logs get the rest of 80 % of the limit, and at least an eighth of the data's size. They
+//! can always shrink, so only data raises a problem or refuses a write.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use dhlrs_store::{Footprint, MemoryPressure, MemoryState};
+use dhlrs_wire::{Problem, ProblemKind};
+
+use super::table::{Row, Table};
+
+/// Data needs 1/N of its size in addition, for windows, logs and checkpoints.
+const HEADROOM_SHARE: u64 = 8;
+/// A smaller Raft log would cause a checkpoint after every few writes.
+const LOG_BYTES_MIN: u64 = 1 << 20;
+
+/// A limit for the memory of all stores, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemoryLimit {
+    /// The user has chosen the limit.
+    Explicit(u64),
+    /// The limit follows from that of the process. A replica that cannot compact ignores it.
+    Derived(u64),
+    /// The limit only causes a problem in the status.
+    Advisory(u64),
+}
+
+/// The memory of a process.
+#[derive(Clone, Debug, Default)]
+pub struct MemoryReport {
+    /// The data of all stores, with its headroom. The limit applies to this number.
+    pub needed_bytes: u64,
+    /// `None`: there is no limit.
+    pub limit: Option<MemoryLimit>,
+    /// The memory of each store, by name.
+    pub stores: BTreeMap<String, Footprint>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Budget {
+    pub(super) limit: Option<MemoryLimit>,
+    pub(super) strong_stores: u64,
+    pub(super) state: MemoryState,
+    /// The data of all stores, with their reserves.
+    data_bytes: u64,
+    /// The windows of all stores.
+    window_bytes: u64,
+}
+
+impl MemoryLimit {
+    /// The size of the limit.
+    #[must_use]
+    pub const fn bytes(self) -> u64 {
+        let (Self::Explicit(bytes) | Self::Derived(bytes) | Self::Advisory(bytes)) = self;
+        bytes
+    }
+}
+
+impl Budget {
+    /// Measures a store after its inputs.
+    pub(super) fn count(&mut self, row: &mut Row) {
+        if self.limit.is_none() {
+            return;
+        }
+        let old = std::mem::replace(&mut row.counted, row.store.footprint());
+        self.data_bytes = self.data_bytes - with_reserve(&old) + with_reserve(&row.counted);
+        self.window_bytes = self.window_bytes - old.window_bytes + row.counted.window_bytes;
+    }
+
+    /// Updates the state, and shrinks windows that exceed their share.
+    pub(super) fn balance(&mut self, table: &mut Table) {
+        let Some(limit) = self.limit else { return };
+        let data_bytes = self.data_bytes;
+        let low_bytes = limit.bytes() / 5 * 4;
+        let is_enforced = !matches!(limit, MemoryLimit::Advisory(_));
+        self.state.is_explicit = matches!(limit, MemoryLimit::Explicit(_));
+        self.state.pressure = match with_headroom(data_bytes) {
+            needed if needed >= limit.bytes() && is_enforced => MemoryPressure::Full,
+            needed if needed >= low_bytes => MemoryPressure::Low,
+            _ => MemoryPressure::Normal,
+        };
+        if !is_enforced {
+            return;
+        }
+        let mut spare_bytes = low_bytes
+            .saturating_sub(data_bytes)
+            .max(data_bytes.min(limit.bytes()) / HEADROOM_SHARE);
+        if let Some(share) = (spare_bytes / 2).checked_div(self.strong_stores) {
+            spare_bytes /= 2;
+            // Rounded, so that the state rarely changes.
+            self.state.log_bytes_max = Some(share.max(1).next_multiple_of(LOG_BYTES_MIN));
+        }
+        if self.window_bytes > spare_bytes {
+            // This visits all stores, so it frees more than necessary.
+            self.shrink_windows(table, spare_bytes - spare_bytes / 8);
+        }
+    }
+
+    pub(super) fn problem(&self, table: &Table) -> Option<Problem> {
+        let (kind, consequence) = match (self.state.pressure, self.limit?) {
+            (MemoryPressure::Normal, _) => return None,
+            (_, MemoryLimit::Advisory(_)) => (
+                ProblemKind::MemoryLow,
+                "that this machine can spare, and only --memory-max would limit them",
+            ),
+            (MemoryPressure::Low, _) => (ProblemKind::MemoryLow, "that they may use"),
+            (MemoryPressure::Full, _) => (
+                ProblemKind::MemoryFull,
+                "that they may use, so writes that add data are refused",
+            ),
+        };
+        let (largest, store) = table
+            .iter()
+            .max_by_key(|(_, store)| with_reserve(&store.footprint()))?;
+        let remark = store.memory_remark();
+        let [needed, limit] = [with_headroom(self.data_bytes), self.limit?.bytes()].map(mebibytes);
+        Some(Problem::new(
+            kind,
+            format!(
+                "the stores need {needed} of the {limit} MiB {consequence}; the largest is {largest}{remark}"
+            ),
+        ))
+    }
+
+    pub(super) fn report(&self, table: &Table) -> MemoryReport {
+        let mut report = MemoryReport {
+            limit: self.limit,
+            ..MemoryReport::default()
+        };
+        report.stores.extend(
+            table
+                .iter()
+                .map(|(name, store)| (name.to_string(), store.footprint())),
+        );
+        report.needed_bytes = with_headroom(report.stores.values().map(with_reserve).sum());
+        report
+    }
+
+    /// Cuts the largest windows to one size, so that a busy store does not take the history of quiet ones.
+    fn shrink_windows(&mut self, table: &mut Table, mut bytes: u64) {
+        let mut rows = Vec::from_iter(table.rows_mut());
+        rows.sort_by_key(|row| Reverse(row.counted.window_bytes));
+        while let Some(row) = rows.pop() {
+            row.store.shrink_window(bytes / (rows.len() as u64 + 1));
+            self.count(row);
+            bytes = bytes.saturating_sub(row.counted.window_bytes);
+        }
+    }
+}
+
+const fn with_reserve(store: &Footprint) -> u64 {
+    store.data_bytes + store.reserve_bytes
+}
+
+const fn with_headroom(data_bytes: u64) -> u64 {
+    data_bytes + data_bytes / HEADROOM_SHARE
+}
+
+fn mebibytes(bytes: u64) -> String {
+    format!("{:.1}", bytes as f64 / f64::from(1 << 20))
+}
