@@ -2,18 +2,20 @@
 
 `cargo xtask bench sizes` runs it with the path of the program. It imports the records twice, under different keys. The first
 import also fills the window of changes, so the second one shows the memory of each further record. Memory is the resident
-size, without that of the empty server. Times are processor time, for the records of both imports.
+size, without that of the empty server, after a `/status` and any compaction. The peak is the highest size during imports,
+compactions and the restart. Times are processor time, for the records of both imports.
 """
 
 import argparse
 import json
 import subprocess
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
+from http.client import HTTPConnection
 
 from processes import disk_folder, free_port, memory_mb, spawn, start_redis
 
-KINDS = ("owned", "indexed", "strong", "replicated", "Redis")
+KINDS = ("owned", "indexed", "strong", "replicated", "rooted", "Redis")
 IDLE_S = 0.5
 IDLE_SHARE_MAX = 0.02
 
@@ -41,23 +43,29 @@ def run(*command: str, text: str = "") -> None:
 
 
 class Node:
-    """A node with the store `shop`. An indexed one is owned, and has an index of one number."""
+    """A node with the store `shop`. An indexed one is owned, and has an index of one number. A rooted one has a root key."""
 
     def __init__(self, stack: ExitStack, program: str, kind: str) -> None:
         self.stack, self.folder = stack, disk_folder(stack, program)
         self.data = self.folder / "data"
         address = f"127.0.0.1:{free_port()}"
+        self.http_port = free_port()
+        self.compacts = kind == "rooted"
+        self.mark = self.awaited_mark = 0
+        run(program, "key", f"--identity={self.folder}/root")
         options = {
             "owned": ["--store=shop"],
             "indexed": ["--store=shop", "--index=shop/orders.*:total"],
             "strong": ["--cluster=shop", "--size=1", f"--peer={address}"],
             "replicated": ["--store=shop=replicated"],
+            "rooted": ["--store=shop=replicated", f"--root-key={self.folder}/root"],
         }[kind]
         self.server = [
             program,
             "serve",
             f"--listen=ws://{address}",
             f"--data={self.data}",
+            f"--http=127.0.0.1:{self.http_port}",
             *options,
         ]
         self.client = [
@@ -79,6 +87,20 @@ class Node:
             json.dumps({f"o{number}": record(number) for number in numbers})
         )
         run(*self.client, "import", "//shop/orders", str(file))
+        self.awaited_mark = self.mark + self.compacts
+
+    def rest(self) -> None:
+        """Reads the status, which hashes a replica, until a root key has compacted the imports."""
+        while True:
+            with closing(HTTPConnection("127.0.0.1", self.http_port)) as link:
+                link.request("GET", "/status")
+                (store,) = json.load(link.getresponse())["stores"]
+            if "error" not in store:
+                mark = store["feeds"]["control"]["mark"] if self.compacts else 0
+                if mark >= self.awaited_mark:
+                    self.mark = mark
+                    return
+            time.sleep(1)
 
     def stop(self) -> None:
         self.process.terminate()
@@ -106,6 +128,9 @@ class Redis:
             lines.append(f"HSET o{number} {' '.join(fields)}\r\n")
         run(*self.client, "--pipe", text="".join(lines))
 
+    def rest(self) -> None:
+        run(*self.client, "INFO")
+
     def stop(self) -> None:
         run(*self.client, "SHUTDOWN", "SAVE")
 
@@ -122,26 +147,34 @@ def settle(pid: int) -> float:
     return now
 
 
-def idle_bytes(pid: int) -> float:
-    settle(pid)
-    return memory_mb(pid) * 1_024_000
+def idle_bytes(server: Node | Redis) -> float:
+    server.rest()
+    settle(server.pid)
+    return memory_mb(server.pid) * 1_024_000
+
+
+def peak_bytes(server: Node | Redis) -> float:
+    return memory_mb(server.pid, "VmHWM") * 1_024_000
 
 
 def measure(server: Node | Redis, records: int) -> list[str]:
-    empty = idle_bytes(server.pid)
+    empty = idle_bytes(server)
     server.load(range(records))
-    first = idle_bytes(server.pid)
+    first = idle_bytes(server)
     server.load(range(records, 2 * records))
-    second = idle_bytes(server.pid)
+    second = idle_bytes(server)
+    peak = peak_bytes(server)
     server.stop()
     disk = sum(file.stat().st_size for file in server.data.rglob("*") if file.is_file())
     server.start()
     restart_s = settle(server.pid)
-    restarted = idle_bytes(server.pid)
+    restarted = idle_bytes(server)
+    peak = max(peak, peak_bytes(server))
     before_s = settle(server.pid)
     server.remove()
     removal_s = settle(server.pid) - before_s
-    sizes = [first - empty, second - first, (restarted - empty) / 2, disk / 2]
+    of_both = [restarted - empty, peak - empty, disk]
+    sizes = [first - empty, second - first, *(size / 2 for size in of_both)]
     each = [f"{size / records:,.0f}" for size in sizes]
     return [f"{empty / 1e6:.0f}", *each, f"{restart_s:.2f}", f"{removal_s:.2f}"]
 
@@ -149,9 +182,9 @@ def measure(server: Node | Redis, records: int) -> list[str]:
 def compare(program: str, kinds: list[str], records: int) -> None:
     print(
         f"| store | empty, MB | bytes for each of {records:,} records | for each further one | after a restart"
-        f" | on disk | restart with {2 * records:,}, s | their removal, s |"
+        f" | at the peak | on disk | restart with {2 * records:,}, s | their removal, s |"
     )
-    print("|---" * 8 + "|")
+    print("|---" * 9 + "|")
     for kind in kinds:
         with ExitStack() as stack:
             server = (
