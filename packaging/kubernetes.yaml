@@ -109,7 +109,8 @@ spec:
           lifecycle:
             preStop:
               exec: { command: [sleep, "5"] }
-          # Each member keeps the whole store in memory: raise this request as the store grows.
+          # Each member keeps the whole store in memory: raise this request as the store grows. Under a memory limit, a
+          # member refuses new data at about half of that limit.
           resources:
             requests: { cpu: 250m, memory: 256Mi }
           securityContext:

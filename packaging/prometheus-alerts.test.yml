@@ -25,6 +25,8 @@ tests:
       - { series: 'up{job="dhlrs"}', values: 0x120 }
       - { series: 'dhlrs_problems{kind="no_leader"}', values: 1x120 }
       - { series: 'dhlrs_problems{kind="store_fenced"}', values: 1x120 }
+      - { series: 'dhlrs_problems{kind="memory_low"}', values: 1x120 }
+      - { series: 'dhlrs_problems{kind="memory_full"}', values: 1x120 }
       - { series: 'dhlrs_problems{kind="member_missing"}', values: 1x120 }
       - { series: 'dhlrs_replica_peer_ahead_events{store="field"}', values: 9x120 }
       - { series: 'dhlrs_store_ready{store="main"}', values: 0x120 }
@@ -38,6 +40,8 @@ tests:
           - { labels: '{alertname="NodeIsDown"}', value: 1 }
           - { labels: '{alertname="MemberHasNoLeader"}', value: 1 }
           - { labels: '{alertname="StoreRefusesWrites"}', value: 1 }
+          - { labels: '{alertname="MemoryIsLow"}', value: 1 }
+          - { labels: '{alertname="MemoryIsFull"}', value: 1 }
           - { labels: '{alertname="NodeHasProblems"}', value: 1 }
           - { labels: '{alertname="NodeDoesNotCatchUp"}', value: 3 }
           - { labels: '{alertname="JobsWait"}', value: 1 }

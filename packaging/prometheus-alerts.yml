@@ -30,8 +30,21 @@ groups:
         annotations:
           summary: "A store of {{ $labels.instance }} cannot write its log. Check the disk."
 
+      - alert: MemoryIsLow
+        expr: dhlrs_problems{kind="memory_low"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} or another member of its cluster needs 80 % of its memory limit."
+
+      - alert: MemoryIsFull
+        expr: dhlrs_problems{kind="memory_full"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} or another member of its cluster is at its memory limit. Remove data, or add memory."
+
       - alert: NodeHasProblems
-        expr: dhlrs_problems{kind!~"no_leader|store_fenced"} > 0
+        expr: dhlrs_problems{kind!~"no_leader|store_fenced|memory_low|memory_full"} > 0
         for: 5m
         labels: { severity: warning }
         annotations:

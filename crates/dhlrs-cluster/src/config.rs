@@ -58,6 +58,7 @@ pub struct ClusterConfig {
     pub(crate) never_votes: bool,
     pub(crate) requires_auth: bool,
     pub(crate) history: Option<Duration>,
+    pub(crate) memory_bytes_max: Option<u64>,
     /// Whether the member neither listens nor dials, and ignores the environment.
     pub(crate) is_isolated: bool,
     pub(crate) shards: usize,
@@ -95,6 +96,7 @@ impl ClusterConfig {
             never_votes: false,
             requires_auth: false,
             history: None,
+            memory_bytes_max: None,
             is_isolated: false,
             shards: 1,
             checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
@@ -234,6 +236,13 @@ impl ClusterConfig {
     /// Keeps old logs and checkpoints of this member for this long, for point-in-time recovery with `dhlrs restore`.
     pub fn keep_history(mut self, time: Duration) -> Self {
         self.history = Some(time);
+        self
+    }
+
+    /// Limits the memory of this member's stores, as [`NodeBuilder::memory_max`] does. While any running voter is at its
+    /// limit, the cluster refuses writes that add data.
+    pub fn memory_max(mut self, bytes: u64) -> Self {
+        self.memory_bytes_max = Some(bytes);
         self
     }
 

@@ -25,7 +25,8 @@ pub enum ClusterErrorKind {
     Conflict,
     /// Not applied: the caller no longer holds the lock or the item. Acquire the lock or take an item again.
     FenceLost,
-    /// Not applied: the value exceeds a size limit.
+    /// Not applied: the value exceeds a size limit. Or the memory or disks of the cluster are full: the error's
+    /// source then has the refusal `StoreFull`, and the write works again after a removal.
     TooLarge,
     /// Not applied: the value cannot be represented as a tree, or the stored value cannot be converted to the type.
     BadValue,

@@ -3,6 +3,7 @@
 pub(crate) mod broadcast;
 mod conflict_counts;
 mod durations;
+mod large_bodies;
 mod leaders;
 pub(crate) mod places;
 mod principals;
@@ -21,6 +22,7 @@ use crate::response::spool::Room;
 use crate::state::broadcast::Broadcasts;
 use crate::state::conflict_counts::ConflictCounts;
 use crate::state::durations::Durations;
+use crate::state::large_bodies::LargeBodies;
 use crate::state::leaders::Leaders;
 use crate::state::places::Places;
 use crate::state::rereads::Rereads;
@@ -49,6 +51,7 @@ pub(crate) struct Api {
     pub(crate) broadcasts: Broadcasts,
     pub(crate) uploads: Semaphore,
     pub(crate) bodies: Semaphore,
+    pub(crate) large_bodies: LargeBodies,
     pub(crate) lock_waits: Semaphore,
 }
 
@@ -78,6 +81,7 @@ impl Api {
             broadcasts: Broadcasts::default(),
             uploads: Semaphore::new(UPLOADS_MAX),
             bodies: Semaphore::new(BODIES_MAX),
+            large_bodies: LargeBodies::default(),
             lock_waits: Semaphore::new(LOCK_WAITS_MAX),
         }
     }

@@ -1,6 +1,7 @@
 //! The settings that a node starts with.
 
 pub(crate) mod identity;
+pub(crate) mod memory;
 pub(crate) mod outlets;
 pub(crate) mod store_kind;
 pub(crate) mod store_options;

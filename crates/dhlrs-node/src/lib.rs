@@ -98,7 +98,11 @@ pub use api::write::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
 #[doc(hidden)]
 pub use clock::wall_time;
 pub use config::identity::Identity;
+#[doc(hidden)]
+pub use config::memory::{default_memory_limit, resident_bytes};
 pub use config::store_options::StoreOptions;
+#[doc(hidden)]
+pub use dhlrs_engine::MemoryLimit;
 pub use dhlrs_rules::FunctionOptions;
 #[doc(hidden)]
 pub use disk::spool::{OpenSpool, vfs_for_logs};

@@ -90,7 +90,9 @@ pub use dhlrs_node::{
     SyncProgress, Synced, Watch, WatchEvent, join,
 };
 #[doc(hidden)]
-pub use dhlrs_node::{FileChange, FileWatch, Follower, join_with, joined_name};
+pub use dhlrs_node::{
+    FileChange, FileWatch, Follower, MemoryLimit, default_memory_limit, join_with, joined_name,
+};
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
 pub use dhlrs_policy::Sibling;
 pub use dhlrs_reducer::{ConflictKind, RemovedRecord, TestReplica};

@@ -370,7 +370,9 @@ fn extended(
             builder = builder.first_admin(Identity::from_seed(user.to_bytes()).key());
         }
     }
-    builder = builder.require_auth(args.require_auth);
+    builder = builder
+        .require_auth(args.require_auth)
+        .memory_limit(files.capacity.memory);
     with_transports(builder.store_defaults(with_limits(args)), args, files)
 }
 

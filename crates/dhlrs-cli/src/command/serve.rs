@@ -150,6 +150,12 @@ pub struct ServeArgs {
     /// The default is 30 % of the open-file limit, but at least 1,280 and at most 6,000.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub links_max: Option<u32>,
+    /// Limits the memory of all stores, e.g. 512MiB; at the limit, writes that add data are refused
+    ///
+    /// The process needs up to twice this size, plus 64MiB. The default fits the limit of its cgroup or of `ulimit -v`.
+    /// Without such a limit, the node only warns when its stores need 40 % of the machine's memory.
+    #[arg(long, value_name = "SIZE", value_parser = parse_memory)]
+    pub memory_max: Option<u64>,
     /// Joins another node, using an invitation from `dhlrs invite`
     ///
     /// The node name, the URL and the stores are saved in the data directory, so later starts need only --data.
@@ -243,4 +249,12 @@ fn parse_node_name(text: &str) -> Result<NodeName, Failure> {
             .hint(NODE_NAME_HINT)
             .caused_by(cause)
     })
+}
+
+fn parse_memory(text: &str) -> Result<u64, Failure> {
+    match parse_bytes(text)? {
+        bytes if bytes >= 1 << 20 => Ok(bytes),
+        _ => Err(Failure::new(FailureKind::Usage, "expected at least 1MiB")
+            .hint("write an integer with its unit: 512MiB, 4GiB")),
+    }
 }

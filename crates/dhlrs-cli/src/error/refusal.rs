@@ -238,10 +238,7 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
         RefusalKind::HopLimit | RefusalKind::Loop => {
             "check --connect and --forward of the nodes along the route: they form a loop"
         }
-        RefusalKind::StoreFull => {
-            "`dhlrs status` lists the problem. For a replicated store, start the node with a larger --authors-max, or write at a \
-             node that has written to it before"
-        }
+        RefusalKind::StoreFull => "`dhlrs status` lists the problem with its remedy",
         RefusalKind::NoBlob => {
             "connect this node to a node that has the file (`dhlrs serve --connect URL`), or fetch it later, at a node that \
              is connected to such a node; `dhlrs status` shows the reachable nodes"

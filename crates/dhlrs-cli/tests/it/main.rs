@@ -51,6 +51,8 @@ mod links;
 mod literals;
 mod losses;
 mod manual;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod memory;
 mod merging;
 mod mirrors;
 mod mistakes;

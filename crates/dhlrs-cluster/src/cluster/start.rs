@@ -140,6 +140,9 @@ impl Prepared {
                 .into_iter()
                 .fold(builder, NodeBuilder::keep_history);
         }
+        if let Some(bytes) = self.config.memory_bytes_max {
+            builder = builder.memory_max(bytes);
+        }
         if self.settings.secret.is_some() {
             builder = builder.allow(self.identity.key(), None);
         }

@@ -9,7 +9,7 @@ use crate::lab::{Lab, until, wait_ms};
 const DISK_BYTES: u64 = 14 << 20;
 
 /// Writes until the store refuses, or has written twice the size of a disk. Returns the refusal.
-async fn fill(lab: &Lab, at: usize, keys: u64) -> Option<RefusalKind> {
+pub(crate) async fn fill(lab: &Lab, at: usize, keys: u64) -> Option<RefusalKind> {
     for n in 0..DISK_BYTES * 2 / 200_000 {
         let (path, text) = (
             format!("docs.d{}", n % keys),

@@ -9,6 +9,7 @@ mod actor_upgrades;
 mod actors;
 mod closing;
 mod full_disks;
+mod full_memory;
 mod housekeeping;
 mod job_ids;
 mod lab;

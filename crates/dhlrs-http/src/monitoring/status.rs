@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::response::Response;
 use dhlrs_json::{Names, feeds_value, report_value, store_value};
-use dhlrs_node::{Error, NodeHandle, StoreHandle};
+use dhlrs_node::{Error, MemoryLimit, NodeHandle, StoreHandle};
 use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::status_view::STATUS;
@@ -128,7 +128,27 @@ async fn gather(node: &NodeHandle, with_feeds: bool) -> Result<Json, Failure> {
             Err(error) => row["error"] = error.message().into(),
         }
     }
+    add_memory(node, &mut document).await;
     Ok(document)
+}
+
+async fn add_memory(node: &NodeHandle, document: &mut Json) {
+    let memory = node.memory().await.unwrap_or_default();
+    document["memory"] = json!({
+        "needed_bytes": memory.needed_bytes,
+        "max_bytes": memory.limit.map(MemoryLimit::bytes),
+        "is_enforced": matches!(memory.limit, Some(MemoryLimit::Explicit(_) | MemoryLimit::Derived(_))),
+        "resident_bytes": dhlrs_node::resident_bytes(),
+    });
+    for row in rows_of(document, "stores") {
+        if let Some(store) = row["name"]
+            .as_str()
+            .and_then(|name| memory.stores.get(name))
+        {
+            row["memory"] =
+                json!({ "data_bytes": store.data_bytes, "window_bytes": store.window_bytes });
+        }
+    }
 }
 
 fn rows_of<'a>(document: &'a mut Json, name: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {

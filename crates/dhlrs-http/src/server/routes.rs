@@ -379,6 +379,7 @@ async fn write(
         Method::DELETE => {}
         _ => writer.body = body::text(body).await?,
     }
+    let _turn = api.large_bodies.turn(&api.node, writer.body.len()).await;
     match request.method {
         _ if route == Route::Transaction => writer.transaction().await,
         Method::PUT if parameters.flag("acquire")? => lock::acquire(api, &writer).await,

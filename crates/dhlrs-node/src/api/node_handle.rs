@@ -296,6 +296,12 @@ impl NodeHandle {
         waiters.await.ok()?
     }
 
+    /// Estimates the memory of this node's stores. `None`: the node has stopped.
+    #[doc(hidden)]
+    pub async fn memory(&self) -> Option<dhlrs_engine::MemoryReport> {
+        self.shared.with_engine(|engine| engine.memory()).await.ok()
+    }
+
     /// Returns the bytes used by the data directory, and the free bytes of its disk if the system reports them. `None`:
     /// the node has no data directory.
     #[doc(hidden)]

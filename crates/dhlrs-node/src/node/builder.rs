@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_bag::Content;
+use dhlrs_engine::MemoryLimit;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_resolver::{Call, ResolveError, ResolverOptions};
@@ -51,6 +52,7 @@ pub struct NodeBuilder {
     pub(crate) relays: bool,
     /// `None`: the default limit, and a single key may use all links.
     pub(crate) links_max: Option<usize>,
+    pub(crate) memory_limit: Option<MemoryLimit>,
     pub(crate) stores: Vec<StoreOptions>,
     pub(crate) root_key: Option<Identity>,
     pub(crate) admins: Vec<PublicKey>,
@@ -88,6 +90,7 @@ impl NodeBuilder {
             is_quiet: false,
             relays: true,
             links_max: None,
+            memory_limit: None,
             stores: Vec::new(),
             root_key: None,
             admins: Vec::new(),
@@ -261,6 +264,22 @@ impl NodeBuilder {
     /// descriptor. A transport that the program supplies keeps its own connection limit.
     pub fn links_max(mut self, links: usize) -> Self {
         self.links_max = Some(links);
+        self
+    }
+
+    /// Limits the estimated memory of all stores to this many bytes. By default, there is no limit.
+    ///
+    /// Replay windows shrink as the data grows. From 80 % on, the status has a problem. At the limit, writes that add data
+    /// are refused as `StoreFull`, until data is removed. The process also needs memory for requests in flight, so choose
+    /// about half of what it may use.
+    pub fn memory_max(self, bytes: u64) -> Self {
+        self.memory_limit(Some(MemoryLimit::Explicit(bytes)))
+    }
+
+    /// Like [`memory_max`](Self::memory_max), also for the defaults of the program.
+    #[doc(hidden)]
+    pub fn memory_limit(mut self, limit: Option<MemoryLimit>) -> Self {
+        self.memory_limit = limit;
         self
     }
 

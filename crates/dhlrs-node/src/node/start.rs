@@ -605,5 +605,8 @@ fn engine(builder: &NodeBuilder, identity: &Identity) -> Result<Engine, NodeErro
     if let Some(links) = builder.links_max {
         engine.limit_links(links);
     }
+    if let Some(limit) = builder.memory_limit {
+        engine.limit_memory(limit);
+    }
     Ok(engine)
 }

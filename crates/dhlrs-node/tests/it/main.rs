@@ -21,6 +21,7 @@ mod lifetimes;
 mod lists;
 mod locks;
 mod long_reads;
+mod memory;
 mod merging;
 mod mesh;
 mod once;

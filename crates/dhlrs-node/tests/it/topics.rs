@@ -10,6 +10,7 @@ use dhlrs_transport::{
     Keeps, MemoryBroker, MemoryEndpoint, ReadFrom, Reading, Record, Topic, Transport, TransportUrl,
 };
 
+use crate::memory;
 use crate::mesh::{Mesh, assert_echoes_end, start, start_again, store, value};
 
 const SHOP: &str = "memory://hub/shop";
@@ -324,6 +325,22 @@ async fn each_command_is_named_as_the_reason_of_its_change() {
             "{number}: {reason}"
         );
     }
+}
+
+#[tokio::test]
+async fn a_consumer_pauses_while_the_memory_is_full() {
+    let mesh = Mesh::default();
+    let program = Program::at(&mesh, ORDERS).await;
+    let node = start(consuming(&mesh, "hill", &MemoryVfs::new()).memory_max(memory::LIMIT)).await;
+    let main = store(&node, "hill");
+    memory::fill(&main).await.unwrap();
+    program.send("orders.o1", &[], Some("1")).await;
+    until_state(&node, |state| state.contains("memory of hill")).await;
+    main.remove("docs").await.unwrap();
+    until_async("the command", || async {
+        value(&main, "orders.o1").await.is_some()
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -1,4 +1,6 @@
-//! The limits on the links and event streams that `serve` accepts.
+//! The limits of `serve` on links, event streams and memory.
+
+use dhlrs::{MemoryLimit, default_memory_limit};
 
 use crate::command::ServeArgs;
 
@@ -15,6 +17,7 @@ const USUAL_FILES_MAX: u64 = 20_000;
 pub(super) struct Capacity {
     pub(super) links: usize,
     pub(super) streams: usize,
+    pub(super) memory: Option<MemoryLimit>,
 }
 
 impl Capacity {
@@ -31,11 +34,25 @@ impl Capacity {
             );
         }
         Self {
+            memory: memory_limit(args.memory_max),
             links: links.unwrap_or((files / 10 * 3).clamp(LINKS_MIN, DEFAULT_LINKS_MAX)) as usize,
             streams: streams.unwrap_or((files / 10 * 6).clamp(STREAMS_MIN, DEFAULT_STREAMS_MAX))
                 as usize,
         }
     }
+}
+
+fn memory_limit(explicit: Option<u64>) -> Option<MemoryLimit> {
+    let default = default_memory_limit();
+    if let Some((bytes, safe)) = explicit.zip(default.map(MemoryLimit::bytes))
+        && bytes > safe + safe / 2
+    {
+        tracing::warn!(
+            "the process may run out of memory before its stores reach --memory-max: it has room for about {}MiB",
+            safe >> 20
+        );
+    }
+    explicit.map(MemoryLimit::Explicit).or(default)
 }
 
 #[cfg(unix)]

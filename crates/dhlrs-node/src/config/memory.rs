@@ -1,0 +1,146 @@
+//! The memory that Linux allows this process, and the default limit that follows from it.
+
+use std::fs::read_to_string;
+use std::path::Path;
+
+use dhlrs_engine::MemoryLimit;
+
+/// The resident memory of a busy node without data.
+const EMPTY_BYTES: u64 = 64 << 20;
+/// The address space of the libraries and threads that each node has.
+const MAPPED_BYTES: u64 = 64 << 20;
+/// The stack of a thread. The runtime has one for each core.
+const STACK_BYTES: u64 = 2 << 20;
+const DEFAULT_BYTES_MIN: u64 = 8 << 20;
+
+/// Returns half of the memory that the process has for data. The other half is for requests in flight, snapshots and the
+/// allocator. `None`: the system does not report its memory.
+#[must_use]
+pub fn default_memory_limit() -> Option<MemoryLimit> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    default_limit(|path| read_to_string(path).ok(), cores as u64)
+}
+
+/// Returns the resident memory of this process. `None`: the system is not Linux.
+#[must_use]
+pub fn resident_bytes() -> Option<u64> {
+    Some(number_after(&read_to_string("/proc/self/status").ok()?, "VmRSS:")? << 10)
+}
+
+fn default_limit(read: impl Fn(&Path) -> Option<String>, cores: u64) -> Option<MemoryLimit> {
+    let text = |path: &str| read(Path::new(path)).unwrap_or_default();
+    // A sandbox may hide this file.
+    let machine = number_after(&text("/proc/meminfo"), "MemTotal:").map(|kib| kib << 10);
+    // The constants and tables of a program are at most as large as its code.
+    let program_bytes = 2 * (number_after(&text("/proc/self/status"), "VmExe:").unwrap_or(0) << 10);
+    let limits = text("/proc/self/limits");
+    let of_process = ["Max address space", "Max data size"]
+        .into_iter()
+        .filter_map(|name| number_after(&limits, name));
+    let of_process = of_process
+        .map(|bytes| bytes.saturating_sub(program_bytes + MAPPED_BYTES + cores * STACK_BYTES));
+    let groups = text("/proc/self/cgroup");
+    let of_groups = groups.lines().filter_map(|line| group_limit(line, &read));
+    let share = |bytes: u64| (bytes.saturating_sub(EMPTY_BYTES) / 2).max(DEFAULT_BYTES_MIN);
+    // Version 1 of cgroups spells "unlimited" as a huge number.
+    match of_process
+        .chain(of_groups)
+        .min()
+        .filter(|bytes| *bytes < machine.unwrap_or(1 << 60))
+    {
+        Some(bytes) => Some(MemoryLimit::Derived(share(bytes))),
+        None => machine.map(share).map(MemoryLimit::Advisory),
+    }
+}
+
+/// Returns the lowest limit of a cgroup and its ancestors. A container may have its own cgroup mounted as the root.
+fn group_limit(line: &str, read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
+    let (mount, file) = match controllers {
+        "" => ("/sys/fs/cgroup", "memory.max"),
+        _ if controllers.split(',').any(|name| name == "memory") => {
+            ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+        }
+        _ => return None,
+    };
+    Path::new(group)
+        .ancestors()
+        .filter_map(|group| {
+            read(&Path::new(mount).join(group).join(file))?
+                .trim()
+                .parse()
+                .ok()
+        })
+        .min()
+}
+
+fn number_after(text: &str, name: &str) -> Option<u64> {
+    text.lines()
+        .find_map(|line| line.strip_prefix(name))?
+        .split_whitespace()
+        .next()?
+        .parse()
+        .ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: &str = "1073741824\n";
+    const HALF: MemoryLimit = MemoryLimit::Derived(480 << 20);
+
+    /// The limit on a machine with 4 GiB and these files.
+    fn limit(files: &[(&str, &str)]) -> MemoryLimit {
+        let files = [files, &[("/proc/meminfo", "MemTotal:   4194304 kB\n")]].concat();
+        let read = |path: &Path| {
+            Some(
+                files
+                    .iter()
+                    .find(|(name, _)| Path::new(name) == path)?
+                    .1
+                    .to_owned(),
+            )
+        };
+        default_limit(read, 2).unwrap()
+    }
+
+    #[test]
+    fn the_lowest_limit_of_a_cgroup_and_its_ancestors_counts() {
+        let service = [
+            ("/proc/self/cgroup", "0::/a.slice/b.service\n"),
+            ("/sys/fs/cgroup/a.slice/b.service/memory.max", "max\n"),
+            ("/sys/fs/cgroup/a.slice/memory.max", GIB),
+        ];
+        assert_eq!(limit(&service), HALF);
+        let container = [
+            ("/proc/self/cgroup", "5:cpu:/x\n4:memory:/docker/1f\n"),
+            ("/sys/fs/cgroup/memory/memory.limit_in_bytes", GIB),
+        ];
+        assert_eq!(limit(&container), HALF);
+    }
+
+    #[test]
+    fn code_and_stacks_take_their_part_of_the_address_space() {
+        let limits = "Max data size   unlimited   unlimited   bytes\nMax address space   1073741824   unlimited   bytes\n";
+        assert_eq!(
+            limit(&[
+                ("/proc/self/limits", limits),
+                ("/proc/self/status", "VmExe:\t16384 kB\n")
+            ]),
+            MemoryLimit::Derived(430 << 20)
+        );
+    }
+
+    #[test]
+    fn without_a_limit_the_default_only_warns() {
+        let unlimited = [
+            ("/proc/self/cgroup", "4:memory:/\n"),
+            (
+                "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+                "9223372036854771712\n",
+            ),
+        ];
+        assert_eq!(limit(&unlimited), MemoryLimit::Advisory(2016 << 20));
+    }
+}
