@@ -83,7 +83,7 @@ test("a bag of 100,000 children opens with one page of them", async (t) => {
   const { node, page, store } = await setUp(t);
   const large = Object.fromEntries(Array.from({ length: LARGE_CHILDREN }, (_, at) => [`k${at}`, at]));
   writeFileSync(join(node.folder, "large.json"), JSON.stringify(large));
-  await node.run("import", "//main/large", "large.json");
+  await node.run("import", "//main/large", "large.json", "--timeout=2m");
   const reads = [];
   page.on("request", (request) => request.url().includes("/stores/") && reads.push(new URL(request.url()).search));
   await page.goto(node.url);
