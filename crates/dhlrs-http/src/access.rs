@@ -1,6 +1,7 @@
 //! Access checks: origins, host names, tokens and scopes.
 
 pub(crate) mod jwt;
+pub(crate) mod keys;
 pub(crate) mod options;
 pub(crate) mod rule_stores;
 pub(crate) mod tokens;

@@ -3,7 +3,7 @@
 pub(crate) mod attachments;
 pub(crate) mod documents;
 pub(crate) mod expiry;
-mod keys;
+
 pub(crate) mod lock;
 mod patch;
 mod stored_types;
@@ -24,7 +24,7 @@ use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{EDITS_MAX, Note, Once, Receipt, RefusalKind, RevisionFrom, WriteOutcome};
 use serde_json::value::RawValue;
 
-use crate::access::{check_edit, check_place};
+use crate::access::{check_edit, check_place, keys};
 use crate::request::body;
 use crate::request::parameters::Parameters;
 use crate::request::target::{Target, with_encoded_slashes};
@@ -247,7 +247,7 @@ impl Writer<'_> {
         let accepted = headers
             .get(header::ACCEPT)
             .and_then(|value| value.to_str().ok());
-        if !headers.contains_key("idempotency-key")
+        if !headers.contains_key(keys::HEADER)
             || accepted.is_some_and(|types| types.contains("details=true"))
         {
             return written(status, outcome, more);
@@ -386,13 +386,14 @@ impl Writer<'_> {
         if let Some(reason) = self.parameters.text("reason") {
             write = write.reason(reason);
         }
-        let once = match receipt.filter(|_| self.target.is_v2) {
-            Some(receipt) => {
-                keys::once(self.request, &self.body)?.map(|once| Once { receipt, ..once })
-            }
-            None => None,
-        };
-        let mut outcome = write.once(once).outcome().await?;
+        if let Some(receipt) = receipt.filter(|_| self.target.is_v2)
+            && let Some(once) = keys::once(self.request, &self.body)?
+        {
+            write = write
+                .series(keys::series(self.request))
+                .once(Some(Once { receipt, ..once }));
+        }
+        let mut outcome = write.outcome().await?;
         // A note can be about a sibling or an ancestor of the written path.
         outcome.notes.retain(|note| {
             check_place(self.principal, Right::Read, self.target, &note.path).is_ok()

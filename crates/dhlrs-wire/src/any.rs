@@ -290,7 +290,7 @@ impl AnyRequest {
                 let levels = extras.iter().map(|extra| match extra {
                     Extra::Unchanged { .. } | Extra::Confirm | Extra::Add { .. } => 4,
                     Extra::Lead(_) | Extra::Once(_) | Extra::Expire { .. } | Extra::Locked(_) => 5,
-                    Extra::Settle { .. } => 7,
+                    Extra::Settle { .. } | Extra::Series(_) => 7,
                 });
                 let level = levels.max().unwrap_or(1);
                 (

@@ -125,6 +125,10 @@ pub enum Extra {
         /// Whether all such conflicts at and below the path are closed, and not only the newest one at the path.
         is_all: bool,
     },
+    /// The place of the write's [idempotency key](Self::Once) in a series. A process may drop this extra: the key is then an
+    /// ordinary one.
+    #[doc(hidden)]
+    Series(KeySeries),
 }
 
 /// The time to live (TTL) of a bag node.
@@ -161,6 +165,16 @@ pub struct Once {
     /// may get different edits.
     pub request: [u8; 16],
     pub receipt: Receipt,
+}
+
+/// The place of an idempotency key in a series. Its caller sends the next key only after the previous write was answered,
+/// so a store needs to keep only the end of the series.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeySeries {
+    pub id: [u8; 16],
+    /// Rises with each key, and may skip values.
+    pub number: u64,
 }
 
 /// A write's result, stored so that retries of the write get the same answer.

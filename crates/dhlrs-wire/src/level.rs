@@ -19,6 +19,9 @@ pub const THIN_LEVEL: u16 = 5;
 /// The first level at which a request can ask for details: the outcome of a write, and typed notes.
 pub const DETAILS_LEVEL: u16 = 7;
 
+/// The first level that knows series of idempotency keys, on the wire and in the log of a cluster.
+pub const SERIES_LEVEL: u16 = 7;
+
 impl Request {
     /// Returns the lowest protocol level that can decode this request.
     #[must_use]

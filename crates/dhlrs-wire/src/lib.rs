@@ -120,11 +120,11 @@ pub use cluster_report::{
 #[doc(hidden)]
 pub use envelope::Envelope;
 #[doc(hidden)]
-pub use extended::{Once, Receipt, Ttl};
+pub use extended::{KeySeries, Once, Receipt, Ttl};
 #[doc(hidden)]
 pub use facts::{RequestEffect, RequestFacts, RequestTarget};
 #[doc(hidden)]
-pub use level::{DETAILS_LEVEL, RELAY_LEVEL, REPLACED_LEVEL, THIN_LEVEL};
+pub use level::{DETAILS_LEVEL, RELAY_LEVEL, REPLACED_LEVEL, SERIES_LEVEL, THIN_LEVEL};
 #[doc(hidden)]
 pub use lock::LockRequest;
 #[doc(hidden)]

@@ -8,8 +8,8 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::port::Input as StoreInput;
 use dhlrs_store::{Caller, RequestId, Role};
 use dhlrs_wire::{
-    AnyRequest, DETAILS_LEVEL, Envelope, Opaque, Refusal, RefusalKind, RequestMessage,
-    RequestTarget,
+    AnyRequest, DETAILS_LEVEL, Envelope, Extra, Opaque, Refusal, RefusalKind, RequestMessage,
+    RequestTarget, SERIES_LEVEL,
 };
 
 use crate::port::CallId;
@@ -75,7 +75,13 @@ impl Router<'_> {
         Ok(Some((leader.peer.clone(), Binding::Leader(store.clone()))))
     }
 
-    fn pass_on(&mut self, request: NewRequest, peer: &Arc<Peer>, binding: Binding) {
+    fn pass_on(&mut self, mut request: NewRequest, peer: &Arc<Peer>, binding: Binding) {
+        if let Body::Known(AnyRequest::Write { extras, .. }) = &mut request.body
+            && !extras.is_empty()
+            && self.peers.links().level(peer) < Some(SERIES_LEVEL)
+        {
+            extras.retain(|extra| !matches!(extra, Extra::Series(_)));
+        }
         let facts = request.body.facts();
         if !self.peers.accepts(peer, facts.level) {
             return self.answer(

@@ -1,8 +1,8 @@
 //! Signed-in users and their quotas. A new token does not reset a quota.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
-use std::sync::atomic::{AtomicUsize, Ordering};
+
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -14,14 +14,15 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::access::jwt::Jwt;
-use crate::access::{bearer, no_token};
+use crate::access::jwt::user::User;
+use crate::access::{bearer, keys, no_token};
 use crate::mutex::lock;
 use crate::response::failure::Failure;
 use crate::response::spool::Room;
 
 /// The maximum number of in-flight requests for one user.
 const USER_REQUESTS_MAX: usize = 128;
-/// The maximum number of idempotency keys of one user in a [`PERIOD`].
+/// The maximum number of idempotency keys of one user in a [`PERIOD`]. A series counts as two keys.
 const USER_KEYS_MAX: usize = 16_384;
 const USER_UPLOAD_BYTES_MAX: u64 = dhlrs_blob::BLOB_BYTES_MAX;
 const PERIOD: Duration = Duration::from_secs(60);
@@ -44,8 +45,23 @@ struct Shares {
 /// The quota of one user. Each in-flight request holds one reference to the quota.
 #[derive(Debug)]
 pub(crate) struct Share {
-    keys: AtomicUsize,
+    keys: Mutex<KeyCount>,
     pub(crate) uploads: Room,
+}
+
+/// The idempotency keys of one user in this period.
+#[derive(Debug, Default)]
+struct KeyCount {
+    single: usize,
+    series: HashSet<[u8; 16]>,
+}
+
+/// The idempotency key of a request.
+#[derive(Clone, Copy, Debug)]
+enum Key {
+    Missing,
+    Single,
+    InSeries([u8; 16]),
 }
 
 impl Users {
@@ -74,11 +90,24 @@ impl Users {
         };
         self.start_fetching();
         let user = Arc::new(self.jwt.user_of(&self.node, token).await?);
-        let has_key = request.headers.contains_key("idempotency-key");
-        let share = lock(&self.shares).take(&user.identity, has_key, Instant::now())?;
-        request.extensions.insert(share);
         request.extensions.insert(user.clone());
+        self.charge(request)?;
         Ok(user.principal.clone())
+    }
+
+    /// Counts a request, or a call of a batch, against the quota of its user, if it has one.
+    pub(crate) fn charge(&self, request: &mut Parts) -> Result<(), Failure> {
+        let Some(user) = User::of(request) else {
+            return Ok(());
+        };
+        let key = match keys::series(request) {
+            Some(series) => Key::InSeries(series.id),
+            None if request.headers.contains_key(keys::HEADER) => Key::Single,
+            None => Key::Missing,
+        };
+        let share = lock(&self.shares).take(&user.identity, key, Instant::now())?;
+        request.extensions.insert(share);
+        Ok(())
     }
 
     fn start_fetching(&self) {
@@ -94,25 +123,38 @@ impl Share {
     }
 }
 
+impl KeyCount {
+    fn admits(&mut self, key: Key) -> bool {
+        match key {
+            Key::Missing => {}
+            Key::InSeries(id) if self.series.contains(&id) => {}
+            _ if self.single + 2 * self.series.len() >= USER_KEYS_MAX => return false,
+            Key::Single => self.single += 1,
+            Key::InSeries(id) => _ = self.series.insert(id),
+        }
+        true
+    }
+}
+
 impl Shares {
-    fn take(&mut self, identity: &str, has_key: bool, now: Instant) -> Result<Arc<Share>, Failure> {
+    fn take(&mut self, identity: &str, key: Key, now: Instant) -> Result<Arc<Share>, Failure> {
         if now >= self.period_began + PERIOD {
             self.period_began = now;
             self.by_identity.retain(|_, share| {
-                share.keys.store(0, Ordering::Relaxed);
+                *lock(&share.keys) = KeyCount::default();
                 Arc::strong_count(share) > 1
             });
         }
         let share = self.by_identity.entry(identity.to_owned());
         let share = share.or_insert_with(|| {
             Arc::new(Share {
-                keys: AtomicUsize::new(0),
+                keys: Mutex::default(),
                 uploads: Room::new(USER_UPLOAD_BYTES_MAX),
             })
         });
         let message = if Arc::strong_count(share) > USER_REQUESTS_MAX {
             format!("limit reached: {USER_REQUESTS_MAX} requests of this user are in flight")
-        } else if has_key && share.keys.fetch_add(1, Ordering::Relaxed) >= USER_KEYS_MAX {
+        } else if !lock(&share.keys).admits(key) {
             format!(
                 "limit reached: this user has sent {USER_KEYS_MAX} idempotency keys within a minute"
             )
@@ -128,21 +170,35 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_series_is_counted_once() {
+        let mut count = KeyCount::default();
+        let series = |id: usize| Key::InSeries((id as u128).to_le_bytes());
+        assert_eq!(
+            (0..).find(|id| !count.admits(series(*id))),
+            Some(USER_KEYS_MAX / 2)
+        );
+        assert!(count.admits(series(0)));
+        assert!(!count.admits(Key::Single));
+    }
+
+    #[test]
     fn a_user_at_a_limit_leaves_others_their_share() {
         let now = Instant::now();
         let mut shares = Shares {
             by_identity: HashMap::new(),
             period_began: now,
         };
-        let in_flight = Vec::from_iter(std::iter::from_fn(|| shares.take("ada", false, now).ok()));
+        let in_flight = Vec::from_iter(std::iter::from_fn(|| {
+            shares.take("ada", Key::Missing, now).ok()
+        }));
         assert_eq!(in_flight.len(), USER_REQUESTS_MAX);
-        let keys = std::iter::from_fn(|| shares.take("bo", true, now).ok());
+        let keys = std::iter::from_fn(|| shares.take("bo", Key::Single, now).ok());
         assert_eq!(keys.count(), USER_KEYS_MAX);
-        assert!(shares.take("bo", false, now).is_ok());
+        assert!(shares.take("bo", Key::Missing, now).is_ok());
 
-        assert!(shares.take("bo", true, now + PERIOD).is_ok());
-        assert!(shares.take("ada", true, now + PERIOD).is_err());
+        assert!(shares.take("bo", Key::Single, now + PERIOD).is_ok());
+        assert!(shares.take("ada", Key::Single, now + PERIOD).is_err());
         drop(in_flight);
-        assert!(shares.take("ada", true, now + PERIOD).is_ok());
+        assert!(shares.take("ada", Key::Single, now + PERIOD).is_ok());
     }
 }

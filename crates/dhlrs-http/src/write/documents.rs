@@ -15,7 +15,7 @@ use dhlrs_wire::access::Right;
 use dhlrs_wire::{RefusalKind, WriteOutcome};
 use serde_json::value::RawValue;
 
-use crate::access::{check_edit, check_place};
+use crate::access::{check_edit, check_place, keys};
 use crate::response::failure::Failure;
 use crate::response::with_header;
 use crate::write::Writer;
@@ -226,6 +226,6 @@ impl WriteTarget<Failure> for DocumentWriter<'_> {
     }
 
     fn has_key(&self) -> bool {
-        self.0.request.headers.contains_key("idempotency-key")
+        self.0.request.headers.contains_key(keys::HEADER)
     }
 }

@@ -16,8 +16,8 @@ use dhlrs_json::document::{
 };
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path, Step};
 use dhlrs_wire::{
-    Extra, Incarnation, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl, WriteOutcome,
-    Written,
+    Extra, Incarnation, KeySeries, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl,
+    WriteOutcome, Written,
 };
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -591,6 +591,13 @@ impl WriteBuilder {
     #[doc(hidden)]
     pub fn once(mut self, once: Option<Once>) -> Self {
         self.envelope.extras.extend(once.map(Extra::Once));
+        self
+    }
+
+    /// Sets the series of the key that [`once`](Self::once) sets next.
+    #[doc(hidden)]
+    pub fn series(mut self, series: Option<KeySeries>) -> Self {
+        self.envelope.extras.extend(series.map(Extra::Series));
         self
     }
 

@@ -42,7 +42,7 @@ impl Message {
             Self::Info(MemberInfo {
                 details: Some(details),
                 ..
-            }) => encode(&(self, details, details.memory)).into(),
+            }) => encode(&(self, details, details.memory, details.level)).into(),
             _ => encode(self).into(),
         }
     }
@@ -50,12 +50,14 @@ impl Message {
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let (mut message, rest) = postcard::take_from_bytes(bytes).ok()?;
         if let Self::Info(info) = &mut message {
-            info.details = postcard::take_from_bytes(rest)
-                .ok()
-                .map(|(details, rest)| Details {
-                    memory: decode(rest).unwrap_or_default(),
+            info.details = postcard::take_from_bytes(rest).ok().map(|(details, rest)| {
+                let (memory, level) = decode(rest).unwrap_or_default();
+                Details {
+                    memory,
+                    level,
                     ..details
-                });
+                }
+            });
         }
         Some(message)
     }
@@ -108,6 +110,9 @@ pub(crate) struct Details {
     /// Encoded after the other fields. Releases up to 0.1.2 neither send nor read it.
     #[serde(skip)]
     pub(crate) memory: MemoryPressure,
+    /// The protocol level, encoded after `memory`. 0: the member runs 0.1.2 or earlier.
+    #[serde(skip)]
+    pub(crate) level: u16,
 }
 
 /// A member as its leader sees it.

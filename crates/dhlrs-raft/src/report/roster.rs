@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use dhlrs_path::NodeName;
 use dhlrs_store::{GroupFacts, MemoryPressure};
-use dhlrs_wire::{MemberRole, MemberState, Problem, ProblemKind, RosterRow};
+use dhlrs_wire::{MemberRole, MemberState, Problem, ProblemKind, RosterRow, SERIES_LEVEL};
 
 use crate::protocol::message::{Details, MemberInfo};
 use crate::protocol::raft_config::{MemberId, Membership};
@@ -52,6 +52,10 @@ impl<'a> Roster<'a> {
         let agrees = |details: &Details| {
             details.never_votes || details.outlets == self.shared.options.outlets
         };
+        let mut heard = self
+            .accounts
+            .iter()
+            .filter_map(|(id, info)| info.or_else(|| Some(&self.links.departed.get(id)?.1)));
         GroupFacts {
             lacks_room: !low.is_empty() && roomy.len() * 2 <= self.voters.len(),
             lacks_memory,
@@ -59,10 +63,8 @@ impl<'a> Roster<'a> {
                 .accounts
                 .values()
                 .all(|info| info.is_some_and(|info| info.has(agrees))),
-            has_old_member: self.accounts.iter().any(|(id, info)| {
-                let last = info.or_else(|| Some(&self.links.departed.get(id)?.1));
-                last.is_some_and(|info| info.details.is_none())
-            }),
+            has_old_member: heard.clone().any(|info| info.details.is_none()),
+            knows_series: heard.all(|info| info.has(|details| details.level >= SERIES_LEVEL)),
             has_unheard_member: self
                 .accounts
                 .iter()

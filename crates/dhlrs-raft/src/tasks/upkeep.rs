@@ -206,6 +206,7 @@ impl Upkeep {
             disk_needs_timeout_s: shared.journal.slow_sync().map(timeout_for_s),
             standings: standings.collect(),
             memory: pressure,
+            level: dhlrs_wire::LEVEL,
         }
     }
 

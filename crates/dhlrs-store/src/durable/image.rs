@@ -18,7 +18,7 @@ use crate::durable::entry::{push_piece, split_piece};
 use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{ReplicaImage, ReplicaPart};
 use crate::durable::rules::{Progress, RuleOptions};
-use crate::durable::session::{KeyedWrite, SessionId, SessionImage};
+use crate::durable::session::{KeyedWrite, SessionId, SessionImage, StoredKey};
 use crate::error::{StoreError, StoreErrorKind};
 
 use dhlrs_codec as codec;
@@ -36,7 +36,7 @@ pub struct Image {
     pub(crate) sessions: Vec<SessionImage>,
     /// The sessions that were open at a power cut.
     pub(crate) interrupted: Vec<SessionId>,
-    pub(crate) keys: Vec<Arc<KeyedWrite>>,
+    pub(crate) keys: Vec<Arc<StoredKey>>,
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
     pub(crate) materialised: Vec<NodeId>,
@@ -102,6 +102,7 @@ pub(crate) enum Part {
     Deadline(NodeId, Deadline),
     /// This session was open at a power cut.
     Interrupted(SessionId),
+    KeyedInSeries(StoredKey),
 }
 
 impl Image {
@@ -156,11 +157,10 @@ impl Image {
         let mut parts = std::iter::once(head)
             .chain(sessions)
             .chain(self.interrupted.iter().copied().map(Part::Interrupted))
-            .chain(
-                self.keys
-                    .iter()
-                    .map(|write| Part::Keyed(KeyedWrite::clone(write))),
-            )
+            .chain(self.keys.iter().map(|key| match key.series {
+                Some(_) => Part::KeyedInSeries(StoredKey::clone(key)),
+                None => Part::Keyed(key.write.clone()),
+            }))
             .chain(forwards)
             .chain(topics)
             .chain(of_kind.into_iter().flatten())

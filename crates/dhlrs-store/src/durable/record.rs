@@ -16,7 +16,7 @@ use crate::durable::entry::RAFT_LOG_MARK;
 use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{Draft, DraftId};
 use crate::durable::rules::{Progress, RuleOptions};
-use crate::durable::session::{KeyedWrite, Opener, SessionId};
+use crate::durable::session::{KeyedWrite, Opener, SessionId, StoredKey};
 use crate::error::{StoreError, StoreErrorKind};
 
 /// The maximum size of one encoded record in bytes. A write that needs a larger record is refused.
@@ -133,6 +133,17 @@ pub(crate) enum Record {
     /// A new incarnation begins after a possible power cut. The incarnation contains all synced data, so incoming and
     /// outgoing forwards continue.
     Continued(Incarnation),
+    /// Like `Keyed`, for a key of a series.
+    KeyedInSeries(StoredKey),
+}
+
+impl From<StoredKey> for Record {
+    fn from(key: StoredKey) -> Self {
+        match key.series {
+            Some(_) => Self::KeyedInSeries(key),
+            None => Self::Keyed(key.write),
+        }
+    }
 }
 
 /// Events that this replica has written, either for an intent or automatically.

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use dhlrs_path::NodeName;
-use dhlrs_wire::Revision;
+use dhlrs_wire::{KeySeries, Revision};
 use serde::{Deserialize, Serialize};
 
 /// The id of a session: 16 random bytes, chosen by the store.
@@ -51,6 +51,23 @@ pub(crate) struct KeyedWrite {
     pub(crate) wall_ms: u64,
     pub(crate) revision: Revision,
     pub(crate) receipt: Box<str>,
+}
+
+/// An entry of the table of idempotency keys.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StoredKey {
+    pub(crate) write: KeyedWrite,
+    /// `None`: the key belongs to no series.
+    pub(crate) series: Option<KeySeries>,
+}
+
+impl From<KeyedWrite> for StoredKey {
+    fn from(write: KeyedWrite) -> Self {
+        Self {
+            write,
+            series: None,
+        }
+    }
 }
 
 /// One session in a checkpoint.

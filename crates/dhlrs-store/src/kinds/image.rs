@@ -82,7 +82,8 @@ impl ImageReader {
                     deadline.is_first = self.reads_first_deadlines;
                     self.deadlines.set(id, Some(deadline), 0);
                 }
-                Part::Keyed(write) => self.keys.restore(write, 0),
+                Part::Keyed(write) => self.keys.restore(write.into(), 0),
+                Part::KeyedInSeries(key) => self.keys.restore(key, 0),
                 Part::Session(session) => self.sessions.restore(session),
                 Part::Interrupted(session) => _ = self.sessions.interrupted.insert(session),
                 Part::Forward(id, cursor) => {
@@ -175,12 +176,13 @@ mod tests {
 
     use super::*;
     use crate::durable::image::KindImage;
-    use crate::state::keys::tests::write;
+    use crate::state::keys::tests::{in_series, write};
 
     #[test]
     fn a_checkpoint_has_the_keys() {
         let (mut head, mut reader) = (Head::default(), ImageReader::default());
         head.keys.insert(write(1, 5), 7);
+        head.keys.insert(in_series(2), 7);
         for chunk in head
             .image(BTreeMap::new(), BTreeMap::new(), KindImage::Owned)
             .chunks()
@@ -189,7 +191,7 @@ mod tests {
         }
         assert_eq!(
             reader.restored(None).unwrap().head.keys.before(1),
-            [Arc::new(write(1, 5))]
+            [write(1, 5), in_series(2)].map(Arc::new)
         );
     }
 }

@@ -45,7 +45,7 @@ impl Store {
                 self.state.tickets.answer(id, Err(refusal));
             }
             Admission::Judge { .. }
-                if let Some(keyed) = Keyed::of(now, extras)
+                if let Some(keyed) = Keyed::of(now, extras, &self.state.head, self.group())
                     && let Some(refusal) = keyed.obstacle(&self.state.head, self.group()) =>
             {
                 self.state.tickets.answer(id, Err(refusal));
@@ -95,7 +95,7 @@ impl Store {
         session: Option<MsgId>,
     ) -> AnyAnswer {
         let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
-        let keyed = Keyed::of(now, extras);
+        let keyed = Keyed::of(now, extras, &self.state.head, self.group());
         let mut judged = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
             Some(answer) => Judged::without_effect(answer, session),
             None => match self.judge(now, caller, intent, extras, session) {
@@ -110,7 +110,7 @@ impl Store {
             .records
             .into_iter()
             .flatten()
-            .chain(judged.keyed.map(Record::Keyed))
+            .chain(judged.keyed.map(Record::from))
             .chain(judged.deadlines)
         {
             log_judged(&mut self.state, record);
@@ -148,7 +148,7 @@ impl Store {
         let mut room = Room::new(self.state.config.logged);
         room.take_meta(revision, caller, intent)?;
         if session.is_some() {
-            let has_receipt = Keyed::of(now, extras).is_some();
+            let has_receipt = extras.iter().any(|extra| matches!(extra, Extra::Once(_)));
             room.take_answer(
                 intent.atomic && Edits::of(intent, extras).len() == 1 && !has_receipt,
             )?;

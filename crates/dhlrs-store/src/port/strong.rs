@@ -61,6 +61,8 @@ pub struct GroupFacts {
     pub has_old_member: bool,
     /// Whether this process has never heard from some member, and so does not know its version.
     pub has_unheard_member: bool,
+    /// Whether each member that this process has heard from can replay a series of idempotency keys.
+    pub knows_series: bool,
     /// Time in ms without a leader after which the member redirects its clients to other members.
     pub leaderless_ms_max: u64,
 }
@@ -73,6 +75,7 @@ impl Default for GroupFacts {
             has_equal_outlets: false,
             has_old_member: false,
             has_unheard_member: false,
+            knows_series: false,
             leaderless_ms_max: 3_000,
         }
     }

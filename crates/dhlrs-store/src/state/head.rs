@@ -90,7 +90,8 @@ impl Head {
             Record::Materialised(nodes) => self.materialised.extend(nodes),
             Record::Answer(answer) => self.note_write(Vec::new(), Some(answer), 0),
             Record::Deadlines(record) => self.deadlines.apply(&self.bag, record, 0),
-            Record::Keyed(write) => self.keys.insert(write, 0),
+            Record::Keyed(write) => self.keys.insert(write.into(), 0),
+            Record::KeyedInSeries(key) => self.keys.insert(key, 0),
             Record::SessionOpened { session, opener } => self.sessions.open(session, opener),
             Record::SessionClosed { session } => self.sessions.close(&session),
             Record::ForwardBegan { forward, revision } => {

@@ -13,7 +13,7 @@ use dhlrs_wire::{
 
 use crate::durable::lost::Lost;
 use crate::durable::record::{OwnChange, OwnWritten, Record, SessionAnswer};
-use crate::durable::session::KeyedWrite;
+use crate::durable::session::StoredKey;
 use crate::request::Caller;
 use crate::state::head::Head;
 use crate::write::intent::encode_answer;
@@ -47,7 +47,7 @@ pub(crate) struct Judged {
     pub(crate) result: AnyAnswer,
     /// Either the record of a change or, if nothing changed, the records of the materialised nodes and the answer.
     pub(crate) records: [Option<Record>; 2],
-    pub(crate) keyed: Option<KeyedWrite>,
+    pub(crate) keyed: Option<StoredKey>,
     pub(crate) deadlines: Option<Record>,
     /// The changes for subscribers. `None`: the intent had no effect.
     pub(crate) changes: Option<(Changes, Lost)>,
@@ -114,7 +114,7 @@ impl Judged {
         let has_events = matches!(decided, Decided::Events { .. });
         let mut outcome = WriteOutcome::at(revision);
         outcome.changed = (!is_drafted).then_some(is_stored || has_events || !deadlines.is_empty());
-        outcome.receipt = keyed.as_ref().map(|keyed| keyed.receipt.to_string());
+        outcome.receipt = keyed.as_ref().map(|keyed| keyed.write.receipt.to_string());
         outcome.skipped = skipped;
         outcome.refusals = first_skipped;
         outcome.notes = notes;

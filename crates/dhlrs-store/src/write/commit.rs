@@ -140,7 +140,8 @@ pub(crate) fn log_judged(state: &mut State, record: Record) {
                 .deadlines
                 .apply(&head.bag, record, state.tickets.number());
         }
-        Record::Keyed(write) => return head.keys.insert(write, state.tickets.number()),
+        Record::Keyed(write) => return head.keys.insert(write.into(), state.tickets.number()),
+        Record::KeyedInSeries(key) => return head.keys.insert(key, state.tickets.number()),
         Record::Answer(answer) => (Vec::new(), Some(answer)),
         _ => return,
     };

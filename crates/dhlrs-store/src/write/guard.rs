@@ -43,7 +43,7 @@ impl Guards<'_> {
             | Extra::Expire { .. }
             | Extra::Locked(_) | Extra::Settle { .. }
             | Extra::Lead(_)
-            | Extra::Once(_) => Ok(()),
+            | Extra::Once(_) | Extra::Series(_) => Ok(()),
             // `Unsupported` would tell the caller that the write has not consumed its session counter.
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,

@@ -4,10 +4,11 @@
 use dhlrs_bag::formats::value_to_json;
 use dhlrs_clock::Time;
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, Extra, Intent, Once, Receipt, Refusal, RefusalKind, Revision, WriteOutcome,
+    AnyAnswer, AnyReply, Extra, Intent, KeySeries, Once, Receipt, Refusal, RefusalKind, Revision,
+    WriteOutcome,
 };
 
-use crate::durable::session::KeyedWrite;
+use crate::durable::session::{KeyedWrite, StoredKey};
 use crate::port::strong::GroupFacts;
 use crate::state::head::Head;
 
@@ -15,19 +16,35 @@ use crate::state::head::Head;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Keyed<'a> {
     once: &'a Once,
+    /// `None`: the key has no series, or a member of the cluster may be unable to replay one.
+    series: Option<KeySeries>,
     extras: &'a [Extra],
     wall_ms: u64,
 }
 
 impl<'a> Keyed<'a> {
-    pub(crate) fn of(now: Time, extras: &'a [Extra]) -> Option<Self> {
-        extras.iter().find_map(|extra| match extra {
-            Extra::Once(once) => Some(Self {
-                once,
-                extras,
-                wall_ms: now.wall_ms,
-            }),
+    pub(crate) fn of(
+        now: Time,
+        extras: &'a [Extra],
+        head: &Head,
+        group: Option<GroupFacts>,
+    ) -> Option<Self> {
+        let once = extras.iter().find_map(|extra| match extra {
+            Extra::Once(once) => Some(once),
             _ => None,
+        })?;
+        let takes_series = group.is_none_or(|group| {
+            group.knows_series && (!group.has_unheard_member || head.keys.has_series())
+        });
+        let series = extras.iter().find_map(|extra| match extra {
+            Extra::Series(series) if takes_series => Some(*series),
+            _ => None,
+        });
+        Some(Self {
+            once,
+            series,
+            extras,
+            wall_ms: now.wall_ms,
         })
     }
 
@@ -46,14 +63,21 @@ impl<'a> Keyed<'a> {
             let message =
                 "the store has reached its limit of idempotency keys, all from the last minute";
             head.keys
-                .is_full(self.wall_ms)
+                .is_full(self.wall_ms, self.series)
                 .then(|| Refusal::new(RefusalKind::Unavailable, message))
         }
     }
 
     /// Returns the answer for a key that was used before, or `None` if the key is new.
     pub(crate) fn repeated(self, head: &Head) -> Option<AnyAnswer> {
-        let first = head.keys.get(&self.once.key)?;
+        let Some(first) = head.keys.get(&self.once.key) else {
+            let message =
+                "a later idempotency key of this series was used, so this one is forgotten";
+            return head
+                .keys
+                .has_passed(self.series?)
+                .then(|| Err(Refusal::new(RefusalKind::Invalid, message).with_unknown_outcome()));
+        };
         if first.request != self.once.request {
             let message = "the idempotency key was used for another request";
             return Some(Err(Refusal::new(RefusalKind::Invalid, message)));
@@ -64,7 +88,7 @@ impl<'a> Keyed<'a> {
     }
 
     /// Returns the record of the key. `head` already includes the changes of the intent.
-    pub(crate) fn applied(self, head: &Head, intent: &Intent, revision: Revision) -> KeyedWrite {
+    pub(crate) fn applied(self, head: &Head, intent: &Intent, revision: Revision) -> StoredKey {
         let Once {
             key,
             request,
@@ -84,12 +108,16 @@ impl<'a> Keyed<'a> {
                     .map(value_to_json)
             }),
         };
-        KeyedWrite {
+        let write = KeyedWrite {
             key,
             request,
             wall_ms: self.wall_ms,
             revision,
             receipt: receipt.unwrap_or_default().into(),
+        };
+        StoredKey {
+            write,
+            series: self.series,
         }
     }
 }

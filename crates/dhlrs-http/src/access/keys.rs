@@ -1,19 +1,20 @@
 //! The header `Idempotency-Key`.
 
-use axum::http::header;
 use axum::http::request::Parts;
-use dhlrs_wire::{Once, Receipt};
+use axum::http::{HeaderName, header};
+use dhlrs_wire::{KeySeries, Once, Receipt};
 
 use crate::access::identity;
 use crate::request::target::decoded;
 use crate::response::failure::Failure;
 
+pub(crate) const HEADER: HeaderName = HeaderName::from_static("idempotency-key");
 const KEY_BYTES_MAX: usize = 255;
 
 /// Returns the identity of a write: its key, scoped to the caller, and all parts of the request that determine its
 /// effect.
 pub(crate) fn once(request: &Parts, body: &str) -> Result<Option<Once>, Failure> {
-    let mut keys = request.headers.get_all("idempotency-key").into_iter();
+    let mut keys = request.headers.get_all(HEADER).into_iter();
     let key = match (keys.next(), keys.next()) {
         (None, _) => return Ok(None),
         (Some(key), None) if (1..=KEY_BYTES_MAX).contains(&key.len()) => key.as_bytes(),
@@ -47,6 +48,17 @@ pub(crate) fn once(request: &Parts, body: &str) -> Result<Option<Once>, Failure>
         ),
         receipt: Receipt::Nothing,
     }))
+}
+
+/// Returns the series of a key `dhlrs-series:ID:NUMBER`, scoped to the caller. Earlier releases take it for an ordinary key,
+/// so a retry may go through any node.
+pub(crate) fn series(request: &Parts) -> Option<KeySeries> {
+    let key = request.headers.get(HEADER)?.to_str().ok()?;
+    let (id, number) = key.strip_prefix("dhlrs-series:")?.rsplit_once(':')?;
+    Some(KeySeries {
+        number: number.parse().ok()?,
+        id: hash([identity(request), id.as_bytes()]),
+    })
 }
 
 fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> [u8; 16] {
