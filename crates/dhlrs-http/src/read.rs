@@ -12,14 +12,15 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::{
-    JsonDocumentWriter, PlainJsonWriter, TypedJsonWriter, attributes_to_json, value_to_json,
+    JsonDocumentWriter, PlainJsonWriter, TypedJsonWriter, append_document, attributes_to_json,
+    value_to_json,
 };
 use dhlrs_bag::{Attributes, Row, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_json::document::value_json;
 use dhlrs_json::query::DEFAULT_RECORDS_MAX;
 use dhlrs_json::{chosen, match_json, moment, query_value};
-use dhlrs_node::{ReadBuilder, RowStream, SearchBuilder, StoreHandle};
+use dhlrs_node::{LocalLookup, ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
 use dhlrs_wire::access::Principal;
 use dhlrs_wire::{Note, ReadRow, RefusalKind, Revision, Selection, View};
@@ -40,6 +41,9 @@ use crate::state::Api;
 const ROWS_MAX: usize = 1_000;
 /// The maximum bytes of a list that are buffered in memory until its end is known.
 const LIST_BYTES_MAX: usize = 64 << 10;
+
+/// The maximum size in bytes of a document that is written straight from the published tree.
+pub(crate) const LOCAL_BYTES_MAX: usize = 32 << 10;
 
 /// The JSON form of a branch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -227,7 +231,8 @@ pub(crate) async fn document(
     let read = || async {
         let mut json = Spool::new(&api.room);
         if let Some(search) = &reader.search {
-            return search::document(search.clone().ask().await?, reader, json);
+            let search = search.clone().preferring_json(!reader.shows_files);
+            return search::document(search.ask().await?, reader, json);
         }
         let mut notes = Vec::new();
         let (revision, is_there) = match &target.selection {
@@ -264,6 +269,16 @@ async fn tree(
     out: &mut Spool,
     notes: &mut Vec<Note>,
 ) -> Result<(Revision, bool), Failure> {
+    if form == Form::Document
+        && view == View::Resolve
+        && at.is_none()
+        && !shows_files
+        && !shows_items
+        && let Some((revision, json)) = local_document(store, path)
+    {
+        out.write_all(&json)?;
+        return Ok((revision, true));
+    }
     let read = at
         .into_iter()
         .fold(store.read(path).view(view), ReadBuilder::at);
@@ -295,6 +310,16 @@ async fn tree(
         (None, None) => branch(&mut rows, &top.attributes, form, shows_files, out).await?,
     }
     Ok((revision, true))
+}
+
+/// `None`: the store must answer the read.
+fn local_document(store: &StoreHandle, path: &Path<'_>) -> Option<(Revision, Vec<u8>)> {
+    let tree = store.local_tree().filter(|tree| tree.answers_reads())?;
+    let LocalLookup::Found(node) = tree.look_up(path) else {
+        return None;
+    };
+    let mut json = Vec::with_capacity(256);
+    append_document(node, &mut json, LOCAL_BYTES_MAX).then(|| (tree.revision(), json))
 }
 
 /// Writes one attribute as a value, or several as an object. Returns `false` if a single attribute was requested and is

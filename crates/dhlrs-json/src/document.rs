@@ -7,6 +7,7 @@ mod files;
 mod matching;
 mod old;
 mod parts;
+mod plain;
 mod plan;
 mod planning;
 mod planting;

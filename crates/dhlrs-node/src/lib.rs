@@ -68,6 +68,8 @@ pub use api::node_handle::NodeHandle;
 #[doc(hidden)]
 pub use api::read::follow::Follower;
 pub use api::read::follow::{Follow, FollowBuilder};
+#[doc(hidden)]
+pub use api::read::local::{LocalLookup, LocalTree};
 pub use api::read::rows::RowStream;
 pub use api::read::watch::{WATCH_CREDIT, WATCH_CREDIT_MAX, Watch, WatchBuilder, WatchEvent};
 pub use api::read::{GetBuilder, ReadBuilder, Reading};

@@ -100,6 +100,7 @@ impl Reader<'_> {
             count,
             after,
             notes,
+            ..
         } = searched;
         let rows = contents(page.rows)?.into_iter().map(|(row, content)| {
             Ok(record_json(
@@ -314,6 +315,7 @@ impl Reader<'_> {
                 .map(|field| field.trim().to_owned())
                 .collect(),
             is_shallow,
+            prefers_json: false,
             counts: call.count,
             limit: call.limit.unwrap_or(DEFAULT_RECORDS_MAX),
             after: call.after.clone(),

@@ -32,6 +32,9 @@ pub struct Search {
     pub limit: u32,
     /// The pagination cursor returned by a previous search.
     pub after: Option<String>,
+    /// Whether the caller prefers [`Searched::json_rows`]. Only a store of the same process learns of it.
+    #[serde(skip)]
+    pub prefers_json: bool,
 }
 
 #[doc(hidden)]
@@ -46,12 +49,16 @@ pub struct Searched<N = Note> {
     pub after: Option<String>,
     #[serde(deserialize_with = "bounded_vec::<_, _, SEARCH_FIELDS_MAX>")]
     pub notes: Vec<N>,
+    /// The records as `{"path","label","value"}`, separated by commas. Either this or `page` is empty.
+    #[serde(skip)]
+    pub json_rows: Vec<u8>,
 }
 
 impl<N> Searched<N> {
     pub(crate) fn map_notes<M>(self, convert: impl FnMut(N) -> M) -> Searched<M> {
         Searched {
             page: self.page,
+            json_rows: self.json_rows,
             count: self.count,
             after: self.after,
             notes: self.notes.into_iter().map(convert).collect(),

@@ -11,6 +11,7 @@ mod lines;
 mod plain_reader;
 mod plain_writer;
 mod tokens;
+mod tree_document;
 mod typed_reader;
 mod typed_writer;
 mod value;
@@ -20,6 +21,7 @@ pub use lines::JsonLines;
 pub use plain_reader::{DocumentRules, PlainJsonReader};
 pub use plain_writer::PlainJsonWriter;
 pub use tokens::{JSON_DEPTH_MAX, JSON_STRING_BYTES_MAX, JsonToken, JsonTokens};
+pub use tree_document::{append_document, append_text};
 pub use typed_reader::TypedJsonReader;
 pub use typed_writer::TypedJsonWriter;
 #[cfg(any(feature = "xml", feature = "tytx"))]

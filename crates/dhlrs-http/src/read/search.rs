@@ -86,6 +86,7 @@ pub(crate) fn document(
     mut out: Spool,
 ) -> Result<read::Document, Failure> {
     out.write_all(br#"{"rows":["#)?;
+    out.write_all(&hits.json_rows)?;
     for (at, hit) in hits.records.iter().enumerate() {
         let value = content_json(&hit.content, &hit.row.attributes, reader.shows_files);
         let comma = if at == 0 { "" } else { "," };

@@ -125,8 +125,13 @@ impl Spool {
 
 impl Write for Spool {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        for part in bytes.split(|byte| *byte == b'\n') {
-            self.end.extend_from_slice(part);
+        // `contains` is many times as fast as `split`.
+        if bytes.contains(&b'\n') {
+            for part in bytes.split(|byte| *byte == b'\n') {
+                self.end.extend_from_slice(part);
+            }
+        } else {
+            self.end.extend_from_slice(bytes);
         }
         if self.end.len() > PIECE_BYTES_MAX {
             self.taken.grow(self.end.len())?;

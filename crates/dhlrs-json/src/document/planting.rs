@@ -79,7 +79,10 @@ impl Planted {
 
     /// Sets the marker attribute `name`. A null value removes the attribute.
     fn mark(&mut self, name: &'static str, value: impl Into<Value>) {
-        self.row.attributes.merge(&marks::attribute(name, value));
+        let value = value.into();
+        if !value.is_null() || !self.row.attributes.is_empty() {
+            self.row.attributes.merge(&marks::attribute(name, value));
+        }
     }
 }
 

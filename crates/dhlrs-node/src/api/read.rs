@@ -1,6 +1,7 @@
 //! Reads of one bag node, or of many bag nodes row by row.
 
 pub(crate) mod follow;
+pub(crate) mod local;
 pub(crate) mod rows;
 pub(crate) mod watch;
 

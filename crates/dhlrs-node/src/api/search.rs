@@ -40,6 +40,7 @@ impl StoreHandle {
                 is_descending: false,
                 fields: Vec::new(),
                 is_shallow: false,
+                prefers_json: false,
                 counts: false,
                 limit: DEFAULT_RECORDS_MAX,
                 after: None,
@@ -120,6 +121,12 @@ impl SearchBuilder {
         self.with(|search| search.is_shallow = true)
     }
 
+    /// Lets a local store return [`Hits::json_rows`] instead of records.
+    #[doc(hidden)]
+    pub fn preferring_json(self, prefers_json: bool) -> Self {
+        self.with(|search| search.prefers_json = prefers_json)
+    }
+
     /// Returns at most this many records: up to 10,000. If the default of 1,000 truncates a result, a warning is logged.
     /// [`all`](Self::all) has neither bound.
     pub fn limit(mut self, records: usize) -> Self {
@@ -168,11 +175,13 @@ impl SearchBuilder {
             count,
             after,
             notes,
+            json_rows,
         } = searched;
         let revision = page.revision;
         let records = Hit::all(RowStream::new(self.handle, self.timeout, page)).await?;
         Ok(Hits {
             records,
+            json_rows,
             more,
             count,
             after,

@@ -10,6 +10,7 @@ use dhlrs_engine::port::Input;
 use dhlrs_engine::{CallId, Engine};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};
+use dhlrs_resolver::Bindings;
 use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ProblemKind, Revision};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -30,6 +31,9 @@ use crate::mailbox::update_queues::UpdateQueues;
 pub(crate) struct Published {
     pub(crate) tree: Snapshot,
     pub(crate) revision: Revision,
+    pub(crate) bindings: Arc<Bindings>,
+    /// See [`LocalTree::answers_reads`](crate::LocalTree::answers_reads).
+    pub(crate) answers_reads: bool,
 }
 
 /// The published tree of each store. The driver adds stores.

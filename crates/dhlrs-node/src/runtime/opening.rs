@@ -92,6 +92,7 @@ impl Driver {
         let follows_power_cut = durable
             .map(|data| data.may_lack_batches(&name))
             .transpose()?;
+        let bindings = options.bindings.clone().into();
         config.bindings = options.bindings;
         for warning in options.forwards.iter().filter_map(Forward::warning) {
             tracing::warn!("store {name}: {warning}");
@@ -167,6 +168,8 @@ impl Driver {
         let first = Published {
             tree: store.published().clone(),
             revision: store.revision(),
+            bindings,
+            answers_reads: false,
         };
         let (published, reader) = watch::channel(first);
         self.published.insert(name.clone(), published);

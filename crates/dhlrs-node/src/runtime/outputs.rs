@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use dhlrs_bag::Snapshot;
 use dhlrs_engine::CallId;
 use dhlrs_engine::port::{Input, Output};
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;
-use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, ProblemKind, Refusal, RefusalKind};
+use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, ProblemKind, Refusal, RefusalKind, Revision};
 
 use crate::disk::blobs::BlobJob;
 use crate::disk::{Disk, Job};
 use crate::mailbox::command::{AdminCall, DialEnd, Waiter};
-use crate::mailbox::shared::Published;
 use crate::runtime::driver::{Connection, Driver};
 
 impl Connection {
@@ -168,11 +168,7 @@ impl Driver {
                 store,
                 tree,
                 revision,
-            } => {
-                if let Some(published) = self.published.get(&store) {
-                    published.send_replace(Published { tree, revision });
-                }
-            }
+            } => self.publish(&store, tree, revision),
             Output::Resolve {
                 store,
                 flight,
@@ -205,6 +201,18 @@ impl Driver {
                 let _ = topic.map(|messages| messages.try_send(message));
             }
         }
+    }
+
+    fn publish(&self, name: &StoreName, mut tree: Snapshot, revision: Revision) {
+        let Some((published, store)) = self.published.get(name).zip(self.engine.store(name)) else {
+            return;
+        };
+        published.send_modify(|published| {
+            // The old tree is freed after the lock is released.
+            std::mem::swap(&mut published.tree, &mut tree);
+            published.revision = revision;
+            published.answers_reads = store.role().is_none() && !store.is_mirror();
+        });
     }
 
     fn send(&mut self, link: LinkId, frame: Bytes) {

@@ -79,6 +79,7 @@ pub(crate) struct Finished {
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) pages: Vec<Vec<ReadRow>>,
+    pub(crate) json_rows: Vec<u8>,
     pub(crate) count: Option<u64>,
     pub(crate) after: Option<String>,
     pub(crate) notes: Vec<Note>,

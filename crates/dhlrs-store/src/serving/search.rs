@@ -145,6 +145,7 @@ impl Searches {
             let result = result.map(|outcome| {
                 AnyReply::Searched(Box::new(Searched {
                     page: reads.first_of(now, &asked.caller, revision, outcome.pages),
+                    json_rows: outcome.json_rows,
                     count: outcome.count,
                     after: outcome.after,
                     notes: outcome.notes,

@@ -178,6 +178,7 @@ fn reads(top: &str) -> [R; 12] {
         is_descending: false,
         fields: Vec::new(),
         is_shallow: false,
+        prefers_json: false,
         counts: true,
         limit: 9,
         after: None,

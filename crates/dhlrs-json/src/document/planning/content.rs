@@ -1,6 +1,8 @@
 //! Plans `set` and `update` operations.
 
-use dhlrs_bag::{Edit, Precondition, Value, marks};
+use std::sync::LazyLock;
+
+use dhlrs_bag::{Attributes, Content, Edit, Precondition, Value, marks};
 use dhlrs_path::Path;
 use dhlrs_wire::{Note, NoteKind, Refusal};
 
@@ -11,7 +13,7 @@ use crate::document::plan::{ALL, OnFailure};
 use crate::document::planting::{Planted, Style};
 use crate::document::seen::{Seen, pair};
 use crate::document::updating::Mover;
-use crate::document::{Base, Basis, Document, Placement, files};
+use crate::document::{Base, Basis, Document, Placement, files, plain};
 
 /// A null in a document could overwrite a concurrently attached file. A `set` checks for this case in this many
 /// attempts. Later attempts omit the checks, so that a `set` succeeds under any contention.
@@ -25,6 +27,10 @@ impl<E: PlanError> Planner<'_, E> {
         document: &Document,
         placement: &Placement,
     ) -> Result<(), E> {
+        if let Some(branch) = plain::branch(document) {
+            self.put_content(path, branch.into(), &Attributes::new(), placement);
+            return Ok(());
+        }
         let is_plain = path.query().is_some() || matches!(document, Document::Scalar(_));
         let is_replica = !is_plain && self.needs_unique_labels(document).await?;
         let old = match is_replica || !is_plain && document.has(files::may_be_file) {
@@ -192,32 +198,31 @@ impl<E: PlanError> Planner<'_, E> {
         planted: &Planted,
         placement: &Placement,
     ) -> Result<(), Refusal> {
-        self.plan.push(placement.edit(path, planted.content()?));
-        let has_marks = planted.row.attributes.get(marks::SHAPE).is_some();
-        if planted.row.value.is_none() && (has_marks || !self.plan.is_lean) {
-            let mark = |name| {
-                marks::attribute(
-                    name,
-                    planted
-                        .row
-                        .attributes
-                        .get(name)
-                        .cloned()
-                        .unwrap_or_default(),
-                )
+        self.put_content(path, planted.content()?, &planted.row.attributes, placement);
+        Ok(())
+    }
+
+    fn put_content(
+        &mut self,
+        path: &Path<'static>,
+        content: Content,
+        marked: &Attributes,
+        placement: &Placement,
+    ) {
+        static UNMARKED: LazyLock<Attributes> = LazyLock::new(|| shape_marks(&Attributes::new()));
+        let is_bag = matches!(content, Content::Branch(_));
+        self.plan.push(placement.edit(path, content));
+        if is_bag && (marked.get(marks::SHAPE).is_some() || !self.plan.is_lean) {
+            let attributes = if marked.is_empty() {
+                UNMARKED.clone()
+            } else {
+                shape_marks(marked)
             };
-            let both = [marks::SHAPE, marks::NUMBERS].map(mark);
-            let attributes = both
-                .iter()
-                .flat_map(|mark| mark.iter())
-                .map(|(name, value)| (name.clone(), value.clone()))
-                .collect();
             self.plan.push(Edit::SetAttributes {
                 path: path.clone(),
                 attributes,
             });
         }
-        Ok(())
     }
 
     fn push_difference(&mut self, old: &Old, planted: &Planted, new: &Old) -> Result<(), Refusal> {
@@ -281,6 +286,14 @@ impl<E: PlanError> Planner<'_, E> {
         }
         Ok(())
     }
+}
+
+/// Returns the marks of a bag's shape, with a null for each one that is missing.
+fn shape_marks(attributes: &Attributes) -> Attributes {
+    [marks::SHAPE, marks::NUMBERS]
+        .into_iter()
+        .flat_map(|name| marks::attribute(name, attributes.get(name).cloned().unwrap_or_default()))
+        .collect()
 }
 
 /// Builds a tree from the converted bag nodes.

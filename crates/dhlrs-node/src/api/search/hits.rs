@@ -29,6 +29,9 @@ pub struct Hits {
     pub note_details: Vec<Note>,
     /// The revision that was searched.
     pub revision: Revision,
+    /// See [`SearchBuilder::preferring_json`](super::SearchBuilder::preferring_json).
+    #[doc(hidden)]
+    pub json_rows: Vec<u8>,
     /// The limit that the caller has set.
     pub(super) limit: Option<usize>,
 }

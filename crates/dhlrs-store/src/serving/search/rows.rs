@@ -1,6 +1,7 @@
-//! Converts the matching records to pages of rows.
+//! Converts the matching records to pages of rows, or to JSON.
 
 use dhlrs_bag::BagNode;
+use dhlrs_bag::formats::{append_document, append_text};
 use dhlrs_path::Path;
 use dhlrs_wire::{PAGE_BYTES_MAX, ReadRow, Refusal, RefusalKind, Search, View};
 
@@ -8,6 +9,34 @@ use crate::serving::reads::row;
 
 /// The maximum number of bytes of rows in one result. A larger result is truncated, and ends with a cursor.
 const RESULT_BYTES_MAX: usize = 16 << 20;
+/// The maximum size in bytes of a result in JSON. A larger result consists of rows.
+const JSON_BYTES_MAX: usize = 8 << 20;
+
+/// Returns [`Searched::json_rows`](dhlrs_wire::Searched::json_rows). `None`: the result needs [`Rows`].
+pub(super) fn json_rows<'a>(
+    search: &Search,
+    records: impl Iterator<Item = BagNode<'a>>,
+) -> Option<Vec<u8>> {
+    if !search.prefers_json || search.is_shallow || !search.fields.is_empty() {
+        return None;
+    }
+    let mut json = Vec::new();
+    for record in records {
+        let path = record.path();
+        json.extend(br#"{"path":"#);
+        append_text(path.as_str(), &mut json);
+        json.extend(br#","label":"#);
+        append_text(path.last()?.label()?, &mut json);
+        json.extend(br#","value":"#);
+        let room = JSON_BYTES_MAX.checked_sub(json.len())?;
+        if !append_document(record, &mut json, room) {
+            return None;
+        }
+        json.extend(b"},");
+    }
+    json.pop();
+    Some(json)
+}
 
 pub(super) struct Rows {
     /// The selected fields, each with a flag for whether any record had that field.

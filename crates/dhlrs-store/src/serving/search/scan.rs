@@ -9,7 +9,7 @@ use super::cursor::Cursor;
 use super::notes;
 use super::plan::{Plan, Shortcuts};
 use super::records::{Records, bag_of};
-use super::rows::Rows;
+use super::rows::{Rows, json_rows};
 use crate::port::work::{Extent, Outcome};
 
 /// The limit on the steps, and on the returned bag nodes, of a search that the store runs inline: about 0.5 ms.
@@ -101,8 +101,10 @@ fn find(
     let unsorted = found
         .first()
         .and_then(|first| notes::unsorted_first(search, &criteria, first));
-    let mut taken = 0;
-    while taken < limit.min(found.len()) && rows.push(found[taken].0)? {
+    let wanted = limit.min(found.len());
+    let json_rows = json_rows(search, found[..wanted].iter().map(|(record, _)| *record));
+    let mut taken = if json_rows.is_some() { wanted } else { 0 };
+    while taken < wanted && rows.push(found[taken].0)? {
         taken += 1;
     }
     let extent = match found.get(taken) {
@@ -131,6 +133,7 @@ fn find(
     }
     Ok(Outcome {
         pages: rows.pages,
+        json_rows: json_rows.unwrap_or_default(),
         count,
         after,
         notes,

@@ -19,6 +19,7 @@ pub(super) fn search(pattern: &str, filter: &str, sort: Option<&str>) -> Search 
         is_descending: false,
         fields: Vec::new(),
         is_shallow: false,
+        prefers_json: false,
         counts: false,
         limit: 5,
         after: None,
