@@ -1,6 +1,6 @@
 //! The owned store kind: one process validates every write against the tree itself.
 
-use dhlrs_bag::{Bag, Change, Edit, NodeId, Op, Snapshot};
+use dhlrs_bag::{Bag, Change, Edit, NodeId, Op, Snapshot, marks};
 use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalCause, RefusalKind, views};
 
 use crate::durable::lost::Lost;
@@ -18,20 +18,57 @@ use crate::write::room::Room;
 struct OwnedTree<'a> {
     bag: &'a mut Bag,
     before: Option<Snapshot>,
+    skips_last: bool,
     expiring: Expiring<'a>,
 }
 
 impl<'a> OwnedTree<'a> {
     fn new(bag: &'a mut Bag, edits: Edits<'_>, expiring: Expiring<'a>) -> Self {
+        let skips_last = removes_absent_marks(bag, edits);
+        let parts = edits.len() - usize::from(skips_last) + Extra::ttls(edits.extras).count();
         // A single edit is refused before anything is applied, so there is nothing to undo.
-        let before = (edits.atomic && edits.len() + Extra::ttls(edits.extras).count() > 1)
-            .then(|| bag.snapshot());
+        let before = (edits.atomic && parts > 1).then(|| bag.snapshot());
         Self {
             bag,
             before,
+            skips_last,
             expiring,
         }
     }
+}
+
+/// Whether the edits set a bag node without attributes, and then remove attributes from it. The write of each object has this
+/// form. Without its second edit it needs no snapshot, and so copies no page of the tree.
+fn removes_absent_marks(bag: &Bag, edits: Edits<'_>) -> bool {
+    let [first, last] = edits.edits else {
+        return false;
+    };
+    let (
+        Edit::Set {
+            path,
+            content: Some(_),
+            attributes: None,
+            ..
+        },
+        Edit::SetAttributes {
+            path: marked,
+            attributes,
+        },
+    ) = (&first.edit, &last.edit)
+    else {
+        return false;
+    };
+    edits.atomic
+        && edits.len() == 2
+        && last.precondition.is_none()
+        && path == marked
+        && path.labels_only()
+        && path.query().is_none()
+        && attributes.iter().all(|(_, value)| value.is_null())
+        && marks::by_numbers(bag, path).is_none()
+        && bag
+            .stored_node(path)
+            .is_none_or(|node| node.attributes().is_empty())
 }
 
 impl Ground for OwnedTree<'_> {
@@ -56,6 +93,10 @@ impl Ground for OwnedTree<'_> {
         lost: &mut Lost,
     ) -> Result<Vec<Change>, Refusal> {
         Ok(lost.apply(self.bag, ops, revision))
+    }
+
+    fn skips_last(&self) -> bool {
+        self.skips_last
     }
 
     fn take_back(&mut self) {

@@ -250,6 +250,11 @@ pub(crate) trait Ground {
         lost: &mut Lost,
     ) -> Result<Vec<Change>, Refusal>;
 
+    /// Whether the last edit is known to change nothing, and is left out.
+    fn skips_last(&self) -> bool {
+        false
+    }
+
     /// Undoes all edits.
     fn take_back(&mut self);
 
@@ -275,7 +280,8 @@ pub(crate) fn order(
         parts,
         ..Ordered::default()
     };
-    for (place, part) in edits.parts().enumerate() {
+    let needed = parts - usize::from(ground.skips_last());
+    for (place, part) in edits.parts().enumerate().take(needed) {
         let taken = part.edit(ground.bag(), atomic).and_then(|edit| {
             let bound = Bound { bindings, own };
             let (mut ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
