@@ -218,6 +218,6 @@ fn the_window_widens_on_a_quick_line_and_stays_narrow_on_a_slow_one() {
         });
         rounds.max()
     };
-    assert_eq!(most_in_a_round_trip(600), Some(2_048));
+    assert!(most_in_a_round_trip(600) > Some(3_000));
     assert!(most_in_a_round_trip(4_000) <= Some(128));
 }

@@ -159,7 +159,6 @@ impl Running {
     /// Moves entries up to a revision from the backlog to the window, while the window has room. Returns the rest of
     /// the backlog.
     pub(super) fn fill(&mut self, cursor: &ForwardCursor, upto: u64, is_mirror: bool) -> Next {
-        let mut bytes = self.window.flights.iter().map(|flight| flight.bytes).sum();
         loop {
             let flights = &self.window.flights;
             let last = flights
@@ -167,8 +166,7 @@ impl Running {
                 .map_or(cursor.revision, |flight| flight.revision);
             let entry = match self.outlet.backlog.next_after(last) {
                 Next::Entry(entry)
-                    if entry.revision <= upto
-                        && self.window.has_room_after(flights.len(), bytes) =>
+                    if entry.revision <= upto && self.window.has_room_after(flights.len()) =>
                 {
                     entry
                 }
@@ -178,7 +176,6 @@ impl Running {
             let Some(payload) = payload.filter(|payload| !payload.messages.is_empty()) else {
                 return Next::Hole(entry.revision);
             };
-            bytes += entry.payload.len();
             self.add_flights(cursor, &entry, payload, is_mirror);
         }
     }
@@ -210,10 +207,9 @@ impl Running {
                 .warnings
                 .extend(self.forward.empty_bags_warning());
         }
-        let flights = &mut self.window.flights;
         let last = messages.len() - 1;
         // After a restart, the first messages of a revision may have been answered already.
-        let answered = match flights.is_empty() {
+        let answered = match self.window.flights.is_empty() {
             true => usize::try_from(cursor.sent_of_next).map_or(last, |sent| sent.min(last)),
             false => 0,
         };
@@ -224,6 +220,8 @@ impl Running {
             } else if self.outlet.mode == ForwardMode::Keep {
                 drop_removals(&mut edits);
             }
+            let span = self.window.next_span(bytes);
+            let flights = &mut self.window.flights;
             let was_answered = cursor.has_answered_ahead(flights.len());
             let last_counter = flights
                 .back()
@@ -239,7 +237,7 @@ impl Running {
                     stamp,
                     cause: cause.clone(),
                 },
-                bytes,
+                span,
                 sent_ms: None,
                 under_way: false,
                 answered: was_answered,

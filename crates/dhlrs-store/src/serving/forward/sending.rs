@@ -202,9 +202,7 @@ impl Sending<'_> {
         let window = &mut self.running.window;
         match result {
             Ok(AnyReply::Outcomes(outcomes)) if outcomes.len() == count => {
-                if let Some(sent_ms) = window.find(first).and_then(|flight| flight.sent_ms) {
-                    window.note_shared_answer(count, self.now.monotonic_ms.saturating_sub(sent_ms));
-                }
+                window.note_shared_answer(self.now.monotonic_ms, first, count);
                 for (counter, outcome) in (first..).zip(outcomes) {
                     self.message_answered(counter, outcome.map(AnyReply::Written));
                 }

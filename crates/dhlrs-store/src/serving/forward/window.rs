@@ -1,6 +1,7 @@
-//! A forward's send window: the messages that await an answer, and the limit on their number.
+//! A forward's send window: the messages that await an answer, and the limit on their size.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use dhlrs_bag::{GuardedEdit, MsgId, SubscriberId};
 use dhlrs_clock::Stamp;
@@ -11,13 +12,17 @@ use crate::durable::session::SessionId;
 
 /// The window size in messages at the start, and after a failure.
 const MESSAGES_MIN: usize = 64;
-/// The maximum number of messages in flight.
-const FORWARD_MESSAGES_MAX: usize = 2_048;
 /// The maximum number of bytes in flight, unless [`MESSAGES_MIN`] messages need more bytes.
-const BYTES_MAX: usize = 1 << 20;
+const FORWARD_FLIGHT_BYTES_MAX: u64 = 2 << 20;
+/// A smaller message counts as this many bytes, for its envelope.
+const MESSAGE_BYTES_MIN: u64 = 128;
 /// An answer within this many ms widens the window, and a slower answer narrows it. This avoids timeouts on a slow
 /// link.
 const QUICK_MS_MAX: u64 = 2_500;
+/// The factor by which the window grows in one round trip at most.
+const GROWTH_MAX: u64 = 8;
+/// Beyond this many bytes, the window grows only while messages do not queue on the link.
+const QUEUING_BYTES_MAX: u64 = 256 << 10;
 /// The number of messages that are sent individually after a batched request has failed. Each further failure doubles
 /// the number.
 const SINGLE_MESSAGES: u64 = 128;
@@ -25,8 +30,10 @@ const SINGLE_MESSAGES: u64 = 128;
 #[derive(Debug, Default)]
 pub(super) struct Window {
     pub(super) flights: VecDeque<Flight>,
-    /// The number of messages that may be in flight beyond [`MESSAGES_MIN`].
-    extra_messages: usize,
+    /// The bytes that may be in flight. [`MESSAGES_MIN`] messages always may.
+    bytes_max: u64,
+    /// The shortest round trip in ms since the last failure. `None`: there was no answer yet.
+    quickest_ms: Option<u64>,
     /// The number of answers to wait for before messages are batched again.
     singles_left: u64,
     /// The last value that `singles_left` began with. 0: a batched request has succeeded since.
@@ -40,8 +47,8 @@ pub(super) struct Flight {
     pub(super) revision: u64,
     pub(super) last_of_revision: bool,
     pub(super) message: Message,
-    /// Estimated size on the wire.
-    pub(super) bytes: usize,
+    /// The estimated place of the message in the stream of bytes on the wire.
+    pub(super) span: Range<u64>,
     /// Whether all edits were left out, as echoes or removals. The message is still sent, because it has a counter.
     pub(super) is_emptied: bool,
     /// Monotonic time in ms of the last attempt. `None`: this process has not sent the message.
@@ -74,18 +81,32 @@ impl Message {
 }
 
 impl Window {
-    /// Whether the window has room for another message after this many messages and bytes.
-    pub(super) const fn has_room_after(&self, messages: usize, bytes: usize) -> bool {
-        messages < MESSAGES_MIN
-            || messages < MESSAGES_MIN + self.extra_messages && bytes < BYTES_MAX
+    /// Whether the window has room for another message after its first `messages`.
+    pub(super) fn has_room_after(&self, messages: usize) -> bool {
+        messages < MESSAGES_MIN || self.bytes_of(0..messages) < self.bytes_max
+    }
+
+    /// Returns the [span](Flight::span) of the next message.
+    pub(super) fn next_span(&self, bytes: usize) -> Range<u64> {
+        let start = self.flights.back().map_or(0, |last| last.span.end);
+        start..start + MESSAGE_BYTES_MIN.max(bytes as u64)
+    }
+
+    fn bytes_of(&self, places: Range<usize>) -> u64 {
+        let last = places
+            .clone()
+            .next_back()
+            .and_then(|last| self.flights.get(last));
+        last.map_or(0, |last| {
+            last.span.end - self.flights[places.start].span.start
+        })
     }
 
     /// Returns the messages up to revision `upto` that may be sent now, and marks them as in flight.
     pub(super) fn send(&mut self, now_ms: u64, session: SessionId, upto: u64) -> Vec<Intent> {
         let mut intents = Vec::new();
         let mut place = 0;
-        let mut bytes = 0;
-        while self.has_room_after(place, bytes)
+        while self.has_room_after(place)
             && let Some(flight) = self
                 .flights
                 .get_mut(place)
@@ -97,7 +118,6 @@ impl Window {
                 intents.push(flight.message.intent(session, flight.counter));
             }
             place += 1;
-            bytes += flight.bytes;
         }
         intents
     }
@@ -152,14 +172,32 @@ impl Window {
         self.singles_left == 0
     }
 
-    /// Adjusts the window size to the round-trip time of a batch with this many messages.
-    pub(super) fn note_shared_answer(&mut self, messages: usize, took_ms: u64) {
+    /// Adjusts the window size to the round-trip time of the request with `count` messages from the counter `first`.
+    pub(super) fn note_shared_answer(&mut self, now_ms: u64, first: u64, count: usize) {
+        let Some(sent_ms) = self.find(first).and_then(|flight| flight.sent_ms) else {
+            return;
+        };
         self.singles = 0;
+        let place = self
+            .flights
+            .partition_point(|flight| flight.counter < first);
+        let bytes = self.bytes_of(place..place + count);
+        let took_ms = now_ms.saturating_sub(sent_ms).max(1);
+        let quickest_ms = *self
+            .quickest_ms
+            .insert(self.quickest_ms.unwrap_or(took_ms).min(took_ms));
         if took_ms > QUICK_MS_MAX {
-            self.extra_messages = self.extra_messages.saturating_sub(messages);
-        } else if self.flights.len() > self.extra_messages {
-            self.extra_messages =
-                (self.extra_messages + messages).min(FORWARD_MESSAGES_MAX - MESSAGES_MIN);
+            self.bytes_max = self.bytes_max.saturating_sub(bytes);
+        } else if self.bytes_of(0..self.flights.len()) * GROWTH_MAX > self.bytes_max {
+            let growth = if took_ms <= quickest_ms + quickest_ms / 2 {
+                (2 * QUICK_MS_MAX / took_ms).min(GROWTH_MAX)
+            } else if self.bytes_max < QUEUING_BYTES_MAX {
+                2
+            } else {
+                1
+            };
+            self.bytes_max =
+                (self.bytes_max.max(bytes) + bytes * (growth - 1)).min(FORWARD_FLIGHT_BYTES_MAX);
         }
     }
 
@@ -174,7 +212,8 @@ impl Window {
     }
 
     pub(super) const fn narrow(&mut self) {
-        self.extra_messages = 0;
+        self.bytes_max = 0;
+        self.quickest_ms = None;
     }
 
     /// Removes the first message, if it is answered.
