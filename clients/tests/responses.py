@@ -45,7 +45,7 @@ FILES = {
 SCALARS = [{"$dec": "1.50"}, {"$dt": "2026-01-31T12:00:00Z"}, {"$b64": "AA=="}, {"$f": "inf"}]
 ORDERS = {"o1": {"total": 12, "all": SCALARS}, "o2": {"total": "many"}}
 # Request bodies, and the airtime of a radio, which these nodes lack.
-UNSEEN_SCHEMAS = {"Step", "Subscription", "Radio"}
+UNSEEN_SCHEMAS = {"BatchCall", "Step", "Subscription", "Radio"}
 
 
 class Caller:
@@ -297,6 +297,9 @@ def use_special_features(call: Caller, node: Node) -> None:
     node.run("import", "//main/lazy", "lazy.json", "--typed")
     assert next(call.events(f"{store}/lazy?typed")) == "state"
     call("GET", f"{store}/lazy/*")
+    calls = [{"url": url} for url in ("room", "absent", "lazy.a")]
+    calls.append({"method": "POST", "url": "log", "key": "k", "body": 1})
+    call("POST", f"{node.url}/v2/batches/main", calls)
     call("GET", f"{node.url}/v2/stores/alarms/Large/o1?why")
     order = {"order": "o9", "total": 20}
     for api in (node.url, f"{node.url}/v2"):

@@ -85,6 +85,9 @@ def _mend_options(case, dice):
 def _mend_body(case, dice):
     if "/stores/" in case.path:
         case.body = dice.choice(BODIES)
+    elif "/batches/" in case.path:
+        url = quote(dice.choice(PATHS), safe="")
+        case.body = [{"url": url}, {"method": "PUT", "url": url, "body": dice.choice(BODIES)}]
     elif case.path.endswith("/evaluate"):
         case.body, case.query = {}, {}
     elif dice.random() < 0.6:

@@ -1,9 +1,10 @@
 //! The state that all requests share.
 
+mod batched_writes;
 pub(crate) mod broadcast;
 mod conflict_counts;
 mod durations;
-mod large_bodies;
+pub(crate) mod large_bodies;
 mod leaders;
 pub(crate) mod places;
 mod principals;
@@ -19,6 +20,7 @@ use crate::access::options::{Callers, Options};
 use crate::access::rule_stores::RuleStores;
 use crate::access::tokens::Tokens;
 use crate::response::spool::Room;
+use crate::state::batched_writes::BatchedWrites;
 use crate::state::broadcast::Broadcasts;
 use crate::state::conflict_counts::ConflictCounts;
 use crate::state::durations::Durations;
@@ -51,6 +53,7 @@ pub(crate) struct Api {
     pub(crate) broadcasts: Broadcasts,
     pub(crate) uploads: Semaphore,
     pub(crate) bodies: Semaphore,
+    pub(crate) batched_writes: BatchedWrites,
     pub(crate) large_bodies: LargeBodies,
     pub(crate) lock_waits: Semaphore,
 }
@@ -81,6 +84,7 @@ impl Api {
             broadcasts: Broadcasts::default(),
             uploads: Semaphore::new(UPLOADS_MAX),
             bodies: Semaphore::new(BODIES_MAX),
+            batched_writes: BatchedWrites::default(),
             large_bodies: LargeBodies::default(),
             lock_waits: Semaphore::new(LOCK_WAITS_MAX),
         }

@@ -55,6 +55,16 @@ impl Target {
         })
     }
 
+    /// Parses the part of a URL's path that follows `/v2/stores/STORE/`.
+    pub(crate) fn below(store: &StoreAddress, url_path: &str) -> Result<Self, Failure> {
+        Ok(Self {
+            store: store.clone(),
+            is_here: true,
+            selection: joined(with_encoded_slashes(url_path).split('/'))?.into_selection()?,
+            is_v2: true,
+        })
+    }
+
     /// Returns the common path prefix of all bag nodes that the URL refers to.
     pub(crate) fn prefix(&self) -> Path<'_> {
         match &self.selection {

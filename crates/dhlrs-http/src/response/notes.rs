@@ -2,11 +2,13 @@
 
 use std::fmt::Write;
 
+use axum::http::HeaderName;
 use axum::response::Response;
 use dhlrs_json::note_value;
 use dhlrs_path::Path;
 use dhlrs_wire::{Interface, Note, NoteKind};
 
+pub(crate) const HEADER: HeaderName = HeaderName::from_static("dhlrs-notes");
 /// The maximum length in bytes of one note in the header. A proxy may allow only 4 KiB for all headers.
 const NOTE_BYTES_MAX: usize = 1_024;
 const HEADER_NOTES_MAX: usize = 3;
@@ -21,7 +23,7 @@ pub(crate) fn with_notes(mut answer: Response, notes: &[Note]) -> Response {
         Vec::from_iter(notes.iter().take(HEADER_NOTES_MAX).map(short_json)).join(",")
     );
     if let Ok(list) = list.try_into() {
-        answer.headers_mut().insert("dhlrs-notes", list);
+        answer.headers_mut().insert(HEADER, list);
     }
     // Released clients know only the note on shards.
     let of_shards = notes

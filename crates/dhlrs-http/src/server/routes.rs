@@ -9,30 +9,26 @@ use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use dhlrs_json::document::{Action, by_places};
 use dhlrs_node::NodeHandle;
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
-use dhlrs_wire::{Selection, WritePurpose};
 use tokio::time::Instant;
 
 use crate::access;
 use crate::access::options::Options;
 use crate::assets::{files, openapi, page};
 use crate::monitoring::{metrics, status};
-use crate::read::evaluation::{evaluate, why};
-use crate::read::{self, children, replicas, search};
+use crate::read::evaluation::evaluate;
 use crate::request::body;
 use crate::request::parameters::Parameters;
-use crate::request::target::{Target, V2, with_encoded_slashes};
+use crate::request::target::V2;
 use crate::response::failure::Failure;
 use crate::response::json_answer;
-use crate::server::link;
+use crate::server::store_requests::{self, Resource};
+use crate::server::{batch, link};
 use crate::state::Api;
-use crate::stream;
+use crate::state::large_bodies::LARGE_BYTES_MIN;
 use crate::stream::bundle;
-use crate::write::documents::{DocumentWriter, documents_of};
-use crate::write::{Writer, attachments, expiry, lock};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -57,6 +53,7 @@ enum Route {
     Transaction,
     Evaluation,
     Streams,
+    Batch,
 }
 
 const ROUTES: &[(&str, Route)] = &[
@@ -75,6 +72,7 @@ const ROUTES: &[(&str, Route)] = &[
     ("/stores/", Route::Stores),
     ("/stores/{*rest}", Route::Tree),
     ("/streams", Route::Streams),
+    ("/batches/{store}", Route::Batch),
     ("/transactions/{store}", Route::Transaction),
     ("/nodes/{machine}/{process}/stores/{*rest}", Route::Tree),
     (
@@ -101,7 +99,7 @@ pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
             Route::Files if options.files.is_none() => &[],
             Route::Link if !options.has_links => &[],
             Route::Page | Route::Files | Route::Link => &[""],
-            Route::Streams => &[V2],
+            Route::Streams | Route::Batch => &[V2],
             _ => &["", V2],
         };
         for prefix in prefixes {
@@ -196,12 +194,20 @@ async fn dispatch(
             message,
         ));
     }
-    let _turn = match request.method.is_safe() {
-        true => None,
-        false => api.bodies.acquire().await.ok(),
+    // A batch of reads must not wait for writes, and one of writes has its own limit.
+    let is_small_batch = route == Route::Batch
+        && body
+            .size_hint()
+            .exact()
+            .is_some_and(|bytes| bytes <= LARGE_BYTES_MIN as u64);
+    let _turn = if request.method.is_safe() || is_small_batch {
+        None
+    } else {
+        api.bodies.acquire().await.ok()
     };
     let principal = || principal.map_err(Failure::clone);
     let parameters = || Parameters::parse(request.uri.query());
+    let target = || access::target(principal()?, request.uri.path(), api.node.name());
     let sees_all = || match principal()?.scope(Right::Read, true).has_all_stores() {
         false => Err(Failure::denied("this URL needs a token without scopes")),
         true => parameters()?.only(&[]),
@@ -245,170 +251,25 @@ async fn dispatch(
             ))
             .await
         }
-        Route::Tree | Route::Transaction | Route::Evaluation => {
-            at_store(api, route, principal()?, request, body).await
+        Route::Evaluation => {
+            let target = target()?;
+            // Conclusions reveal the content of the rules.
+            access::check_place(principal()?, Right::Read, &target, &Path::ROOT)?;
+            Box::pin(evaluate(api, &target.store, request, body)).await
         }
-    }
-}
-
-async fn at_store(
-    api: &Arc<Api>,
-    route: Route,
-    principal: &Arc<Principal>,
-    request: &Parts,
-    body: Body,
-) -> Result<Response, Failure> {
-    let mut target = access::target(principal, request.uri.path(), api.node.name())?;
-    if route == Route::Evaluation {
-        // Conclusions reveal the content of the rules.
-        access::check_place(principal, Right::Read, &target, &Path::ROOT)?;
-        return Box::pin(evaluate(api, &target.store, request, body)).await;
-    }
-    if route == Route::Tree
-        && let Err(unreadable) =
-            access::check_place(principal, Right::Read, &target, &target.prefix())
-    {
-        // If the request is a write, report the missing write right instead of the missing read right.
-        if !request.method.is_safe() {
-            access::check_place(principal, Right::Write, &target, &target.prefix())?;
+        Route::Batch => {
+            let store = target()?.store;
+            parameters()?.only(&[])?;
+            Box::pin(batch::execute(api, principal()?, &store, request, body)).await
         }
-        return Err(unreadable);
-    }
-    let mut parameters = Parameters::parse(request.uri.query())?;
-    if target.is_v2
-        && let Some(token) = parameters.take("reach")?
-    {
-        api.node.handle(&target.store).reach(&token).await?;
-    }
-    if let Selection::Path(path) = &mut target.selection
-        && target.is_v2
-        && !path.labels_only()
-        && parameters.text("move").is_none()
-        && !stream::is_wanted(request)
-    {
-        let store = api.node.handle(&target.store);
-        *path = Box::pin(by_places::<Failure>(&documents_of(&store), path)).await?;
-    }
-    match request.method {
-        Method::GET | Method::HEAD => read(api, principal, target, request, &parameters).await,
-        // Box the large future of a write, so that reads do not pay for moving it.
-        _ => {
-            let answer = Box::pin(write(
-                api,
-                (route, principal, &target),
-                request,
-                &parameters,
-                body,
-            ))
-            .await?;
-            Ok(api.leaders.name_in(answer, &api.node, &target.store).await)
+        Route::Tree | Route::Transaction => {
+            let resource = if route == Route::Tree {
+                Resource::Tree
+            } else {
+                Resource::Transaction
+            };
+            store_requests::execute(api, (resource, principal()?, target()?), request, body).await
         }
-    }
-}
-
-async fn read(
-    api: &Arc<Api>,
-    principal: &Arc<Principal>,
-    target: Target,
-    request: &Parts,
-    parameters: &Parameters,
-) -> Result<Response, Failure> {
-    if parameters.flag("attachment")? {
-        Box::pin(attachments::download(api, &target, request, parameters)).await
-    } else if parameters.flag("ttl")? {
-        Box::pin(expiry::time_to_live(api, &target, parameters)).await
-    } else if parameters.flag("children")? {
-        Box::pin(children::children(api, &target, parameters)).await
-    } else if parameters.flag("history")? {
-        Box::pin(replicas::history(api, principal, &target, parameters)).await
-    } else if target.is_v2 && parameters.flag("conflicts")? {
-        Box::pin(replicas::conflicts(api, &target, parameters)).await
-    } else if target.is_v2 && parameters.flag("token")? {
-        Box::pin(replicas::token(api, &target, parameters)).await
-    } else if target.is_v2 && parameters.flag("why")? {
-        Box::pin(why(api, principal, &target, parameters)).await
-    } else if stream::is_wanted(request) {
-        Box::pin(stream::open(api, target, request, parameters)).await
-    } else {
-        read::get(api, principal, &target, request, parameters).await
-    }
-}
-
-async fn write(
-    api: &Api,
-    (route, principal, target): (Route, &Arc<Principal>, &Target),
-    request: &Parts,
-    parameters: &Parameters,
-    body: Body,
-) -> Result<Response, Failure> {
-    if principal.scope(Right::Write, true).is_empty() {
-        return Err(Failure::denied("the token is for reading only"));
-    }
-    if WritePurpose::of(parameters.text("reason")) == WritePurpose::QuietRestore {
-        let why = "this reason keeps rules from reacting, and is reserved for `dhlrs restore`";
-        return Err(Failure::denied(why).hint("give another reason"));
-    }
-    // A trailing slash can come from an empty variable, or from a `#` that the client treated as a fragment. The write
-    // would then affect the whole parent bag.
-    if request.method != Method::POST && with_encoded_slashes(request.uri.path()).ends_with('/') {
-        return Err(
-            Failure::usage("the URL ends with a slash, so its last step is missing")
-                .hint("write `#0` as `%230`; to write the bag itself, leave the slash out"),
-        );
-    }
-    let writable = principal.scope(Right::Write, target.is_here);
-    // The paths of a transaction are in its body.
-    let path = (route == Route::Tree).then(|| target.prefix());
-    access::check_places(writable, target, path.as_slice())?;
-    if !principal.may_write_rules(target.store.store(), target.is_here) {
-        api.rule_stores.check(&api.node, &target.store).await?;
-    }
-    let store = api.node.handle(&target.store);
-    let mut writer = Writer {
-        store: store.attributed_to(principal.clone()),
-        principal,
-        target,
-        request,
-        parameters,
-        body: String::new(),
-    };
-    match request.method {
-        Method::PUT if parameters.flag("attachment")? => {
-            return attachments::upload(api, &writer, body).await;
-        }
-        Method::DELETE => {}
-        _ => writer.body = body::text(body).await?,
-    }
-    let _turn = api.large_bodies.turn(&api.node, writer.body.len()).await;
-    match request.method {
-        _ if route == Route::Transaction => writer.transaction().await,
-        Method::PUT if parameters.flag("acquire")? => lock::acquire(api, &writer).await,
-        Method::PUT => writer.put().await,
-        Method::PATCH => writer.patch().await,
-        Method::DELETE
-            if let Some(search) = search::of(&writer.store, target, parameters, &["reason"])? =>
-        {
-            writer.refuse_conditions("each match is removed only if it is unchanged")?;
-            Ok(json_answer(
-                StatusCode::OK,
-                search::remove(search, parameters).await?,
-            ))
-        }
-        Method::DELETE => writer.delete().await,
-        _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
-        _ if target.is_v2 && parameters.flag("move")? => DocumentWriter(&writer).shift().await,
-        _ if target.is_v2 && parameters.flag("restore")? => {
-            DocumentWriter(&writer)
-                .settle("restore", Action::Restore)
-                .await
-        }
-        _ if target.is_v2 && parameters.flag("dismiss")? => {
-            DocumentWriter(&writer)
-                .settle("dismiss", Action::Dismiss)
-                .await
-        }
-        _ if parameters.flag("add")? => writer.add().await,
-        _ => writer.append().await,
     }
 }
 
@@ -416,7 +277,7 @@ impl Route {
     const fn methods(self) -> &'static str {
         match self {
             Self::Tree => "GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS",
-            Self::Transaction | Self::Evaluation | Self::Streams => "POST, OPTIONS",
+            Self::Transaction | Self::Evaluation | Self::Streams | Self::Batch => "POST, OPTIONS",
             _ => "GET, HEAD, OPTIONS",
         }
     }
@@ -473,7 +334,11 @@ mod tests {
         let description = openapi::document();
         let aliases = ["/app", "/stores/"];
         for (path, route) in ROUTES.iter().filter(|(path, _)| !aliases.contains(path)) {
-            let prefix = if *route == Route::Streams { V2 } else { "" };
+            let prefix = if matches!(route, Route::Streams | Route::Batch) {
+                V2
+            } else {
+                ""
+            };
             let path = path.replace("{*rest}", "{store}/{path}").replace('*', "");
             let operations = &description["paths"][format!("{prefix}{path}")];
             let methods = route.methods().to_lowercase();

@@ -4,7 +4,7 @@ use dhlrs_node::{MemoryLimit, NodeHandle};
 use tokio::sync::{OnceCell, Semaphore, SemaphorePermit};
 
 /// A smaller body never waits.
-const LARGE_BYTES_MIN: usize = 16 << 10;
+pub(crate) const LARGE_BYTES_MIN: usize = 16 << 10;
 /// The large bodies in progress may have 1/N of the memory limit. Many small fields need about half of N times their JSON.
 const LIMIT_SHARE: u64 = 64;
 

@@ -44,6 +44,8 @@ const LOOKED_LOGS_MAX: usize = 32;
 /// The maximum number of commands per turn. Their frames are sent before the next batch is handled,
 /// to keep the peer busy.
 const BATCH_MAX: usize = 31;
+/// The number of writes to local stores that a turn takes beyond [`BATCH_MAX`], so that a burst shares one commit group.
+const LOCAL_WRITES_MAX: usize = 64;
 
 pub(crate) struct Driver {
     pub(crate) engine: Engine,
@@ -192,23 +194,28 @@ impl Driver {
     fn take_commands(&mut self, first: Command) -> Option<oneshot::Sender<()>> {
         let now = self.clock.now();
         self.watchdog.works_on_commands();
-        let mut next = Some(first);
-        for _ in 0..BATCH_MAX {
-            match next.take() {
-                Some(Command::Shutdown(stopped)) => return Some(stopped),
-                Some(command) => self.command(now, command),
-                None => return None,
+        let mut command = first;
+        let mut taken = 0;
+        let mut local_writes = 0;
+        loop {
+            if let Command::Shutdown(stopped) = command {
+                return Some(stopped);
             }
-            next = self.commands.try_recv().ok();
-        }
-        match next {
-            Some(Command::Shutdown(stopped)) => Some(stopped),
-            Some(command) => {
-                self.command(now, command);
-                None
+            taken += 1;
+            local_writes += usize::from(self.is_local_write(&command));
+            self.command(now, command);
+            if taken > BATCH_MAX + local_writes.min(LOCAL_WRITES_MAX) {
+                return None;
             }
-            None => None,
+            command = self.commands.try_recv().ok()?;
         }
+    }
+
+    fn is_local_write(&self, command: &Command) -> bool {
+        let Command::Call { input, .. } = command else {
+            return false;
+        };
+        matches!(&**input, Input::Write { target, .. } if target.node() == self.engine.node())
     }
 
     /// Handles queued messages from Raft groups, up to a limit.

@@ -36,12 +36,21 @@ pub(super) fn jwt(world: &World) -> String {
 /// The status of the answer to `METHOD URL [BODY]`. An empty token is left out.
 ///
 /// `WATCH` opens an event stream. `SHARE` follows the URL in a shared stream, whose first event stands for the status.
+/// `BATCH` before the method sends the request in a batch, unless it is for another node.
 pub(super) fn status(address: &str, token: &str, request: &str) -> u16 {
-    let (method, rest) = request.split_once(' ').unwrap();
+    let batched = request.strip_prefix("BATCH ");
+    let (method, rest) = batched.unwrap_or(request).split_once(' ').unwrap();
     let (url, body) = rest.split_once(' ').unwrap_or((rest, ""));
     let is_shared = method == "SHARE";
     let urls = format!(r#"[{{"url":"{url}"}}]"#);
+    let batch = batched.and_then(|_| {
+        let (store, rest) = url.strip_prefix("/v2/stores/")?.split_once('/')?;
+        let call =
+            serde_json::json!({"method": method, "url": rest, "body": body.parse::<u8>().ok()});
+        Some((format!("/v2/batches/{store}"), format!("[{call}]")))
+    });
     let (method, url, body, accepted) = match method {
+        _ if let Some((url, body)) = &batch => ("POST", &**url, &**body, "*/*"),
         "WATCH" => ("GET", url, body, "text/event-stream"),
         "SHARE" => ("POST", "/v2/streams", &*urls, "text/event-stream"),
         _ => (method, url, body, "*/*"),
@@ -56,6 +65,14 @@ pub(super) fn status(address: &str, token: &str, request: &str) -> u16 {
     let mut lines = BufReader::new(stream).lines().map(Result::unwrap);
     let head = lines.next().unwrap();
     let status = head.split(' ').nth(1).unwrap().parse().unwrap();
+    if batch.is_some() && status == 200 {
+        let answers: serde_json::Value = lines
+            .find(|line| line.starts_with('['))
+            .unwrap()
+            .parse()
+            .unwrap();
+        return answers[0]["status"].as_u64().unwrap() as u16;
+    }
     if !is_shared || status != 200 {
         return status;
     }

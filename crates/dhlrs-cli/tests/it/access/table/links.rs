@@ -63,8 +63,17 @@ pub(super) async fn at_bag(
         "drop drafts" => store.drop_drafts().await.map(drop),
         "prune" => store.prune_attachments().await.map(drop),
         "set outside" => store.set(at("#parent.top"), 1).await.map(drop),
-        "shared stream" | "shared query" | "wide shared stream" | "items" | "replica token"
-        | "past" | "evaluate" | "remove matches" => return None,
+        "shared stream"
+        | "shared query"
+        | "wide shared stream"
+        | "items"
+        | "replica token"
+        | "past"
+        | "evaluate"
+        | "remove matches"
+        | "batched read"
+        | "batched set"
+        | "batched set outside" => return None,
         _ => unreachable!("{request}"),
     })
 }

@@ -1,0 +1,183 @@
+//! One request to a store: its rights, and its handler.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::request::Parts;
+use axum::http::{Method, StatusCode};
+use axum::response::Response;
+use dhlrs_json::document::{Action, by_places};
+use dhlrs_wire::access::{Principal, Right};
+use dhlrs_wire::{Selection, WritePurpose};
+
+use crate::read::evaluation::why;
+use crate::read::{self, children, replicas, search};
+use crate::request::body;
+use crate::request::parameters::Parameters;
+use crate::request::target::{Target, with_encoded_slashes};
+use crate::response::failure::Failure;
+use crate::response::json_answer;
+use crate::state::Api;
+use crate::write::documents::{DocumentWriter, documents_of};
+use crate::write::{Writer, attachments, expiry, lock};
+use crate::{access, stream};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Resource {
+    Tree,
+    Transaction,
+}
+
+pub(super) async fn execute(
+    api: &Arc<Api>,
+    (resource, principal, mut target): (Resource, &Arc<Principal>, Target),
+    request: &Parts,
+    body: Body,
+) -> Result<Response, Failure> {
+    if resource == Resource::Tree
+        && let Err(unreadable) =
+            access::check_place(principal, Right::Read, &target, &target.prefix())
+    {
+        // If the request is a write, report the missing write right instead of the missing read right.
+        if !request.method.is_safe() {
+            access::check_place(principal, Right::Write, &target, &target.prefix())?;
+        }
+        return Err(unreadable);
+    }
+    let mut parameters = Parameters::parse(request.uri.query())?;
+    if target.is_v2
+        && let Some(token) = parameters.take("reach")?
+    {
+        api.node.handle(&target.store).reach(&token).await?;
+    }
+    if let Selection::Path(path) = &mut target.selection
+        && target.is_v2
+        && !path.labels_only()
+        && parameters.text("move").is_none()
+        && !stream::is_wanted(request)
+    {
+        let store = api.node.handle(&target.store);
+        *path = Box::pin(by_places::<Failure>(&documents_of(&store), path)).await?;
+    }
+    match request.method {
+        Method::GET | Method::HEAD => read(api, principal, target, request, &parameters).await,
+        // Box the large future of a write, so that reads do not pay for moving it.
+        _ => {
+            let answer = Box::pin(write(
+                api,
+                (resource, principal, &target),
+                request,
+                &parameters,
+                body,
+            ))
+            .await?;
+            Ok(api.leaders.name_in(answer, &api.node, &target.store).await)
+        }
+    }
+}
+
+async fn read(
+    api: &Arc<Api>,
+    principal: &Arc<Principal>,
+    target: Target,
+    request: &Parts,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    if parameters.flag("attachment")? {
+        Box::pin(attachments::download(api, &target, request, parameters)).await
+    } else if parameters.flag("ttl")? {
+        Box::pin(expiry::time_to_live(api, &target, parameters)).await
+    } else if parameters.flag("children")? {
+        Box::pin(children::children(api, &target, parameters)).await
+    } else if parameters.flag("history")? {
+        Box::pin(replicas::history(api, principal, &target, parameters)).await
+    } else if target.is_v2 && parameters.flag("conflicts")? {
+        Box::pin(replicas::conflicts(api, &target, parameters)).await
+    } else if target.is_v2 && parameters.flag("token")? {
+        Box::pin(replicas::token(api, &target, parameters)).await
+    } else if target.is_v2 && parameters.flag("why")? {
+        Box::pin(why(api, principal, &target, parameters)).await
+    } else if stream::is_wanted(request) {
+        Box::pin(stream::open(api, target, request, parameters)).await
+    } else {
+        read::get(api, principal, &target, request, parameters).await
+    }
+}
+
+async fn write(
+    api: &Api,
+    (resource, principal, target): (Resource, &Arc<Principal>, &Target),
+    request: &Parts,
+    parameters: &Parameters,
+    body: Body,
+) -> Result<Response, Failure> {
+    if principal.scope(Right::Write, true).is_empty() {
+        return Err(Failure::denied("the token is for reading only"));
+    }
+    if WritePurpose::of(parameters.text("reason")) == WritePurpose::QuietRestore {
+        let why = "this reason keeps rules from reacting, and is reserved for `dhlrs restore`";
+        return Err(Failure::denied(why).hint("give another reason"));
+    }
+    // A trailing slash can come from an empty variable, or from a `#` that the client treated as a fragment. The write
+    // would then affect the whole parent bag.
+    if request.method != Method::POST && with_encoded_slashes(request.uri.path()).ends_with('/') {
+        return Err(
+            Failure::usage("the URL ends with a slash, so its last step is missing")
+                .hint("write `#0` as `%230`; to write the bag itself, leave the slash out"),
+        );
+    }
+    let writable = principal.scope(Right::Write, target.is_here);
+    // The paths of a transaction are in its body.
+    let path = (resource == Resource::Tree).then(|| target.prefix());
+    access::check_places(writable, target, path.as_slice())?;
+    if !principal.may_write_rules(target.store.store(), target.is_here) {
+        api.rule_stores.check(&api.node, &target.store).await?;
+    }
+    let store = api.node.handle(&target.store);
+    let mut writer = Writer {
+        store: store.attributed_to(principal.clone()),
+        principal,
+        target,
+        request,
+        parameters,
+        body: String::new(),
+    };
+    match request.method {
+        Method::PUT if parameters.flag("attachment")? => {
+            return attachments::upload(api, &writer, body).await;
+        }
+        Method::DELETE => {}
+        _ => writer.body = body::text(body).await?,
+    }
+    let _turn = api.large_bodies.turn(&api.node, writer.body.len()).await;
+    match request.method {
+        _ if resource == Resource::Transaction => writer.transaction().await,
+        Method::PUT if parameters.flag("acquire")? => lock::acquire(api, &writer).await,
+        Method::PUT => writer.put().await,
+        Method::PATCH => writer.patch().await,
+        Method::DELETE
+            if let Some(search) = search::of(&writer.store, target, parameters, &["reason"])? =>
+        {
+            writer.refuse_conditions("each match is removed only if it is unchanged")?;
+            Ok(json_answer(
+                StatusCode::OK,
+                search::remove(search, parameters).await?,
+            ))
+        }
+        Method::DELETE => writer.delete().await,
+        _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
+        _ if target.is_v2 && parameters.flag("move")? => DocumentWriter(&writer).shift().await,
+        _ if target.is_v2 && parameters.flag("restore")? => {
+            DocumentWriter(&writer)
+                .settle("restore", Action::Restore)
+                .await
+        }
+        _ if target.is_v2 && parameters.flag("dismiss")? => {
+            DocumentWriter(&writer)
+                .settle("dismiss", Action::Dismiss)
+                .await
+        }
+        _ if parameters.flag("add")? => writer.add().await,
+        _ => writer.append().await,
+    }
+}

@@ -1,0 +1,86 @@
+//! Laws: the short ways of reads and writes give the same as the general ones.
+
+use dhlrs_process_testkit::Random;
+use serde_json::{Value as Json, json};
+
+use crate::world::World;
+
+const CASES: usize = 120;
+const KEYS: [&str; 8] = ["a", "b", "c.d", "0", "1", "", "\"\n", "Köln"];
+
+fn document(random: &mut Random, depth: usize) -> Json {
+    match random.below(if depth == 0 { 6 } else { 16 }) {
+        0 => Json::Null,
+        1 => json!(random.below(9)),
+        2 => json!(21.0),
+        3 => json!("a\n\"\u{1}😀"),
+        4 => json!({"$dec": "1.50"}),
+        5 => json!(true),
+        6..9 => (0..random.below(4))
+            .map(|_| document(random, depth - 1))
+            .collect(),
+        _ => (0..random.below(4))
+            .map(|_| (KEYS[random.below(KEYS.len())], document(random, depth - 1)))
+            .collect(),
+    }
+}
+
+/// With the option `files`, a read goes through the store.
+#[tokio::test]
+async fn a_read_of_the_published_tree_equals_that_of_the_store() {
+    let world = World::new().await;
+    let mut random = Random::new(1);
+    for case in 0..CASES {
+        let store = ["main", "field"][case % 2];
+        // Without `/v2`, a write leaves no marks, and may be refused.
+        let api = ["/v2", "/v2", ""][case % 3];
+        let url = format!("/stores/{store}/all.r%5C.{}", case % 7);
+        world
+            .ask(
+                &format!("PUT {api}{url}"),
+                &document(&mut random, 3).to_string(),
+            )
+            .await;
+        world
+            .ask(&format!("POST /v2{url}.%230?move&at=1"), "")
+            .await;
+        for url in [
+            format!("{url}?"),
+            format!("{url}.0?"),
+            format!("{url}.a?"),
+            format!("/stores/{store}/all.*?limit=5&"),
+        ] {
+            let short = world.ask(&format!("GET /v2{url}"), "").await;
+            let general = world.ask(&format!("GET /v2{url}files"), "").await;
+            assert_eq!(short.body, general.body, "{url}");
+            for name in ["etag", "dhlrs-notes"] {
+                assert_eq!(short.header(name), general.header(name), "{url}");
+            }
+        }
+    }
+}
+
+/// Beside a null, a document takes the general way.
+#[tokio::test]
+async fn a_plain_object_is_stored_as_any_other_document() {
+    let world = World::new().await;
+    let mut random = Random::new(2);
+    for _ in 0..CASES {
+        let document = document(&mut random, 2);
+        world
+            .ok("PUT /v2/stores/main/short", &document.to_string())
+            .await;
+        world
+            .ok(
+                "PUT /v2/stores/main/general",
+                &json!({"it": document, "none": null}).to_string(),
+            )
+            .await;
+        assert_eq!(world.json("/v2/stores/main/short").await, document);
+        let short = world.json("/v2/stores/main/short?typed").await;
+        let general = world.json("/v2/stores/main/general.it?typed").await;
+        if general.get("$bag").is_some() {
+            assert_eq!(short, general, "{document}");
+        }
+    }
+}
