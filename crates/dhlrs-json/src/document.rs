@@ -91,6 +91,13 @@ impl Document {
         }
     }
 
+    /// Whether a `set` of the document may depend on the old content, because it has a list, or a part that may be a file.
+    #[must_use]
+    pub fn needs_old_content(&self) -> bool {
+        !matches!(self, Self::Scalar(_))
+            && self.has(|part| matches!(part, Self::List(_)) || files::may_be_file(part))
+    }
+
     /// Returns whether the document or one of its parts passes a test.
     fn has(&self, test: fn(&Self) -> bool) -> bool {
         test(self)

@@ -47,12 +47,6 @@ pub(crate) fn check(args: &SetArgs) -> Result<(), Failure> {
         );
     }
     let is_document = args.value_type == Some(literal::ValueType::Json);
-    if is_document && (args.batch || args.in_flight.is_some_and(|lines| lines > 1)) {
-        return Err(
-            Failure::new(FailureKind::Usage, "--type json writes one line at a time")
-                .hint("leave out --in-flight and --batch; `dhlrs import` loads many documents"),
-        );
-    }
     if is_document && args.condition.keep_branch {
         return Err(Failure::new(
             FailureKind::Usage,

@@ -1,6 +1,7 @@
 //! `set --stdin`: pipelines many writes in order, and prints a line for each acknowledgement.
 
 mod batches;
+mod documents;
 mod gathering;
 mod lines;
 mod outage;
@@ -12,7 +13,7 @@ use std::{
     future::{Future, poll_fn},
     pin::Pin,
     task::Poll,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use dhlrs::Error;
@@ -20,6 +21,7 @@ use dhlrs_path::StoreName;
 use dhlrs_wire::WriteOutcome;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 
+use self::documents::{Pipeline, has_documents};
 use self::lines::Lines;
 use self::outage::{RETRY_PAUSE, is_away, is_near};
 use self::report::Report;
@@ -28,7 +30,6 @@ use crate::client::Client;
 use crate::command::SetArgs;
 use crate::error::{Exit, Failure};
 use crate::output::Output;
-use crate::values::literal;
 use crate::write::set::{remark_replaced, request};
 
 /// The outcome of writing one input line.
@@ -66,17 +67,13 @@ pub(crate) async fn set_lines(
     }
     let mut lines = Lines::new();
     let mut on_the_way: FuturesUnordered<Write<'_>> = FuturesUnordered::new();
-    let has_documents = args.value_type == Some(literal::ValueType::Json);
-    // Write documents one at a time: a document write may need a read first, so a later line could overtake it.
-    let in_flight = if has_documents {
-        Some(1)
-    } else {
-        args.in_flight
-    };
+    let has_documents = has_documents(args);
     let mut flow = Flow {
         has_documents,
+        pipeline: Pipeline::default(),
+        timeout: client.timeout(),
         sessions: Sessions::default(),
-        window: Window::new(in_flight, client.timeout()),
+        window: Window::new(args.in_flight, client.timeout()),
     };
     let mut at_end = false;
     loop {
@@ -110,6 +107,15 @@ pub(crate) async fn set_lines(
                         continue;
                     }
                 };
+                if has_documents && flow.pipeline.enter(&line, on_the_way.is_empty(), json) {
+                    while let Some(outcome) = on_the_way.next().await {
+                        flow.outcome(outcome, &mut report)?;
+                        report.flush()?;
+                    }
+                    if report.was_cut_off && !report.reconnects(client, lines.number - 1).await {
+                        return Ok(report.worst);
+                    }
+                }
                 match write(client, args, &mut flow.sessions, &mut report, lines.number, &line) {
                     Ok(mut write) => {
                         flow.window.enter(line.len());
@@ -175,6 +181,8 @@ fn write<'a>(
 /// Flow control: decides whether another line may be sent.
 struct Flow {
     has_documents: bool,
+    pipeline: Pipeline,
+    timeout: Duration,
     sessions: Sessions,
     window: Window,
 }
@@ -198,6 +206,9 @@ impl Flow {
         self.window.leave(bytes, sent_at.elapsed());
         match result {
             Ok(done) => {
+                if self.has_documents {
+                    self.pipeline.note_answer(sent_at.elapsed(), self.timeout);
+                }
                 for bag in done.replaced.iter().filter(|_| !self.has_documents) {
                     remark_replaced(&format!("line {line}: {bag}"), report.json);
                 }

@@ -169,3 +169,40 @@ fn a_line_below_a_value_gets_a_hint_that_fits_stdin() {
         );
     }
 }
+
+#[test]
+fn documents_have_one_effect_alone_pipelined_and_batched() {
+    let mut random = Random::new(9);
+    let documents = [
+        r#"{"a":N,"b":{"c":N}}"#,
+        r#"{"a":null,"b":N}"#,
+        r#"[{"a":N},{"a":0}]"#,
+        r#"{"a":N}"#,
+        "N",
+        "{N",
+    ];
+    let lines = Vec::from_iter((0..300).map(|number| {
+        let below = ["", "", ".1", ".2", ".#0", ".b"][random.below(6)];
+        let document = documents[random.below(documents.len())].replace('N', &number.to_string());
+        format!("//main/r{}{below}\t{document}\n", random.below(8))
+    }));
+    let [alone, pipelined, batched] = [&["--in-flight=1"][..], &[], &["--batch"]].map(|options| {
+        let world = World::new();
+        let server = world.serve(&["--name", "m/p"]);
+        let done = set(
+            &world,
+            &server,
+            &[&["--type=json"], options].concat(),
+            &lines.concat(),
+        );
+        let mut written = column(&done.out, 1);
+        written.sort_unstable();
+        assert!(written.len() > 100, "{done:?}");
+        (
+            written.join(" "),
+            server.dhlrs(&world, &["get", "//main"]).ok(),
+        )
+    });
+    assert_eq!(pipelined, alone);
+    assert_eq!(batched, alone);
+}

@@ -456,6 +456,19 @@ write_builder! {
 }
 
 impl StoreHandle {
+    /// Sets several documents in one transaction.
+    #[doc(hidden)]
+    pub fn set_documents(
+        &self,
+        documents: impl Iterator<Item = (Path<'static>, Document)>,
+    ) -> WriteBuilder {
+        let mut builder = WriteBuilder::new(self.clone(), Ok(Vec::new()), true);
+        builder.envelope.options = WriteOptions::default();
+        documents.fold(builder, |builder, (path, document)| {
+            builder.step(path, Action::set(document))
+        })
+    }
+
     /// Builds the write of a plan, for a caller that has a driver of its own.
     #[doc(hidden)]
     pub fn write_planned(&self, write: PlannedWrite) -> WriteBuilder {

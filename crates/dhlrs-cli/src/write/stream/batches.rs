@@ -10,9 +10,11 @@ use std::time::Instant;
 use dhlrs::Error;
 use dhlrs::builders::WriteBuilder;
 use dhlrs_bag::Edit;
+use dhlrs_json::document::Document;
 use dhlrs_wire::{FIRST_SKIPPED_MAX, RefusalKind, WriteOutcome};
 use futures_util::FutureExt;
 
+use super::documents::has_documents;
 use super::gathering::{Gathering, Line};
 use super::lines::{self, Lines, NextLine};
 use super::outage::{RETRY_PAUSE, is_away, is_near};
@@ -41,7 +43,7 @@ pub(super) async fn set_batches(
         report,
         input: Lines::new(),
         at_end: false,
-        next: Gathering::new(args.ttl.is_some()),
+        next: Gathering::new(args.ttl.is_some(), has_documents(args)),
         small_batches: 0,
     };
     while let Some(batch) = batches.next_batch().await
@@ -127,7 +129,12 @@ impl Batches<'_> {
         done: &WriteOutcome,
     ) -> Result<(), Failure> {
         self.report.remark_new(&done.notes);
-        for (index, bag) in done.replaced.iter().enumerate() {
+        for (index, bag) in done
+            .replaced
+            .iter()
+            .filter(|_| !has_documents(self.args))
+            .enumerate()
+        {
             let more = match index + 1 == FIRST_SKIPPED_MAX {
                 true => "; further bags of this revision are not listed",
                 false => "",
@@ -178,7 +185,11 @@ impl Batches<'_> {
 
     fn parse(&mut self, text: &str) -> Result<Line, Failure> {
         let (target, spelled) = lines::split(text)?;
-        let value = literal::parse(spelled, self.args.value_type)?;
+        let value = if has_documents(self.args) {
+            literal::document(spelled)?
+        } else {
+            Document::Scalar(literal::parse(spelled, self.args.value_type)?)
+        };
         self.report
             .remark_new(dhlrs_json::dots_note(&target.path).as_slice());
         self.report.remark(spelled);
@@ -246,13 +257,20 @@ fn transaction(
     store: &StoreTarget,
     lines: &[Line],
 ) -> WriteBuilder {
-    let edits = lines
+    let store = client.store(store);
+    let values = lines
         .iter()
-        .map(|line| Edit::set(line.target.path.clone(), line.value.clone()).into());
-    let mut write = client
-        .store(store)
-        .transaction(edits.collect())
-        .timeout(client.timeout());
+        .map(|line| (line.target.path.clone(), line.value.clone()));
+    let write = if has_documents(args) {
+        store.set_documents(values)
+    } else {
+        store.transaction(
+            values
+                .map(|(path, value)| Edit::set(path, value.into_value().unwrap_or_default()).into())
+                .collect(),
+        )
+    };
+    let mut write = write.timeout(client.timeout());
     if let Some(ttl) = args.time_to_live() {
         for line in lines {
             write = write.with_ttl(&line.target.path, Some(ttl));
