@@ -17,12 +17,17 @@ _BAD_GATEWAY = 502, [("Connection", "close"), ("Content-Length", "0")], b""
 class Relay(http.server.ThreadingHTTPServer):
     request_queue_size = 512
 
-    def __init__(self, node_url, seed):
+    def __init__(self, node_url, seed, batch_fault=None, batch_url=None):
+        """With `batch_fault`, each batch that has calls gets this fault, and nothing else does."""
         super().__init__(("127.0.0.1", 0), _Handler)
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.node = node_url.removeprefix("http://")
         self.random = random.Random(seed)
         self.faults = Counter()
+        self.batch_node = (batch_url or node_url).removeprefix("http://")
+        self.batch_fault = batch_fault
+        self.batch_faults = Counter()
+        self.on_request = lambda text: None
         threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
 
     def __exit__(self, *_):
@@ -36,13 +41,24 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def handle(self):
         self.node = http.client.HTTPConnection(self.server.node)
-        with contextlib.closing(self.node), contextlib.suppress(ConnectionError):
+        self.batch_node = http.client.HTTPConnection(self.server.batch_node)
+        with (
+            contextlib.closing(self.node),
+            contextlib.closing(self.batch_node),
+            contextlib.suppress(ConnectionError),
+        ):
             super().handle()
 
     def relay(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.server.on_request(self.path + body.decode())
         draw = self.server.random
         fault = draw.choice(FAULTS) if draw.random() < _FAULT_SHARE else None
+        is_batch = self.path.startswith("/v2/batches/") and body != b"[]"
+        if self.server.batch_fault:
+            fault = self.server.batch_fault if is_batch else None
+        if is_batch:
+            self.server.batch_faults[fault] += 1
         self.server.faults[fault] += 1
         self.close_connection = fault not in (None, "delay")
         if fault in ("502 unsent", "502 applied late"):
@@ -57,13 +73,14 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         elif fault in (None, "delay"):
             self.answer(*answer)
 
-    do_PUT = do_PATCH = do_DELETE = relay
+    do_POST = do_PUT = do_PATCH = do_DELETE = relay
 
     def forward(self, body):
         headers = {name: text for name, text in self.headers.items() if name.lower() != "host"}
+        node = self.batch_node if self.path.startswith("/v2/batches/") else self.node
         try:
-            self.node.request(self.command, self.path, body, headers)
-            answer = self.node.getresponse()
+            node.request(self.command, self.path, body, headers)
+            answer = node.getresponse()
             return answer.status, answer.getheaders(), answer.read()
         except (OSError, http.client.HTTPException):
             return _BAD_GATEWAY

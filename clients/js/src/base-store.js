@@ -198,8 +198,9 @@ export class BaseStore {
    * @param {Pick<Target, "op" | "to">} [target] For an add or a move.
    */
   async _write(url, request, options, target) {
-    const path = decodeURIComponent(url.slice(this.#tree.length + 1));
-    return writtenOf(await this._send(url, withOptions(request, options), [{ ...target, path, if: options?.if }]));
+    const segment = url.slice(this.#tree.length + 1);
+    const path = segment.includes("%") ? decodeURIComponent(segment) : segment;
+    return writtenOf(await this._send(url, withOptions(request, options), [{ path, if: options?.if, ...target }]));
   }
 
   /**
@@ -212,7 +213,7 @@ export class BaseStore {
    */
   _send(url, request, targets) {
     const calledAtMs = Date.now();
-    const send = () => this._http.json(url, { ...request, calledAtMs });
+    const send = () => this._http.json(url, { calledAtMs, ...request });
     const answer = this.#order.inTurn(this.#tree, attributed(targets), request.signal, () => this.#order.inSlot(request.signal, send));
     delayRelease(request.query?.lock, answer);
     return answer;
@@ -234,11 +235,17 @@ function withOptions(request, { if: condition, ttlMs, reason, signal, ...unknown
   const ttl = ttlMs === undefined ? undefined : durationOf(ttlMs);
   if (condition === "missing") headers["If-None-Match"] = "*";
   else if (condition !== undefined && !lock) headers["If-Match"] = condition === "present" ? "*" : `"${condition}"`;
-  return { ...request, query: { ...request.query, reason, lock, ttl }, headers, signal };
+  // In Node 20, a spread followed by a new member is ten times as slow as one that comes last.
+  const { method, body, isUntimed } = request;
+  return { method, body, isUntimed, query: { reason, lock, ttl, ...request.query }, headers, signal };
 }
 
 /** @param {{ json: any }} answer */
-const writtenOf = ({ json: { incarnation, revision, ...more } }) => {
-  warnOfNotes(more.notes);
-  return { ...more, revision: `${incarnation}/${revision}` };
-};
+function writtenOf({ json }) {
+  warnOfNotes(json.notes);
+  /** @type {any} */
+  const written = {};
+  for (const name of Object.keys(json)) if (name !== "incarnation" && name !== "revision") written[name] = json[name];
+  written.revision = `${json.incarnation}/${json.revision}`;
+  return written;
+}

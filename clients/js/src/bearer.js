@@ -12,6 +12,10 @@ export class Bearer {
   #source;
   /** @type {Promise<string | undefined> | undefined} */
   #present;
+  /** @type {string | undefined} */
+  #last;
+  /** Rises when the token gets another owner of idempotency keys. A renewed JWT keeps its user. */
+  epoch = 0;
 
   /** @param {Token} [source] */
   constructor(source) {
@@ -21,10 +25,11 @@ export class Bearer {
   /**
    * Calls `attempt` with the token. If the node refuses one of the function, it calls it again with a new one.
    *
-   * @param {(token: string | undefined) => Promise<Response>} attempt
-   * @param {{ isRepeatable: boolean, signal: AbortSignal }} options A request that is not repeatable begins with a new token.
+   * @param {(token: string | undefined) => Promise<import("./node-http.js").Reply>} attempt
+   * @param {{ isRepeatable: boolean, signal: AbortSignal, epoch?: number }} options A request that is not repeatable begins with a new
+   *   token. With `epoch`, it is sent only in that epoch.
    */
-  async send(attempt, { isRepeatable, signal }) {
+  async send(attempt, { isRepeatable, signal, epoch }) {
     const source = this.#source;
     if (typeof source !== "function") return attempt(source);
     if (!isRepeatable) this.#present = undefined;
@@ -36,6 +41,10 @@ export class Bearer {
         forget();
         throw error;
       });
+      const owner = /^ey[\w-]+\.ey[\w-]+\./.test(token ?? "") ? "jwt" : (token ?? "");
+      if (owner !== (this.#last ?? owner)) this.epoch++;
+      this.#last = owner;
+      if (this.epoch !== (epoch ?? this.epoch)) throw new DhlrsError("no_token", "the token has changed, so a retry could act twice", { status: 401 });
       const response = await attempt(token);
       if (response.status !== 401) return response;
       forget();

@@ -23,16 +23,27 @@ export const parseDocument = (text) => decode(parseTyped(text));
 /** @type {(value: any, depth: number) => string} */
 function format(value, depth) {
   checkDepth(depth - 1);
+  if (typeof value === "string") return JSON.stringify(value);
+  if (Number.isSafeInteger(value) && value !== 0) return String(value);
   if (Array.isArray(value)) return `[${Array.from(value, (item) => format(item, depth + 1)).join(",")}]`;
   if (typeOf(value) !== "bag") return formatValue(Object.is(value, -0) ? new Float(value) : value);
-  const members = entries(value).filter(([, member]) => member !== undefined);
-  return `{${members.map(([key, member]) => `${JSON.stringify(TAG.test(key) ? `$${key}` : key)}:${format(member, depth + 1)}`).join(",")}}`;
+  let members = "";
+  for (const [key, member] of entries(value)) {
+    if (member !== undefined) members += `${members && ","}${JSON.stringify(key[0] === "$" && TAG.test(key) ? `$${key}` : key)}:${format(member, depth + 1)}`;
+  }
+  return `{${members}}`;
 }
 
 /** @type {(json: any) => any} */
 export function decode(json) {
   if (Array.isArray(json)) return json.map(decode);
   if (json === null || typeof json !== "object" || json instanceof Float) return json;
+  const keys = Object.keys(json);
+  if (keys.every((key) => key[0] !== "$")) {
+    const copy = { ...json };
+    for (const key of keys) if (typeof json[key] === "object") copy[key] = decode(json[key]);
+    return copy;
+  }
   const members = Object.entries(json);
   if (members.length === 1 && TAG.test(members[0][0])) {
     try {

@@ -2,15 +2,20 @@
 
 import { Bearer } from "./bearer.js";
 import { DhlrsError } from "./errors.js";
+import { exchange, fetchKind } from "./node-http.js";
 import { parseTyped } from "./values.js";
 import { warnOfNotes } from "./warnings.js";
+
+/** @import { Reply } from "./node-http.js" */
 
 const TIMEOUT_MS = 60_000;
 const ANSWER_BYTES_MAX = 256 << 20;
 /** The most that is read of the body of an error. */
 const ERROR_BYTES_MAX = 64 << 10;
 /** A node refuses a token before it reads the body, so the sender of a large one may see no answer. */
-const REPEATED_CHARACTERS_MAX = 16 << 10;
+export const REPEATED_CHARACTERS_MAX = 16 << 10;
+/** A redirect would send a write a second time. */
+const FETCH_OPTIONS = /** @type {const} */ ({ redirect: "manual", duplex: "half" });
 const SHORTER_URL = "shorten `where` and `args`, or raise the limit of a proxy (in nginx, `large_client_header_buffers`)";
 /** @type {Record<number, [string, string] | undefined>} The cause and the remedy of a status that comes without an error of a node. */
 const SIZE_REFUSALS = {
@@ -31,12 +36,14 @@ const SIZE_REFUSALS = {
  * @property {boolean} [isRetried] `false`: it gets one attempt, because its caller decides on retries.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
+ * @property {number} [doubtedIn] The epoch of the token with which an earlier attempt may have acted.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 
 /** The URL, the token and the limits that all requests of a client share. */
 export class Http {
-  #base;
+  #url;
+  #prefix;
   #bearer;
   #timeoutMs;
 
@@ -46,15 +53,20 @@ export class Http {
    * @param {Bearer} [bearer] The members of a cluster share one.
    */
   constructor(url, { token, timeoutMs = TIMEOUT_MS, answerBytesMax = ANSWER_BYTES_MAX }, bearer = new Bearer(token)) {
-    const { protocol, origin, pathname, username, password } = urlOf(url);
+    this.#url = urlOf(url);
+    const { protocol, pathname, username, password } = this.#url;
     if (!/^https?:$/.test(protocol) || username || password) {
       throw new TypeError("the URL of a node is http://HOST:PORT or https://HOST:PORT, without a user");
     }
-    this.#base = origin + pathname.replace(/\/$/, "");
+    this.#prefix = pathname.replace(/\/$/, "");
     this.#bearer = bearer;
     this.#timeoutMs = timeoutMs;
     this.answerBytesMax = answerBytesMax;
     this.hasTls = protocol === "https:";
+  }
+
+  get tokenEpoch() {
+    return this.#bearer.epoch;
   }
 
   /**
@@ -63,7 +75,9 @@ export class Http {
    * @returns {Promise<{ json: any, revision: string, leader?: string, incompleteUntil?: string, notes?: import("./warnings.js").Note[] }>}
    */
   json(path, request, parse = parseTyped) {
-    return this.send(path, request, async (response) => ({
+    const { body } = request;
+    const isLean = fetchKind() === "node" && !request.isUntimed && (body === undefined || String(body).length <= REPEATED_CHARACTERS_MAX);
+    return this.#send(path, request, isLean, async (response) => ({
       json: parse(await textOf(response, this.answerBytesMax)),
       revision: response.headers.get("ETag")?.replace(/^W\/|"|;.*/g, "") ?? "",
       leader: response.headers.get("Dhlrs-Leader") ?? undefined,
@@ -81,10 +95,17 @@ export class Http {
    * @param {(response: Response) => T | Promise<T>} read Takes a successful answer.
    * @returns {Promise<T>}
    */
-  async send(path, { method = "GET", query = {}, headers, body, signal, isUntimed, msMax = Infinity, isWrite = method !== "GET" }, read) {
+  send(path, request, read) {
+    return this.#send(path, request, false, (response) => read(/** @type {Response} */ (response)));
+  }
+
+  /** @type {<T>(path: string, request: Request, isLean: boolean, read: (response: Reply) => T | Promise<T>) => Promise<T>} */
+  async #send(path, { method = "GET", query = {}, headers, body, signal, isUntimed, doubtedIn, msMax = Infinity, isWrite = method !== "GET" }, isLean, read) {
     signal?.throwIfAborted();
-    const url = this.#base + withQuery(path, query);
-    const all = new Headers(headers);
+    const url = this.#prefix + withQuery(path, query);
+    const all = { ...headers };
+    // An invalid header is a mistake of the caller, and no failure of the request.
+    if (Object.values(all).some((value) => /[^ -~]/.test(value))) new Headers(all);
     const stop = new AbortController();
     const abort = () => stop.abort(signal?.reason);
     const timeoutMs = Math.min(this.#timeoutMs, msMax);
@@ -93,17 +114,18 @@ export class Http {
     signal?.addEventListener("abort", abort);
     let mayHaveActed = false;
     try {
-      // A redirect would send a write a second time.
-      const init = { method, headers: all, body, signal: stop.signal, redirect: /** @type {const} */ ("manual"), duplex: "half" };
+      const init = { method, headers: all, body, signal: stop.signal };
       const isRepeatable = typeof body === "string" ? body.length <= REPEATED_CHARACTERS_MAX : !body;
       const response = await this.#bearer.send(async (token) => {
-        if (token) all.set("Authorization", `Bearer ${token}`);
-        else all.delete("Authorization");
+        if (token) all.Authorization = `Bearer ${token}`;
+        else delete all.Authorization;
         mayHaveActed = isWrite;
-        const answer = await fetch(url, init);
+        const answer = await (isLean
+          ? exchange(this.#url, url, init, (isOk) => (isOk ? this.answerBytesMax : ERROR_BYTES_MAX))
+          : fetch(this.#url.origin + url, { ...init, headers: new Headers(all), ...FETCH_OPTIONS }));
         mayHaveActed &&= answer.status !== 401;
         return answer;
-      }, { isRepeatable, signal: stop.signal });
+      }, { isRepeatable, signal: stop.signal, epoch: doubtedIn });
       if (response.status === 404) notesOf(response);
       if (!response.ok) throw await refusalOf(response, isWrite);
       return await read(response);
@@ -135,9 +157,14 @@ export const durationOf = (ms) => `${Math.ceil(ms)}ms`;
 
 /** @type {(path: string, query: NonNullable<Request["query"]>) => string} */
 export function withQuery(path, query) {
-  const options = Object.entries(query).filter(([, value]) => value !== undefined && value !== false);
-  const search = options.map(([name, value]) => (value === true ? name : `${name}=${encodeURIComponent(value ?? "")}`));
-  return search.length > 0 ? `${path}?${search.join("&")}` : path;
+  let search = "";
+  for (const name in query) {
+    const value = query[name];
+    if (value === undefined || value === false) continue;
+    // `fetch` encodes an apostrophe too. A retry must have the same bytes, whichever way it takes.
+    search += (search ? "&" : "?") + (value === true ? name : `${name}=${encodeURIComponent(value ?? "").replaceAll("'", "%27")}`);
+  }
+  return path + search;
 }
 
 /**
@@ -166,7 +193,7 @@ export function errorOf(text, status) {
   }
 }
 
-/** @type {(response: Response, isWrite: boolean) => Promise<DhlrsError>} */
+/** @type {(response: Reply, isWrite: boolean) => Promise<DhlrsError>} */
 async function refusalOf(response, isWrite) {
   const { status } = response;
   const error = errorOf(await textOf(response, ERROR_BYTES_MAX).catch(() => ""), status);
@@ -194,9 +221,10 @@ const wasNotSent = (error) => ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"].include
 /** @param {any} error */
 const describe = (error) => String(error?.cause?.message || error?.cause?.code || error?.message || error);
 
-/** @type {(response: Response, bytesMax: number) => Promise<string>} */
-async function textOf({ body }, bytesMax) {
-  if (!body) return "";
+/** @type {(response: Reply, bytesMax: number) => Promise<string>} */
+async function textOf({ body, wholeText }, bytesMax) {
+  if (wholeText === null) throw tooLarge(bytesMax);
+  if (!body) return wholeText ?? "";
   const [reader, decoder] = [body.getReader(), new TextDecoder()];
   let [text, bytes] = ["", 0];
   for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
@@ -219,7 +247,7 @@ export function tooLarge(bytesMax) {
 /**
  * Returns the notes of a read, and warns of them.
  *
- * @type {(response: Response) => import("./warnings.js").Note[] | undefined}
+ * @type {(response: Reply) => import("./warnings.js").Note[] | undefined}
  */
 function notesOf(response) {
   const notes = JSON.parse(response.headers.get("Dhlrs-Notes") ?? "null") ?? undefined;

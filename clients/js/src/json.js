@@ -3,6 +3,8 @@
 /** The typed form takes three levels for each of the 64 steps of a path. */
 const DEPTH_LEVELS_MAX = 256;
 const NUMBER = /-?(?:0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?/y;
+/** Matches each integer beyond 2^53, and some strings. */
+const LONG_NUMBER = /(?:^|[\s:,[-])\d{16}/;
 const WORDS = /** @type {const} */ ([["null", null], ["true", true], ["false", false]]);
 
 /**
@@ -12,7 +14,15 @@ const WORDS = /** @type {const} */ ([["null", null], ["true", true], ["false", f
  * @param {(number: number) => unknown} [float] Converts each number that has a point or an exponent.
  * @returns {any}
  */
-export function parseJson(text, float = (number) => number) {
+export function parseJson(text, float) {
+  return float || LONG_NUMBER.test(text) ? parseExactly(text, float) : JSON.parse(text);
+}
+
+/**
+ * @param {string} text
+ * @param {(number: number) => unknown} float
+ */
+function parseExactly(text, float = (number) => number) {
   let at = 0;
   const result = value(0);
   if (peek() !== undefined) fail();

@@ -3,7 +3,8 @@
 import { backOff } from "./backoff.js";
 import { DhlrsError } from "./errors.js";
 import { durationOf } from "./http.js";
-import { mayPass, newKey } from "./nodes.js";
+import { newKey } from "./keys.js";
+import { mayPass } from "./nodes.js";
 
 /** @import { Request } from "./http.js" */
 

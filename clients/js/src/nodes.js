@@ -1,10 +1,12 @@
 // Requests that are retried, at one node or at the members of a cluster.
 
 import { backOff } from "./backoff.js";
+import { Batches } from "./batches.js";
 import { Bearer } from "./bearer.js";
 import { DhlrsError } from "./errors.js";
 import { Http, outcomeUnknown } from "./http.js";
 import { parseJson } from "./json.js";
+import { Keys } from "./keys.js";
 import { parseTyped } from "./values.js";
 
 /** @import { ConnectOptions } from "./connection.js" */
@@ -26,6 +28,8 @@ const BACKOFF = { firstMs: 10, msMax: 1_000 };
 
 export class Nodes {
   #all;
+  #batches;
+  #keys = new Keys();
   #retryMs;
   #probes;
   /** The time at which a node has last accepted or refused a request. */
@@ -46,6 +50,7 @@ export class Nodes {
     this.#probes = urls.length > 1 && (options.timeoutMs ?? Infinity) > ATTEMPT_MS;
     /** @type {(text: string) => any} */
     this.parse = exactFloats ? parseTyped : parseJson;
+    this.#batches = new Map(this.#all.map((http) => [http, new Batches(http, this.parse)]));
     this.answerBytesMax = this.present.answerBytesMax;
   }
 
@@ -67,14 +72,16 @@ export class Nodes {
   /** @type {Http["json"]} */
   json(path, request, parse = this.parse) {
     const store = /^\/v2\/stores\/([^/]+)/.exec(path)?.[1];
-    return this.#repeat(request, store, async (http, attempt) => {
-      const { leader, ...answer } = await http.json(path, attempt, parse).catch((error) => {
+    return this.#repeat(request, store, (http, attempt) => {
+      const sent = (store && parse === this.parse && this.#batches.get(http)?.json(store, path, attempt)) || http.json(path, attempt, parse);
+      return sent.then((answer) => {
+        this.#answeredAtMs = Date.now();
+        if (store && answer.leader && attempt.headers?.["Idempotency-Key"]) this.#ruleOut(http, store, answer.leader);
+        return answer;
+      }, (error) => {
         if (error instanceof DhlrsError && !mayPass(error)) this.#answeredAtMs = Date.now();
         throw error;
       });
-      this.#answeredAtMs = Date.now();
-      if (store && leader && attempt.headers?.["Idempotency-Key"]) this.#ruleOut(http, store, leader);
-      return answer;
     });
   }
 
@@ -95,15 +102,26 @@ export class Nodes {
   }
 
   /** @type {<T>(request: Request, store: string | undefined, send: (http: Http, request: Request) => Promise<T>) => Promise<T>} */
-  async #repeat(request, store, send) {
+  #repeat(request, store, send) {
+    if (!request.method) return this.#attempts(request, request, store, send);
+    const series = this.#keys.take(Date.now());
+    const headers = { Accept: WITH_DETAILS, "Idempotency-Key": series.prefix + series.number, ...request.headers };
+    const answer = this.#attempts(request, { ...request, headers }, store, send);
+    answer.then(() => this.#keys.giveBack(series), (error) => error instanceof DhlrsError && !mayPass(error) && this.#keys.giveBack(series));
+    return answer;
+  }
+
+  /** @type {<T>(request: Request, keyed: Request, store: string | undefined, send: (http: Http, request: Request) => Promise<T>) => Promise<T>} */
+  async #attempts(request, keyed, store, send) {
     // A wait during an outage counts as time for retries. Otherwise each waiting write would fail `retryMs` after the one before.
     const beganAtMs = Math.max(request.calledAtMs ?? Date.now(), this.#answeredAtMs);
     const retryMs = request.isRetried === false ? 0 : this.#retryMs;
     // An upload can be a stream, which is gone after one attempt.
-    const deadline = beganAtMs + (request.body instanceof ReadableStream || Symbol.asyncIterator in Object(request.body) ? 0 : retryMs);
-    const keyed = request.method ? { ...request, headers: { Accept: WITH_DETAILS, ...request.headers, "Idempotency-Key": newKey() } } : request;
+    const isStream = typeof request.body === "object" && (request.body instanceof ReadableStream || Symbol.asyncIterator in Object(request.body));
+    const deadline = beganAtMs + (isStream ? 0 : retryMs);
     const isQuick = keyed !== request && !request.query?.where && String(request.body).length <= SMALL_CHARACTERS_MAX;
     let isInDoubt = false;
+    let epoch = this.present.tokenEpoch;
     // A refusal leaves no key. So an attempt that was given up could act after its retry was refused.
     const isPlain = isQuick && typeof request.body !== "object" && !Object.keys(request.headers ?? {}).some((name) => name.startsWith("If-"));
     const leader = store && isPlain && !request.query?.acquire && retryMs > SHORTCUT_MS ? this.#leaders.get(store) : undefined;
@@ -121,6 +139,8 @@ export class Nodes {
     }
     for (let failures = 0; ; failures++) {
       const http = this.present;
+      if (isInDoubt) keyed.doubtedIn = epoch;
+      else epoch = http.tokenEpoch;
       try {
         if (store && !request.method && this.#probes && Date.now() + ATTEMPT_MS + PROBE_MS < deadline) return await read(http, request, send);
         return await send(http, isQuick && Date.now() + ATTEMPT_MS + BACKOFF.msMax < deadline ? { msMax: ATTEMPT_MS, ...keyed } : keyed);
@@ -170,6 +190,3 @@ export const mayPass = ({ kind, status }) =>
  * @param {DhlrsError} error
  */
 const isVerdict = ({ kind, status }) => kind === "missing" || [400, 409, 412, 413].includes(status ?? 0);
-
-/** `randomUUID` is missing in a page without TLS. */
-export const newKey = () => crypto.getRandomValues(new Uint32Array(4)).join("-");

@@ -20,7 +20,7 @@ const PAGE_WRITES_MAX = 4;
  * @typedef {"exclusive" | "add" | "numbered" | "named"} Mode
  */
 
-/** @typedef {{ mode: Mode, writes: number, before?: Promise<void>, ended: Promise<void>, end: () => void }} Group */
+/** @typedef {{ key: string, mode: Mode, writes: number, before?: Promise<void>, end?: () => void }} Group */
 
 /**
  * Ends a turn early. Until its work ends, `onOvertaken` gets the targets of each overlapping write that begins.
@@ -56,12 +56,19 @@ export class WriteOrder {
   async inTurn(store, targets, signal, work) {
     signal?.throwIfAborted();
     const modes = claimsOf(store, targets);
-    const claims = Array.from(modes, ([key, mode]) => ({ key, group: this.#join(key, mode) }));
-    const leave = () => claims.splice(0).forEach(({ key, group }) => this.#leave(key, group));
-    const earlier = claims.flatMap(({ group }) => group.before ?? []);
-    const turn = Promise.all(earlier);
+    /** @type {Group[]} */
+    const groups = [];
+    /** @type {Promise<void>[]} */
+    const earlier = [];
+    modes.forEach((mode, key) => {
+      const group = this.#join(key, mode);
+      groups.push(group);
+      if (group.before) earlier.push(group.before);
+    });
+    const leave = () => groups.splice(0).forEach((group) => this.#leave(group));
+    const turn = earlier.length > 0 && Promise.all(earlier);
     try {
-      if (earlier.length > 0) await unlessAborted(turn, signal);
+      if (turn) await unlessAborted(turn, signal);
       for (const [others, notify] of this.#overtakable) if (overlap(others, modes)) notify(targets);
       return await work((onOvertaken) => {
         if (onOvertaken) this.#overtakable.set(modes, onOvertaken);
@@ -70,7 +77,8 @@ export class WriteOrder {
     } finally {
       this.#overtakable.delete(modes);
       // An aborted write stays in line, since later ones wait only for it.
-      void turn.then(leave);
+      if (turn) void turn.then(leave);
+      else leave();
     }
   }
 
@@ -86,13 +94,14 @@ export class WriteOrder {
       if (slot) await unlessAborted(slot, signal);
       return await send();
     } finally {
-      void Promise.resolve(slot).then(() => this.#passSlot());
+      if (slot) void slot.then(() => this.#passSlot());
+      else this.#passSlot();
     }
   }
 
   #passSlot() {
+    if (this.#freeSlots++ >= 0) return;
     const [next] = this.#waiting;
-    this.#freeSlots++;
     if (this.#waiting.delete(next)) next();
   }
 
@@ -100,21 +109,19 @@ export class WriteOrder {
   #join(key, mode) {
     let group = this.#newest.get(key);
     if (group?.mode !== mode || mode === "exclusive") {
-      let end = () => {};
-      /** @type {Promise<void>} */
-      const ended = new Promise((resolve) => (end = resolve));
-      group = { mode, writes: 0, before: group?.ended, ended, end };
+      const last = group;
+      group = { key, mode, writes: 0, end: undefined, before: last && new Promise((resolve) => (last.end = resolve)) };
       this.#newest.set(key, group);
     }
     group.writes++;
     return group;
   }
 
-  /** @type {(key: string, group: Group) => void} */
-  #leave(key, group) {
+  /** @param {Group} group Only the newest one has no `end`. */
+  #leave(group) {
     if (--group.writes > 0) return;
-    if (this.#newest.get(key) === group) this.#newest.delete(key);
-    group.end();
+    if (group.end) group.end();
+    else this.#newest.delete(group.key);
   }
 }
 

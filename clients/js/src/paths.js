@@ -4,6 +4,9 @@ import { DhlrsError } from "./errors.js";
 
 /** @typedef {string | readonly (string | number)[]} Path A string in command-line syntax, or labels without escapes. */
 
+/** The usual path, which needs neither escapes nor percent-encoding. */
+const PLAIN = /^[\w-]+(?:\.[\w-]+)*$/;
+
 /**
  * A path as a string, with its labels escaped.
  *
@@ -48,6 +51,7 @@ export const syntaxOf = (path) => path.replace(/\\./gs, "__");
  */
 export function scopeOf(path) {
   const text = pathOf(path);
+  if (PLAIN.test(text)) return { labels: text.split("."), isExact: true };
   const [syntax] = syntaxOf(text).split("?");
   if (/#parent|\//.test(syntax)) return { labels: [], isExact: false };
   const special = syntax.search(/[#*~]/);
@@ -70,11 +74,11 @@ export function attributesNamed(path) {
 export function segmentOf(text) {
   // `fetch` would resolve these, and send the request to the root of the store or above it.
   if (text === "." || text === "..") throw new DhlrsError("bad_address", `\`${text}\` cannot be a part of a URL`);
-  return encodeURIComponent(text);
+  return PLAIN.test(text) ? text : encodeURIComponent(text);
 }
 
 /** @param {Path} path */
-export const isPattern = (path) => pathOf(path).replace(/\\./gs, "").includes("*");
+export const isPattern = (path) => pathOf(path).includes("*") && pathOf(path).replace(/\\./gs, "").includes("*");
 
 /**
  * The part of a URL that names another node, and the encoded name of a store.

@@ -25,6 +25,7 @@ export function entries(bag) {
 /** @type {(bag: any, order: string[]) => [string, any][]} */
 function ordered(bag, order) {
   if (bag instanceof Map) return Array.from(bag, ([label, child]) => [String(label), child]);
+  if (order.length === 0) return Object.entries(bag);
   const labels = new Set([...order.filter((label) => Object.hasOwn(bag, label)), ...Object.keys(bag)]);
   return Array.from(labels, (label) => [label, bag[label]]);
 }

@@ -8,16 +8,20 @@
 export class Bearer {
     /** @param {Token} [source] */
     constructor(source?: Token);
+    /** Rises when the token gets another owner of idempotency keys. A renewed JWT keeps its user. */
+    epoch: number;
     /**
      * Calls `attempt` with the token. If the node refuses one of the function, it calls it again with a new one.
      *
-     * @param {(token: string | undefined) => Promise<Response>} attempt
-     * @param {{ isRepeatable: boolean, signal: AbortSignal }} options A request that is not repeatable begins with a new token.
+     * @param {(token: string | undefined) => Promise<import("./node-http.js").Reply>} attempt
+     * @param {{ isRepeatable: boolean, signal: AbortSignal, epoch?: number }} options A request that is not repeatable begins with a new
+     *   token. With `epoch`, it is sent only in that epoch.
      */
-    send(attempt: (token: string | undefined) => Promise<Response>, { isRepeatable, signal }: {
+    send(attempt: (token: string | undefined) => Promise<import("./node-http.js").Reply>, { isRepeatable, signal, epoch }: {
         isRepeatable: boolean;
         signal: AbortSignal;
-    }): Promise<Response>;
+        epoch?: number;
+    }): Promise<import("./node-http.js").Reply>;
     #private;
 }
 /**

@@ -20,6 +20,8 @@ export function outcomeUnknown(why: string, details: {
 }): DhlrsError;
 /** @param {number} bytesMax */
 export function tooLarge(bytesMax: number): DhlrsError;
+/** A node refuses a token before it reads the body, so the sender of a large one may see no answer. */
+export const REPEATED_CHARACTERS_MAX: number;
 /**
  * @typedef {object} Request
  * @property {string} [method]
@@ -32,6 +34,7 @@ export function tooLarge(bytesMax: number): DhlrsError;
  * @property {boolean} [isRetried] `false`: it gets one attempt, because its caller decides on retries.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
+ * @property {number} [doubtedIn] The epoch of the token with which an earlier attempt may have acted.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 /** The URL, the token and the limits that all requests of a client share. */
@@ -48,6 +51,7 @@ export class Http {
     }, bearer?: Bearer);
     answerBytesMax: number;
     hasTls: boolean;
+    get tokenEpoch(): number;
     /**
      * @param {string} path
      * @param {Request} request
@@ -69,7 +73,7 @@ export class Http {
      * @param {(response: Response) => T | Promise<T>} read Takes a successful answer.
      * @returns {Promise<T>}
      */
-    send<T>(path: string, { method, query, headers, body, signal, isUntimed, msMax, isWrite }: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
+    send<T>(path: string, request: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
     #private;
 }
 export function durationOf(ms: number): string;
@@ -102,6 +106,10 @@ export type Request = {
      * The read is a part of a write, so it must not wait for that write.
      */
     isInTurn?: boolean | undefined;
+    /**
+     * The epoch of the token with which an earlier attempt may have acted.
+     */
+    doubtedIn?: number | undefined;
     /**
      * Only `signal` ends the request.
      */

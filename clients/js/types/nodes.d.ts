@@ -22,11 +22,10 @@ export class Nodes {
         incompleteUntil?: string;
         notes?: import("./warnings.js").Note[];
     }>;
-    send<T>(path: string, { method, query, headers, body, signal, isUntimed, msMax, isWrite }: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
+    send<T>(path: string, request: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
     #private;
 }
 export function mayPass({ kind, status }: DhlrsError): boolean;
-export function newKey(): string;
 import { Http } from "./http.js";
 import { DhlrsError } from "./errors.js";
 import type { Request } from "./http.js";

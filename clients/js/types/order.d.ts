@@ -6,7 +6,7 @@
  *
  * @typedef {"exclusive" | "add" | "numbered" | "named"} Mode
  */
-/** @typedef {{ mode: Mode, writes: number, before?: Promise<void>, ended: Promise<void>, end: () => void }} Group */
+/** @typedef {{ key: string, mode: Mode, writes: number, before?: Promise<void>, end?: () => void }} Group */
 /**
  * Ends a turn early. Until its work ends, `onOvertaken` gets the targets of each overlapping write that begins.
  *
@@ -44,11 +44,11 @@ export type Target = {
  */
 export type Mode = "exclusive" | "add" | "numbered" | "named";
 export type Group = {
+    key: string;
     mode: Mode;
     writes: number;
     before?: Promise<void>;
-    ended: Promise<void>;
-    end: () => void;
+    end?: () => void;
 };
 /**
  * Ends a turn early. Until its work ends, `onOvertaken` gets the targets of each overlapping write that begins.

@@ -47,6 +47,7 @@ const FILES: &[(&str, &str)] = files![
     client:
     "backoff.js",
     "base-store.js",
+    "batches.js",
     "bearer.js",
     "client.js",
     "connection.js",
@@ -58,8 +59,10 @@ const FILES: &[(&str, &str)] = files![
     "http.js",
     "index.js",
     "json.js",
+    "keys.js",
     "lock.js",
     "mistakes.js",
+    "node-http.js",
     "nodes.js",
     "order.js",
     "own-writes.js",
