@@ -7,6 +7,7 @@ import contextlib
 import copy
 import json
 import random
+import re
 import subprocess
 import sys
 import unittest
@@ -80,28 +81,43 @@ class Ordering(unittest.TestCase):
         seen = defaultdict(set)
         watching = pool.submit(collect, events, seen)
 
+        sent = set()
+        # The relays hold the client before each kill, so it cannot end first.
+        limits = [WRITES * kill // (KILLS + 2) for kill in range(1, KILLS + 1)]
+        self.addCleanup(limits.clear)
+
+        def is_held():
+            return any(len(sent) >= limit for limit in limits[:1])
+
+        def hold(request):
+            sent.update(re.findall(r"reason=(\d+)", request))
+            wait_until(lambda: not is_held(), "kill")
+
+        for relay in relays:
+            relay.on_request = hold
         writes, records = draw_writes(seed)
         file = members[0].folder / "writes.json"
         file.write_text(json.dumps(writes))
         client = self.enterContext(subprocess.Popen([*command, file, *(one.url for one in relays)]))
         self.addCleanup(client.kill)
 
-        def has_seen(count):
-            return len(seen) >= count or watching.done() or client.poll() is not None
+        def has_reached(writes, count):
+            return len(writes) >= count or watching.done() or client.poll() is not None
 
-        def wait_for(count):
+        def wait_for(writes, count):
             """The limit applies to each hundred writes, so a busy machine only takes longer."""
             for step in [*range(0, count, 100), count]:
-                wait_until(lambda step=step: has_seen(step), "progress")
+                wait_until(lambda step=step: has_reached(writes, step), "progress")
 
-        for kill in range(1, KILLS + 1):
-            wait_for(WRITES * kill // (KILLS + 2))
+        while limits:
+            wait_for(sent, limits[0])
             while not (leaders := list(filter(leads, members))):
                 wait_until(lambda: any(map(leads, members)), "leader")
             self.assertIsNone(client.poll(), "the client has ended before a kill")
+            wait_for(sent, limits.pop(0) + 100)
             leaders[0].kill()
             leaders[0].start()
-        wait_for(WRITES)
+        wait_for(seen, WRITES)
         self.assertEqual(client.wait(WAIT_S_MAX), 0)
         store.set("records.end", True, reason="end")
         watching.result(WAIT_S_MAX)
@@ -109,6 +125,7 @@ class Ordering(unittest.TestCase):
         self.assert_once_and_in_order(writes, seen)
         self.assertEqual(store.get("records"), {**records, "end": True})
         self.assertEqual({fault for relay in relays for fault in relay.faults}, {None, *FAULTS})
+        self.assertGreater({fault for relay in relays for fault in relay.batch_faults}, {None})
 
     def assert_once_and_in_order(self, writes, seen):
         newest = {}

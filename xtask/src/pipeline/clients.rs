@@ -25,10 +25,16 @@ const REACT: &[&str] = &[
     "react@19.3.1",
     "react-dom@19.3.1",
 ];
-const HTTPX: &[&str] = &["httpx==0.29.0", "httpx-sse==0.4.3"];
+const HTTPX: &[&str] = &["httpx==0.29.0", "httpx-sse==0.4.3", "httptools==0.9.0"];
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 /// The scripts in `clients/tests` that test the installed Python client, beside its own tests.
-const PYTHON_SCRIPTS: [&str; 4] = ["together.py", "ordering.py", "sign_in.py", "responses.py"];
+const PYTHON_SCRIPTS: [&str; 5] = [
+    "together.py",
+    "ordering.py",
+    "lost_batches.py",
+    "sign_in.py",
+    "responses.py",
+];
 
 /// Runs the tests of each client, and lets both work on one store.
 pub(super) fn clients(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
@@ -93,6 +99,17 @@ pub(super) fn holders(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError>
         jobs.map(|job| job.envs(&variables).long_if(is_long)),
         1,
     ))
+}
+
+/// The test of lost batches, for a caller that adds an earlier program.
+pub(super) fn lost_batches(run: &Run<'_>) -> Result<Job, XtaskError> {
+    const SCRIPT: &str = "clients/tests/lost_batches.py";
+    let mut python = with_program(run, install::python(run.workspace, "holders", HTTPX)?)?;
+    python.args(["-B", SCRIPT]).env(
+        "PYTHONPATH",
+        run.workspace.root().join("clients/python/src"),
+    );
+    Ok(Job::new(SCRIPT, python))
 }
 
 /// Drives the inspector in Chromium.

@@ -30,6 +30,7 @@ const PYTHON_PACKAGES: &[&str] = &[
     "mypy==2.5.0",
     "httpx==0.29.0",
     "httpx-sse==0.4.3",
+    "httptools==0.9.0",
 ];
 const NODE_PACKAGES: &[&str] = &[
     "@eslint/js@9.39.5",

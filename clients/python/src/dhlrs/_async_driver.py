@@ -2,15 +2,17 @@
 
 import asyncio
 import contextlib
-import functools
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import IO, Any, TypeVar, cast
 
 import httpx
 
 from . import _protocol
+from ._async_sockets import AsyncSockets
+from ._batches import Batches
+from ._direct import Direct
 from ._errors import Error
-from ._order import Order, let_tasks_start
+from ._order import Order, Turn, let_tasks_start
 from ._paths import Address
 from ._pool import REQUESTS_MAX, Pool
 from ._protocol import LANES, Answer, Attempts, Pause, Plan, Request
@@ -27,6 +29,9 @@ class AsyncDriver:
 
     def __init__(self, settings: dict[str, Any], attempts: Attempts = _protocol.once) -> None:
         self.pool = Pool(httpx.AsyncClient, settings)
+        self._direct = Direct(settings, self.pool)
+        self._sockets = AsyncSockets()
+        self._batches = Batches(self._send, settings["timeout"].read)
         self._attempts = attempts
         self._slots = {lane: asyncio.Semaphore(REQUESTS_MAX) for lane in LANES}
         self._order = Order()
@@ -43,12 +48,14 @@ class AsyncDriver:
     async def write(self, call: int, store: Address, plan: Plan[T]) -> T:
         """Runs a plan in its turn. Its value is encoded before the wait."""
         first = cast(Request, next(plan))
+        turn = Turn(call, scope_of(store, first))
         end = asyncio.Event()
         self._write_ends[end] = first.options.get("lock")
         try:
-            async with self._order.turn(call, scope_of(store, first)):
-                return await _drive(plan, self._request, first)
+            await self._order.wait(turn)
+            return await _drive(plan, self._request, first)
         finally:
+            self._order.leave(turn)
             del self._write_ends[end]
             end.set()
 
@@ -66,6 +73,7 @@ class AsyncDriver:
         finally:
             for http in self.pool.retire():
                 await http.aclose()
+            await self._sockets.aclose()
 
     async def _lingering_request(self, request: Request) -> Answer:
         task = asyncio.create_task(self._request(request))
@@ -79,8 +87,16 @@ class AsyncDriver:
     async def _request(self, request: Request) -> Answer:
         # A request keeps its slot between attempts: its key could expire in the queue.
         async with self._slots[request.lane]:
-            with self.pool.lend() as http:
-                return await _drive(self._attempts(request), functools.partial(_execute, http))
+            return await _drive(self._attempts(request), self._batches.execute)
+
+    async def _send(self, request: Request) -> Answer:
+        exchange = self._direct.prepare(request)
+        if exchange and (
+            answer := self._direct.answer(exchange, await self._sockets.send(exchange))
+        ):
+            return answer
+        with self.pool.lend() as http:
+            return await _execute(http, request, was_refused=exchange is not None)
 
 
 async def _drive(
@@ -104,9 +120,11 @@ async def _drive(
         return result
 
 
-async def _execute(http: httpx.AsyncClient, step: Request) -> Answer:
+async def _execute(http: httpx.AsyncClient, step: Request, *, was_refused: bool) -> Answer:
     body = step.body if isinstance(step.body, bytes | None) else _pieces(step.body)
-    async with opened(http, step, content=body) as response:
+    async with opened(
+        http, step, content=body, extensions=step.extensions(was_refused)
+    ) as response:
         if step.into is None or not response.is_success:
             await response.aread()
             return _protocol.answer_of(step, response)

@@ -17,8 +17,13 @@ from ._local import PerLoop, PerProcess
 Token: TypeAlias = str | Callable[[], str | None] | None
 AsyncToken: TypeAlias = Token | Callable[[], Awaitable[str | None]]
 
-_REPEATED_BYTES_MAX = 16 << 10
+REPEATED_BYTES_MAX = 16 << 10
 """A node refuses a token before it reads the body, so the sender of a large one sees no answer."""
+WAS_REFUSED = "dhlrs.was_refused"
+"""The extension of a request that has had its first attempt without httpx."""
+DOUBTED_IN = "dhlrs.doubted_in"
+"""The extension with the epoch of the token with which an earlier attempt may have acted."""
+_JWT = re.compile(r" ey[\w-]+\.ey[\w-]+\..*")
 
 
 def headers_of(token: object) -> dict[str, str]:
@@ -31,11 +36,15 @@ def headers_of(token: object) -> dict[str, str]:
 
 
 @dataclass
-class _Supplied:
+class Supplied:
     headers: dict[str, str]
     is_stale: bool = False
+    epoch: int = 0
+    """Rises when idempotency keys get another owner. A renewed JWT keeps its user."""
 
     def sign(self, request: httpx.Request) -> httpx.Request:
+        if request.extensions.get(DOUBTED_IN) not in (None, self.epoch):
+            raise Error("no_token", "the token has changed, so a retry could act twice", None, 401)
         request.headers.pop("Authorization", None)
         request.headers.update(self.headers)
         return request
@@ -46,7 +55,8 @@ class Renewal(httpx.Auth):
 
     def __init__(self, supply: Callable[[], object]) -> None:
         self._supply = supply
-        self._last = _Supplied({}, is_stale=True)
+        self.last = Supplied({}, is_stale=True)
+        self._owner: str | None = None
         # Concurrent requests share one call.
         self._thread_lock = PerProcess(threading.Lock)
         self._task_lock = PerLoop(asyncio.Lock)
@@ -65,9 +75,9 @@ class Renewal(httpx.Auth):
     ) -> AsyncGenerator[httpx.Request, httpx.Response]:
         for _ in self._attempts(request):
             async with self._task_lock.get():
-                if self._last.is_stale:
+                if self.last.is_stale:
                     await self._renew_in_loop()
-                token = self._last
+                token = self.last
             if (yield token.sign(request)).status_code != httpx.codes.UNAUTHORIZED:
                 return
             token.is_stale = True
@@ -75,21 +85,27 @@ class Renewal(httpx.Auth):
     def _attempts(self, request: httpx.Request) -> range:
         """A request that cannot be repeated begins with a new token."""
         is_whole = isinstance(request.stream, httpx.ByteStream)
-        if is_whole and len(request.content) <= _REPEATED_BYTES_MAX:
-            return range(2)
-        self._last.is_stale = True
+        if is_whole and len(request.content) <= REPEATED_BYTES_MAX:
+            return range(1 if request.extensions.get(WAS_REFUSED) else 2)
+        self.last.is_stale = True
         return range(1)
 
-    def _renewed(self) -> _Supplied:
+    def _replace(self, token: object) -> None:
+        headers = headers_of(token)
+        owner = _JWT.sub("", headers.get("Authorization", ""))
+        self.last = Supplied(headers, epoch=self.last.epoch + (self._owner not in (None, owner)))
+        self._owner = owner
+
+    def _renewed(self) -> Supplied:
         with self._thread_lock.get():
-            if self._last.is_stale:
+            if self.last.is_stale:
                 with _as_outage():
                     token = self._supply()
                 if inspect.iscoroutine(token):
                     token.close()
                     raise TypeError("an async function as `token` needs `connect_async`")
-                self._last = _Supplied(headers_of(token))
-            return self._last
+                self._replace(token)
+            return self.last
 
     async def _renew_in_loop(self) -> None:
         def supply() -> object:
@@ -101,7 +117,7 @@ class Renewal(httpx.Auth):
             token = await asyncio.to_thread(supply)
             if inspect.isawaitable(token):
                 token = await token
-        self._last = _Supplied(headers_of(token))
+        self._replace(token)
 
 
 @contextlib.contextmanager

@@ -9,12 +9,17 @@ from . import _values
 
 _TAG = re.compile(r"\$+(dec|dt|b64|f)")
 """The node takes an object with one such key for a value. So a key of the user gets one more $."""
+_AS_IS = {str, int, bool, type(None)}
 
 
 def encode(document: Any) -> Any:
-    if isinstance(document, Mapping):
+    if type(document) in _AS_IS:
+        return document
+    if isinstance(document, (dict, Mapping)):
         return {
-            "$" + key if _TAG.fullmatch(_values.checked_label(key)) else key: encode(member)
+            "$" + key if "$" in _values.checked_label(key) and _TAG.fullmatch(key) else key: encode(
+                member
+            )
             for key, member in document.items()
         }
     if isinstance(document, list | tuple):
@@ -32,6 +37,6 @@ def decode(json: Any) -> Any:
         with contextlib.suppress(ValueError, ArithmeticError):
             return _values.decode(json)
     return {
-        key.replace("$$", "$", 1) if _TAG.fullmatch(key) else key: decode(member)
+        key.replace("$$", "$", 1) if "$" in key and _TAG.fullmatch(key) else key: decode(member)
         for key, member in json.items()
     }

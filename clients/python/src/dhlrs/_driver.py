@@ -1,7 +1,6 @@
 """The blocking driver of plans."""
 
 import contextlib
-import functools
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -10,9 +9,11 @@ from typing import IO, Any, TypeVar
 import httpx
 
 from . import _protocol
+from ._direct import Direct
 from ._errors import Error
 from ._pool import REQUESTS_MAX, Pool
 from ._protocol import LANES, Answer, Attempts, Pause, Plan, Request
+from ._sockets import Sockets
 
 T = TypeVar("T")
 
@@ -22,6 +23,8 @@ class Driver:
 
     def __init__(self, settings: dict[str, Any], attempts: Attempts = _protocol.once) -> None:
         self.pool = Pool(httpx.Client, settings)
+        self._direct = Direct(settings, self.pool)
+        self._sockets = Sockets()
         self._attempts = attempts
         self._slots = {lane: threading.Semaphore(REQUESTS_MAX) for lane in LANES}
 
@@ -31,11 +34,19 @@ class Driver:
     def close(self) -> None:
         for http in self.pool.retire():
             http.close()
+        self._sockets.close()
 
     def _request(self, request: Request) -> Answer:
         # A request keeps its slot between attempts: its key could expire in the queue.
-        with self._slots[request.lane], self.pool.lend() as http:
-            return _drive(self._attempts(request), functools.partial(_execute, http))
+        with self._slots[request.lane]:
+            return _drive(self._attempts(request), self._send)
+
+    def _send(self, request: Request) -> Answer:
+        exchange = self._direct.prepare(request)
+        if exchange and (answer := self._direct.answer(exchange, self._sockets.send(exchange))):
+            return answer
+        with self.pool.lend() as http:
+            return _execute(http, request, was_refused=exchange is not None)
 
 
 def _drive(plan: Plan[T], execute: Callable[[Request], Answer]) -> T:
@@ -57,9 +68,9 @@ def _drive(plan: Plan[T], execute: Callable[[Request], Answer]) -> T:
         return result
 
 
-def _execute(http: httpx.Client, step: Request) -> Answer:
+def _execute(http: httpx.Client, step: Request, *, was_refused: bool) -> Answer:
     body = step.body if isinstance(step.body, bytes | None) else _pieces(step.body)
-    with opened(http, step, content=body) as response:
+    with opened(http, step, content=body, extensions=step.extensions(was_refused)) as response:
         if step.into is None or not response.is_success:
             response.read()
             return _protocol.answer_of(step, response)

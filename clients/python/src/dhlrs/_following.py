@@ -3,7 +3,6 @@
 import contextlib
 from collections.abc import AsyncGenerator
 from typing import Any, cast
-from urllib.parse import urlencode
 
 from . import _document_plans, _documents, _paths, _values
 from ._local import PerLoop
@@ -21,7 +20,7 @@ async def follow(
     should_warn = query.get("limit") is None and query.get("after") is None
     if is_query := _paths.is_pattern(path) or bool(query.keys() - {"files"}):
         request = cast(Request, next(_document_plans.query(store, _paths.text_of(path), **query)))
-        options = urlencode(request.arguments()["params"])
+        options = request.target().partition("?")[2]
     async with contextlib.aclosing(streams.get().events(f"{store.url(path)}?{options}")) as events:
         async for event in events:
             if event.data == last:

@@ -15,7 +15,7 @@ class Leaders:
         """For each store, the name of its leader, and the nodes that may be it."""
 
     def candidate(self, path: str) -> str | None:
-        store = _STORE.match(path)
+        store = _STORE.match(path) if self._known else None
         known = self._known.get(store[1]) if store else None
         return known[1][0] if known and known[1] else None
 

@@ -1,18 +1,19 @@
 """Requests that are retried, at one node or at the members of a cluster. No IO."""
 
 import random
-import secrets
 import ssl
 import time
 from collections.abc import Sequence
-from dataclasses import replace
+from types import NoneType
 
 import httpx
 
-from ._bearer import AsyncToken
+from ._bearer import AsyncToken, Renewal
 from ._errors import Error
+from ._keys import Keys
 from ._leaders import Leaders
-from ._protocol import READ_FIRST, Answer, Pause, Plan, Request, settings
+from ._local import PerProcess
+from ._protocol import READ_FIRST, WITH_DETAILS, Answer, Pause, Plan, Request, settings
 
 RETRY_S = 15.0
 """The default time for which a request is retried."""
@@ -45,6 +46,7 @@ class Nodes:
         self.settings = settings(self._urls, token, timeout_s, tls)
         self.present = self._urls[0]
         self._leaders = Leaders(self._urls)
+        self._keys = PerProcess(Keys)
         self._retry_s = retry_s
         self._attempt_s = min(timeout_s, _ATTEMPT_S)
         self._probes = len(self._urls) > 1 and timeout_s > _ATTEMPT_S
@@ -58,25 +60,42 @@ class Nodes:
     def repeat(self, request: Request) -> Plan[Answer]:
         """Retries a request while its error is temporary."""
         # A part of a file may be gone after one attempt.
-        has_file = request.into is not None or not isinstance(request.body, bytes | None)
-        # A wait in the queue counts only during an outage, so that a backlog fails together.
-        began_s = min(max(request.made_s, self._answered_s), time.time())
-        retry_s = self._retry_s if request.is_retried and not has_file else 0
-        deadline = began_s + retry_s
-        key = (
-            {"Idempotency-Key": secrets.token_hex(16), "Accept": "application/json; details=true"}
-            if request.is_write and not has_file
-            else {}
+        if request.into is not None or not isinstance(request.body, (bytes, NoneType)):
+            return self._attempts(request, {}, 0)
+        retry_s = self._retry_s if request.is_retried else 0
+        return (
+            self._write(request, retry_s)
+            if request.is_write
+            else self._attempts(request, {}, retry_s)
         )
+
+    def _write(self, request: Request, retry_s: float) -> Plan[Answer]:
+        keys = self._keys.get()
+        prefix, number = series = keys.take()
+        key = {"Idempotency-Key": f"{prefix}{number}", "Accept": WITH_DETAILS}
+        try:
+            answer = yield from self._attempts(request, key, retry_s)
+        except Error as error:
+            if error.kind != "outcome_unknown":
+                keys.give_back(series)
+            raise
+        keys.give_back(series)
+        return answer
+
+    def _attempts(self, request: Request, key: dict[str, str], retry_s: float) -> Plan[Answer]:
+        # A wait in the queue counts only during an outage, so that a backlog fails together.
+        deadline = min(max(request.made_s, self._answered_s), time.time()) + retry_s
         is_quick = key and request.options.keys().isdisjoint(["where", "parts", "attachment"])
         is_in_doubt, pause_s = False, _PAUSE_S_MIN
+        epoch = self._token_epoch()
         headers = {**request.headers, **key}
-        candidate = self._leaders.candidate(request.url) if _is_plain(request) else None
-        if is_quick and candidate and candidate != self.present and retry_s > _SHORTCUT_S:
+        candidate = self._leaders.candidate(request.url) if is_quick else None
+        if candidate and _is_plain(request) and candidate != self.present and retry_s > _SHORTCUT_S:
             timeout_s = min(request.timeout_s or self._attempt_s, _SHORTCUT_S)
-            hurried = replace(request, headers=headers, timeout_s=timeout_s)
+            hurried = request.attempt(candidate, headers, timeout_s)
+            hurried.token_epoch = epoch
             try:
-                return (yield from self._send(candidate, hurried))
+                return (yield from self._send(hurried))
             except Error as error:
                 # Each member would refuse the write alike.
                 if error.kind == "missing" or error.status in (400, 409, 412, 413):
@@ -86,17 +105,24 @@ class Nodes:
                 if is_in_doubt and time.time() >= deadline:
                     raise
         while True:
-            node, keyed = self.present, replace(request, headers=headers)
+            node = self.present
+            keyed = request.attempt(node, headers, request.timeout_s)
+            keyed.token_epoch = epoch = epoch if is_in_doubt else self._token_epoch()
+            keyed.is_in_doubt = is_in_doubt
             if is_quick and time.time() + _ATTEMPT_S + _PAUSE_S_MAX < deadline:
-                keyed = replace(keyed, timeout_s=request.timeout_s or self._attempt_s)
+                keyed.timeout_s = request.timeout_s or self._attempt_s
             try:
                 is_read = not request.is_write and request.timeout_s is None
                 if is_read and self._probes and time.time() + _ATTEMPT_S + _PROBE_S < deadline:
-                    return (yield from self._read(node, request))
-                return (yield from self._send(node, keyed))
+                    return (yield from self._read(keyed))
+                return (yield from self._send(keyed))
             except Error as error:
                 if error.kind == "unsupported" and key and not is_in_doubt:
-                    return (yield from self._send(node, request))
+                    return (
+                        yield from self._send(
+                            request.attempt(node, request.headers, request.timeout_s)
+                        )
+                    )
                 if error.kind == "no_url":
                     error.hint = "check the URL; a node of an earlier version needs `Client(url)`"
                 is_in_doubt |= error.kind == "outcome_unknown"
@@ -114,26 +140,32 @@ class Nodes:
                     ) from error
                 raise
 
-    def _read(self, node: str, request: Request) -> Plan[Answer]:
+    def _token_epoch(self) -> int:
+        renewal: Renewal | None = self.settings.get("auth")
+        return renewal.last.epoch if renewal else 0
+
+    def _read(self, request: Request) -> Plan[Answer]:
         """Fails early at a frozen member. A living one gets a slow read again, with more time."""
         try:
-            return (yield from self._send(node, replace(request, timeout_s=_ATTEMPT_S)))
+            return (
+                yield from self._send(request.attempt(request.node, request.headers, _ATTEMPT_S))
+            )
         except Error as error:
             is_late = isinstance(error.__cause__, httpx.ReadTimeout)
-            if not is_late or not (yield from _is_alive(node)):
+            if not is_late or not (yield from _is_alive(request.node)):
                 raise
-        return (yield from self._send(node, request))
+        return (yield from self._send(request))
 
-    def _send(self, node: str, request: Request) -> Plan[Answer]:
+    def _send(self, request: Request) -> Plan[Answer]:
         try:
-            answer = yield replace(request, url=node + request.url)
+            answer = yield request
         except Error as error:
             if not self.may_pass(error):
                 self._answered_s = time.time()
             raise
         self._answered_s = time.time()
         if answer.leader and "Idempotency-Key" in request.headers:
-            self._leaders.rule_out(request.url, node, answer.leader)
+            self._leaders.rule_out(request.url, request.node, answer.leader)
         return answer
 
     def may_pass(self, error: Error) -> bool:
@@ -145,7 +177,7 @@ class Nodes:
 
 def _is_alive(node: str) -> Plan[bool]:
     try:
-        yield Request("GET", f"{node}/healthz", timeout_s=_PROBE_S)
+        yield Request("GET", "/healthz", timeout_s=_PROBE_S, node=node)
     except Error as error:
         return error.status is not None
     return True

@@ -10,6 +10,8 @@ from ._values import checked_label
 Path: TypeAlias = str | Sequence[str]
 """A string in command-line syntax, or a list of labels, which need no escapes."""
 
+_PLAIN = re.compile(r"[\w-]+(?:\.[\w-]+)*", re.ASCII)
+"""The usual path, which needs neither escapes nor percent-encoding."""
 _SYNTAX = re.compile(r"[./#?*~&=\\]")
 _ESCAPED = re.compile(r"\\.", re.DOTALL)
 _STEP = re.compile(r"(?:\\.|[^.\\])+", re.DOTALL)
@@ -28,7 +30,7 @@ def text_of(path: Path) -> str:
 
 
 def is_pattern(path: Path) -> bool:
-    return "*" in _unescaped(path)
+    return "*" in path and "*" in _unescaped(path)
 
 
 def names_attributes(path: Path) -> bool:
@@ -46,6 +48,8 @@ def has_stray_slash(path: str) -> bool:
 
 def fixed_labels(path: str, *, of_parent: bool = False) -> list[str]:
     """The labels of a branch that contains the target of a path, whatever the store holds."""
+    if not of_parent and _PLAIN.fullmatch(path):
+        return path.split(".")
     if _UPWARDS.search(_unescaped(path)):
         return []
     steps = _STEP.findall(_BEFORE_ATTRIBUTES.findall(path)[0])
@@ -70,19 +74,22 @@ class Address:
         if len(parts) not in (1, 3) or "" in parts:
             raise ValueError(f"{text!r} is neither STORE nor MACHINE/PROCESS/STORE")
         self._node = "/".join([prefix, "nodes", *node]) if node else prefix
+        self.root_url = f"{self._node}/stores/{self._store}"
 
     def url(self, path: Path) -> str:
-        return f"{self._node}/stores/{self._store}/{_segment(text_of(path))}".removesuffix("/")
+        return f"{self.root_url}/{_segment(text_of(path))}".removesuffix("/")
 
     def path_of(self, url: str) -> str:
         """The inverse of `url`."""
-        return unquote(url.removeprefix(self.url("")).removeprefix("/"))
+        return unquote(url.removeprefix(self.root_url).removeprefix("/"))
 
     def transactions_url(self) -> str:
         return f"{self._node}/transactions/{self._store}"
 
 
 def _segment(text: str) -> str:
+    if _PLAIN.fullmatch(text):
+        return text
     # httpx resolves `.` and `..`, so a write to them would go to another URL.
     if text in (".", ".."):
         return text.replace(".", "%2E")

@@ -22,16 +22,17 @@ class Pool(Generic[Http]):
     def __init__(self, kind: type[Http], settings: dict[str, Any]) -> None:
         self._kind: type[Http] = kind
         # A load balancer may keep a connection at one node by a cookie.
-        self._settings = {**settings, "cookies": CookieJar()}
+        self.cookies = CookieJar()
+        self._settings = {**settings, "cookies": self.cookies}
         self._mutex = threading.RLock()
         self._all: list[Http] = []
         self._idle: list[Http] = []
-        self._is_closed = False
+        self.is_closed = False
 
     @contextlib.contextmanager
     def lend(self) -> Iterator[Http]:
         with self._mutex:
-            if self._is_closed:
+            if self.is_closed:
                 raise RuntimeError("the connection has been closed")
             if self._idle:
                 http = self._idle.pop()
@@ -47,5 +48,5 @@ class Pool(Generic[Http]):
     def retire(self) -> list[Http]:
         """Lends no more, and returns the clients for the caller to close."""
         with self._mutex:
-            self._is_closed = True
+            self.is_closed = True
             return self._all

@@ -8,14 +8,14 @@ import ipaddress
 import json
 import ssl
 import time
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import IO, Any, Literal, TypeAlias, TypeVar
-from urllib.parse import unquote
+from urllib.parse import unquote, urlencode
 
 import httpx
 
-from ._bearer import AsyncToken, Renewal, headers_of
+from ._bearer import DOUBTED_IN, WAS_REFUSED, AsyncToken, Renewal, headers_of
 from ._errors import Error
 from ._notes import Note, notes_of
 from ._paths import has_stray_slash
@@ -26,8 +26,11 @@ CONNECT_S_MAX = 10.0
 PIECE_BYTES_MAX = 64 << 10
 _QUOTED_CHARACTERS_MAX = 200
 
+_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
 _NOT_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, httpx.ProxyError)
 READ_FIRST = "the write may or may not have been applied: read before you repeat it"
+WITH_DETAILS = "application/json; details=true"
+"""Asks for the whole outcome of a write, although a retry gets less."""
 _USE_DOTS = (
     'dots separate the steps of a path: write "cards.c1" or ["cards", "c1"], not "cards/c1"; '
     "in such a list, a label can have a slash"
@@ -52,7 +55,7 @@ Lane: TypeAlias = Literal["plain", "holder", "waiter"]
 LANES: tuple[Lane, ...] = ("plain", "holder", "waiter")
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)
 class Request:
     method: str
     url: str
@@ -71,22 +74,56 @@ class Request:
     """`False`: it gets one attempt, because its plan decides on retries."""
     made_s: float = field(default_factory=time.time)
     """The wall time at which its plan has made it."""
+    node: str = ""
+    """The part of the URL before `url`. Empty: the first node of the client."""
+    only_reads: bool = False
+    """Whether it changes nothing, whatever its method."""
+    token_epoch: int = 0
+    """The epoch of the token before the first attempt that may have acted."""
+    is_in_doubt: bool = False
+
+    def attempt(self, node: str, headers: dict[str, str], timeout_s: float | None) -> "Request":
+        # `dataclasses.replace` takes five times as long.
+        return Request(
+            self.method,
+            self.url,
+            self.options,
+            headers,
+            self.body,
+            self.into,
+            timeout_s,
+            self.steps,
+            self.lane,
+            self.is_retried,
+            self.made_s,
+            node,
+        )
+
+    def target(self) -> str:
+        """The URL with its query. A retry must have the same bytes, whichever way it takes."""
+        options = [option for option in self.options.items() if option[1] is not None]
+        return f"{self.url}?{urlencode(options)}" if options else self.url
 
     @property
     def is_conditional(self) -> bool:
-        return "acquire" in self.options or any(name.startswith("If-") for name in self.headers)
+        headers = self.headers
+        return "acquire" in self.options or "If-Match" in headers or "If-None-Match" in headers
 
     @property
     def is_write(self) -> bool:
-        return self.method != "GET" and self.headers.get("Accept") != "text/event-stream"
+        return self.method != "GET" and not self.only_reads
+
+    def extensions(self, was_refused: bool) -> dict[str, Any]:
+        return {
+            WAS_REFUSED: was_refused,
+            DOUBTED_IN: self.token_epoch if self.is_in_doubt else None,
+        }
 
     def arguments(self) -> dict[str, Any]:
         """The arguments of httpx's `stream`, without the body."""
-        options = {name: own for name, own in self.options.items() if own is not None}
         return {
             "method": self.method,
-            "url": self.url,
-            "params": options,
+            "url": self.node + self.target(),
             "headers": dict(self.headers),
             **({} if self.timeout_s is None else {"timeout": self.timeout_s}),
         }
@@ -97,7 +134,20 @@ class Pause:
     seconds: float
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)
+class Reply:
+    """A response whose body has been read."""
+
+    status_code: int
+    headers: Mapping[str, str]
+    """By their names in lower case."""
+    content: bytes
+
+
+Response: TypeAlias = Reply | httpx.Response
+
+
+@dataclass(slots=True)
 class Answer:
     json: Any = None
     etag: str = ""
@@ -147,23 +197,28 @@ def _is_loopback(host: str) -> bool:
 
 
 def body_of(value: Any) -> bytes:
-    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode()
+    return _ENCODER.encode(value).encode()
 
 
-def answer_of(request: Request, response: httpx.Response) -> Answer:
+def answer_of(request: Request, response: Response) -> Answer:
     """Parses a response whose body has been read, or raises its error."""
-    if not response.is_success:
+    if not 200 <= response.status_code < 300:
         if response.status_code == httpx.codes.NOT_FOUND:
-            notes_of(json.loads(response.headers.get("dhlrs-notes", "[]")))
+            _notes(response)
         raise refusal(request, response)
     # A proxy that compresses an answer marks its tag as weak.
     etag = response.headers.get("etag", "").removeprefix("W/").strip('"').partition(";")[0]
     try:
         cut = response.headers.get("dhlrs-incomplete-until")
-        notes = notes_of(json.loads(response.headers.get("dhlrs-notes", "[]")))
-        return Answer(response.json(), etag, response.headers.get("dhlrs-leader", ""), cut, notes)
+        leader = response.headers.get("dhlrs-leader", "")
+        return Answer(json.loads(response.content), etag, leader, cut, _notes(response))
     except ValueError:
-        raise _foreign(request, response) from None
+        raise foreign(request, response) from None
+
+
+def _notes(response: Response) -> tuple[Note, ...]:
+    header = response.headers.get("dhlrs-notes")
+    return notes_of(json.loads(header)) if header else ()
 
 
 def is_stream(response: httpx.Response) -> bool:
@@ -171,12 +226,12 @@ def is_stream(response: httpx.Response) -> bool:
     return response.is_success and media_type.startswith("text/event-stream")
 
 
-def refusal(request: Request, response: httpx.Response) -> Error:
+def refusal(request: Request, response: Response) -> Error:
     """The error in a response whose body has been read."""
     try:
-        error = error_of(response.json(), response.status_code)
+        error = error_of(json.loads(response.content), response.status_code)
     except (ValueError, KeyError, TypeError):
-        return _foreign(request, response)
+        return foreign(request, response)
     return with_path_hint(error, request.url, request.steps or [request.options])
 
 
@@ -194,14 +249,15 @@ def error_of(document: Any, status: int | None) -> Error:
     return Error(error["kind"], error["message"], error["hint"], status)
 
 
-def _foreign(request: Request, response: httpx.Response) -> Error:
+def foreign(request: Request, response: Response) -> Error:
     status = response.status_code
-    message = f"status {status} with the body {response.text[:_QUOTED_CHARACTERS_MAX]!r}"
+    text = response.content.decode(errors="replace")
+    message = f"status {status} with the body {text[:_QUOTED_CHARACTERS_MAX]!r}"
     if status in _TOO_LARGE:
         cause, remedy = _TOO_LARGE[status]
         return Error("bad_answer", f"{cause}: {message}", remedy, status)
     # A proxy also answers with 5xx if it has passed the write on.
-    if request.is_write and (response.is_success or response.is_server_error):
+    if request.is_write and status // 100 in (2, 5):
         return Error("outcome_unknown", message, READ_FIRST, status)
     return Error("bad_answer", message, "is this the address of `dhlrs serve --http`?", status)
 

@@ -56,8 +56,8 @@ R = TypeVar("R", bound=Revision)
 def with_outcome(revision: R, answer: dict[str, Any]) -> R:
     vars(revision).update(
         changed=answer.get("changed"),
-        replaced=tuple(bag["path"] for bag in answer.get("replaced", ())),
-        notes=notes_of(answer.get("notes", ())),
+        replaced=tuple(bag["path"] for bag in answer["replaced"]) if "replaced" in answer else (),
+        notes=notes_of(answer["notes"]) if "notes" in answer else (),
     )
     return revision
 

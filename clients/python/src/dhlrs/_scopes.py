@@ -32,7 +32,7 @@ def scope_of(store: Address, request: Request) -> Scope:
     own = Access.ADD if is_add else Access.EXCLUSIVE
     scope: Scope = {}
     for labels in _targets(store, request):
-        branch = (store.url(""), *labels)
+        branch = (store.root_url, *labels)
         above = [Access.NUMBERED if label.isdecimal() else Access.NAMED for label in labels]
         for length, access in enumerate([*above, own], 1):
             if scope.setdefault(branch[:length], access) is not access:

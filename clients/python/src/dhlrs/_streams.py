@@ -130,7 +130,7 @@ class Streams:
     async def _listen(self, http: httpx.AsyncClient, node: str, each: list[_Subscription]) -> None:
         body = _protocol.body_of([{"url": one.url, "after": one.after} for one in each])
         request = _protocol.Request(
-            "POST", node + "/v2/streams", {}, {"Accept": "text/event-stream"}
+            "POST", node + "/v2/streams", {}, {"Accept": "text/event-stream"}, only_reads=True
         )
         async with contextlib.AsyncExitStack() as stack:
             response = await stack.enter_async_context(

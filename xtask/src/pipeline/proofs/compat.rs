@@ -12,13 +12,14 @@ use super::{BINARY, TESTED_PROGRAM, topics};
 use crate::{
     Workspace, XtaskError,
     earlier::{Earlier, RELEASES, ready_program},
-    pipeline::{Run, group::WITH_A_RELEASE, run::in_background, runner, tally::Tally},
+    pipeline::{Run, clients, group::WITH_A_RELEASE, run::in_background, runner, tally::Tally},
     program::{self, PACKAGE, PROGRAM},
     report,
     workspace::succeed,
 };
 
-/// The beginning of the names of its tests. A module for each [`Part`] follows, except for [`Part::Requests`].
+/// The beginning of the names of its tests. A module for each [`Part`] follows, except for [`Part::Requests`] and
+/// [`Part::Batches`].
 pub(in crate::pipeline) const TESTS: &str = "compat::";
 
 /// The features of the present program.
@@ -96,6 +97,8 @@ enum Part {
     Cluster,
     /// The earlier version gets requests that it does not know
     Requests,
+    /// The retries of lost batches go through a member of 0.1.2; this needs Python and Node
+    Batches,
 }
 
 /// Tries this version with each earlier one, and prints a line for each test. `true` if all passed.
@@ -141,7 +144,10 @@ fn tests(run: &Run<'_>, present: &Path, options: &Options) -> Result<Tally, Xtas
             jobs.extend(part.jobs(run, commit)?);
         }
         let jobs = jobs.into_iter().map(|job| {
-            let job = job.slow().env(TESTED_PROGRAM, present);
+            let job = job
+                .slow()
+                .env(TESTED_PROGRAM, present)
+                .env("DHLRS", present);
             job.env("DHLRS_EARLIER_PROGRAM", &earlier)
         });
         tally += runner::run(run, jobs, 1);
@@ -151,6 +157,13 @@ fn tests(run: &Run<'_>, present: &Path, options: &Options) -> Result<Tally, Xtas
 
 impl Part {
     fn jobs(self, run: &Run<'_>, commit: &str) -> Result<Vec<runner::Job>, XtaskError> {
+        if self == Self::Batches {
+            return commit
+                .starts_with("9e6b590")
+                .then(|| clients::lost_batches(run))
+                .into_iter()
+                .collect();
+        }
         if self != Self::Requests {
             let module = format!("{TESTS}{self:?}::").to_lowercase();
             return run.built()?.binary(BINARY)?.jobs(&module);
