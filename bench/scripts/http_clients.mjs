@@ -1,4 +1,5 @@
 // The JavaScript part of `http_clients.py`. For each job, it prints the rates of both clients in each round as a line of JSON.
+// With 0 rounds, it only writes for the time of one round, without retries.
 
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
@@ -22,6 +23,11 @@ async function rate(call, atOnce) {
   return calls / seconds();
 }
 
+if (ROUNDS === 0) {
+  const impatient = connect(url, { retryMs: 0 }).store("main");
+  console.log(`JavaScript, for ${ROUND_S} s: ${Math.round(await rate((n) => impatient.set(key(n), record(n)), RECORDS))}/s`);
+  process.exit();
+}
 const store = connect(url).store("main");
 const peer = await createRequire(import.meta.url)(resolve(modules, "redis")).createClient({ url: redisUrl }).connect();
 /** @type {Record<string, Call[]>} */

@@ -1,6 +1,7 @@
 """The clients for Python and JavaScript, beside redis-py and node-redis. Both servers sync each write.
 
 `cargo xtask bench http --clients` runs it with the path of the program, and the folder that has node-redis.
+With a number of seconds after them, each client writes for that long instead, without retries.
 """
 
 import asyncio
@@ -42,10 +43,10 @@ def rate(call: Callable[[int], object]) -> float:
     return calls / (time.monotonic() - began)
 
 
-async def gathered_rate(call: Call) -> float:
+async def gathered_rate(call: Call, seconds: float = ROUND_S) -> float:
     began = time.monotonic()
     calls = 0
-    while time.monotonic() - began < ROUND_S:
+    while time.monotonic() - began < seconds:
         await asyncio.gather(*map(call, range(calls, calls + RECORDS)))
         calls += RECORDS
     return calls / (time.monotonic() - began)
@@ -106,7 +107,14 @@ def measure_javascript(url: str, redis_url: str, modules: str) -> None:
         report(f"JavaScript, {job}", "node-redis", rounds)
 
 
-def measure(stack: ExitStack, program: str, modules: str) -> None:
+async def sustain(url: str, seconds: str) -> None:
+    async with dhlrs.connect_async(url, retry_s=0) as node:
+        store = node.store("main")
+        own = await gathered_rate(lambda n: store.set(key(n), record(n)), int(seconds))
+        print(f"asyncio, for {seconds} s: {own:.0f}/s", flush=True)
+
+
+def measure(stack: ExitStack, program: str, modules: str, seconds: str = "") -> None:
     folder = disk_folder(stack, program)
     address = f"127.0.0.1:{free_port()}"
     options = [
@@ -117,6 +125,11 @@ def measure(stack: ExitStack, program: str, modules: str) -> None:
     start(stack, program, "serve", *options)
     log = ["--dir", str(folder), "--appendonly", "yes", "--appendfsync", "always"]
     urls = f"http://{address}", f"redis://127.0.0.1:{start_redis(stack, *log)[1]}"
+    if seconds:
+        asyncio.run(sustain(urls[0], seconds))
+        script = Path(__file__).with_suffix(".mjs")
+        subprocess.check_call(["node", script, modules, *urls, "0", seconds, str(RECORDS)])
+        return
     print(f"records of three fields, synced, the median of {ROUNDS} rounds")
     measure_blocking(*urls)
     asyncio.run(measure_asyncio(*urls))
@@ -125,4 +138,4 @@ def measure(stack: ExitStack, program: str, modules: str) -> None:
 
 if __name__ == "__main__":
     with ExitStack() as processes:
-        measure(processes, sys.argv[1], sys.argv[2])
+        measure(processes, *sys.argv[1:])

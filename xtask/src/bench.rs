@@ -73,8 +73,11 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     if options.name == BROWSER {
         return web::bench(workspace, &build_with(workspace, PROFILE, &[])?).map(|()| true);
     }
-    if options.name == RUNS_CLIENTS && options.arguments == [clients::ALONE] {
-        return clients::run(workspace);
+    if options.name == RUNS_CLIENTS
+        && let [first, seconds @ ..] = &options.arguments[..]
+        && first == clients::ALONE
+    {
+        return clients::run(workspace, seconds);
     }
     if options.name == RUNS_ETCD {
         if dhlrs_broker_testkit::find_program("etcd").is_none() {
@@ -143,7 +146,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         .status()
         .map_err(|error| XtaskError::new(format!("cannot run cargo bench: {error}")))?;
     if name == RUNS_CLIENTS && status.success() {
-        return clients::run(workspace);
+        return clients::run(workspace, &[]);
     }
     Ok(status.success())
 }

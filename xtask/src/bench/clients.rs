@@ -6,12 +6,17 @@ use super::PROFILE;
 use crate::program::build_with;
 use crate::{Workspace, XtaskError, install};
 
-/// The argument that leaves out the other rows.
+/// The argument that leaves out the other rows. After it, a number of seconds asks for steady writes instead.
 pub(super) const ALONE: &str = "--clients";
-const PYTHON_PACKAGES: &[&str] = &["redis==8.2.1", "httpx==0.29.0", "httpx-sse==0.4.3"];
+const PYTHON_PACKAGES: &[&str] = &[
+    "redis==8.2.1",
+    "httpx==0.29.0",
+    "httpx-sse==0.4.3",
+    "httptools==0.9.0",
+];
 const NODE_PACKAGES: &[&str] = &["redis@6.4.0"];
 
-pub(super) fn run(workspace: &Workspace) -> Result<bool, XtaskError> {
+pub(super) fn run(workspace: &Workspace, seconds: &[String]) -> Result<bool, XtaskError> {
     if dhlrs_broker_testkit::find_program("redis-server").is_none() {
         return Err(XtaskError::new(
             "this benchmark needs `redis-server`: install Debian's package of that name",
@@ -23,6 +28,7 @@ pub(super) fn run(workspace: &Workspace) -> Result<bool, XtaskError> {
         .arg(root.join("bench/scripts/http_clients.py"))
         .arg(build_with(workspace, PROFILE, &[])?)
         .arg(install::node(workspace, "redis", NODE_PACKAGES)?)
+        .args(seconds)
         .env("PYTHONPATH", root.join("clients/python/src"))
         .status()
         .map_err(|error| XtaskError::new(format!("cannot run python: {error}")))?;
