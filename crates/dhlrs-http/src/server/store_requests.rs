@@ -10,6 +10,7 @@ use dhlrs_json::document::{Action, by_places};
 use dhlrs_wire::access::{Principal, Right};
 use dhlrs_wire::{Selection, WritePurpose};
 
+use crate::access;
 use crate::read::evaluation::why;
 use crate::read::{self, children, replicas, search};
 use crate::request::body;
@@ -18,9 +19,9 @@ use crate::request::target::{Target, with_encoded_slashes};
 use crate::response::failure::Failure;
 use crate::response::json_answer;
 use crate::state::Api;
+use crate::stream;
 use crate::write::documents::{DocumentWriter, documents_of};
 use crate::write::{Writer, attachments, expiry, lock};
-use crate::{access, stream};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Resource {
