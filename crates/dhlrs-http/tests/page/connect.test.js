@@ -23,9 +23,13 @@ test("a page follows 200 paths, and its 1,000 adds give 1,000", { timeout: 600_0
   const proxy = await mockServer(t, (from, to) => {
     const member = members[from.url[1]];
     if (!member) return to.writeHead(200, { "Content-Type": "text/html" }).end();
+    // A batch has its adds in its body.
+    let text = from.url;
+    from.on("data", (piece) => (text += piece));
     const onward = request(member.url + from.url.slice(2), { method: from.method, headers: from.headers, agent: false }, (answer) => {
       answer.on("error", () => to.destroy());
-      if (from.url.includes("?add") && ++answers % DROP_EVERY === 0) to.destroy();
+      const lost = [...text.matchAll(/\?add/g)].filter(() => ++answers % DROP_EVERY === 0);
+      if (lost.length > 0) to.destroy();
       else answer.pipe(to.writeHead(answer.statusCode, answer.headers));
     });
     to.on("close", () => onward.destroy());
