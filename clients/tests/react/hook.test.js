@@ -46,6 +46,8 @@ async function serve(t) {
   const url = await mockServer(t, (from, to) => {
     if (from.url === "/app.js") return to.end(script);
     if (!from.url.startsWith("/db/")) return to.writeHead(200, { "Content-Type": "text/html" }).end('<main></main><script src="/app.js"></script>');
+    // Without batches, each write takes a connection.
+    if (site.held && from.url.includes("/batches/")) return to.writeHead(403).end();
     if (from.url.endsWith("/streams")) {
       site.streams++;
       to.on("close", () => site.streams--);
