@@ -89,8 +89,7 @@ class AsyncSockets:
             reply = await link.ask(exchange)
             return reply
         except OSError as cause:
-            error = exchange.fail(cause, was_sent=link is not None)
-            raise error from error.__cause__
+            exchange.fail(cause, was_sent=link is not None)
         finally:
             if link and reply and link.reader.keeps_alive and not self._is_closed:
                 self._idle[exchange.origin].append(link)

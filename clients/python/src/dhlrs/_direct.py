@@ -1,4 +1,4 @@
-"""Small requests without httpx, which takes many times as long as a node. No IO.
+"""Small requests without httpx, which takes many times as long as a node.
 
 httpx keeps files, streams, proxies, cookies and the renewal of tokens.
 """
@@ -10,14 +10,13 @@ import time
 import zlib
 from dataclasses import dataclass
 from types import FunctionType
-from typing import Any
+from typing import Any, NoReturn
 from urllib.request import getproxies
 
 import httpcore
 import httpx
 
 from ._bearer import REPEATED_BYTES_MAX, Supplied
-from ._errors import Error
 from ._pool import Pool
 from ._protocol import Answer, Reply, Request, answer_of, failure
 
@@ -96,17 +95,15 @@ class Exchange:
             self.request.method, self.origin.url.copy_with(raw_path=target.encode())
         )
 
-    def fail(self, cause: Exception, *, was_sent: bool) -> Error:
-        """The error that httpx would have caused."""
+    def fail(self, cause: Exception, *, was_sent: bool) -> NoReturn:
+        """Raises the error that httpx would have caused."""
         if isinstance(cause, TimeoutError):
             kind: type[httpx.RequestError] = httpx.ReadTimeout if was_sent else httpx.ConnectTimeout
         else:
             kind = httpx.ReadError if was_sent else httpx.ConnectError
         translated = kind(str(cause), request=self.httpx_request())
         translated.__cause__ = cause
-        error = failure(self.request, translated)
-        error.__cause__ = translated
-        return error
+        raise failure(self.request, translated) from translated
 
 
 class Direct:

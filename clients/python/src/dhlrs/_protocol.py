@@ -83,7 +83,7 @@ class Request:
     is_in_doubt: bool = False
 
     def attempt(self, node: str, headers: dict[str, str], timeout_s: float | None) -> "Request":
-        # `dataclasses.replace` takes five times as long.
+        # `dataclasses.replace` is slower, and this runs for each request.
         return Request(
             self.method,
             self.url,
