@@ -2,10 +2,14 @@
 
 mod calls;
 mod choice;
+mod delays;
 mod failures;
+mod losses;
 mod matches;
 mod outbox;
 mod outcome;
+mod own;
+mod pace;
 mod pool;
 mod queue;
 
@@ -18,7 +22,9 @@ use smallvec::SmallVec;
 use triomphe::Arc;
 
 use crate::{
-    FunctionOptions, HaltReason, Halted, Key, Record, RecordChange, RecordState, RuleStatus,
+    FunctionOptions, HaltReason, Halted, Key, PACED_CALLS_MAX, Record, RecordChange, RecordState,
+    RuleStatus,
+    expression::Expression,
     network::{KeyParts, NodeId, Slot, View},
 };
 pub use choice::CALLS_MAX;
@@ -26,6 +32,7 @@ pub(crate) use choice::{Chosen, Next};
 use failures::{Failure, Failures};
 use outbox::Outbox;
 pub(crate) use outbox::{Call, Spelled};
+use pace::Pace;
 use pool::{Pool, Standing};
 use queue::Queue;
 
@@ -64,6 +71,22 @@ pub(crate) struct Agenda {
     pub(crate) is_history: bool,
     /// Whether new matches are treated as having already reacted.
     pub(crate) is_restore: bool,
+    /// Whether a write of these rules or a new rule set causes the changes. A write that it ends is not counted as dropped.
+    pub(crate) is_deliberate: bool,
+    /// Whether any rule writes own facts.
+    pub(crate) has_own: bool,
+    /// Whether no source is a replica, so that no restored match waits for a catch-up.
+    pub(crate) never_catches_up: bool,
+    /// `None`: rules halt at the rate limit.
+    pace: Option<Pace>,
+    /// The matches that a new rule set has found so far, keyed by rule. `None`: new matches react as usual.
+    old: Option<BTreeMap<usize, Vec<Key>>>,
+    /// The number of matches that have begun since the last write of own facts.
+    begun: u64,
+    /// Whether a write of own facts was lost because its rule could not react, and the caller has not asked since.
+    pub(crate) has_lost_own: bool,
+    /// The work that each rule's writes of own facts have caused in this revision.
+    efforts: BTreeMap<usize, own::Effort>,
     /// Matches whose calls wait for a replica to catch up. Each value is the time in ns at which the match's `after`
     /// delay expires.
     held: BTreeMap<Key, i64>,
@@ -111,6 +134,12 @@ pub(crate) struct Manner {
     pub(crate) order: usize,
     pub(crate) salience: i64,
     pub(crate) after_ns: i64,
+    /// The delay that a match takes from its facts, instead of `after_ns`.
+    pub(crate) after: Option<Expression>,
+    /// Whether the rule's oldest match reacts first, and not its newest.
+    pub(crate) is_oldest_first: bool,
+    /// Whether the rule creates a missing own fact. Its matches are never skipped, because other rules need the fact.
+    pub(crate) initialises: bool,
     pub(crate) again: bool,
     pub(crate) target: Target,
     /// Whether the store persists the rule's reaction state.
@@ -134,6 +163,8 @@ pub(crate) enum Target {
     /// A rule that only logs.
     #[default]
     Log,
+    /// A rule that writes own facts.
+    Own,
     Store(Text),
     Function(Text),
 }
@@ -151,6 +182,8 @@ struct Reacting {
     exempt: u64,
     /// The times of the rule's reactions within the last minute.
     recent: VecDeque<i64>,
+    /// The time at which the rule has paid for its reactions, at its pace. `None`: it has not reacted.
+    paid_at: Option<i64>,
 }
 
 // The matches that share one key.
@@ -180,6 +213,8 @@ enum State {
     Running,
     Fired,
     Failed,
+    /// The match is older than its paced rule, and waits for an operator.
+    Old,
 }
 
 // The increasing backoff for a store or function that does not respond.
@@ -210,8 +245,10 @@ enum Wait {
 
 impl Reacting {
     // Counts a reaction towards the rate limit.
-    fn count_reaction(&mut self, now: &Now<'_>) {
-        if now.reactions_max < u64::MAX {
+    fn count_reaction(&mut self, now: &Now<'_>, pace: Option<Pace>) {
+        if let Some(pace) = pace {
+            pace.charge(self, now.view.now.as_ns());
+        } else if now.reactions_max < u64::MAX {
             self.recent.push_back(now.view.now.as_ns());
         }
     }
@@ -251,7 +288,7 @@ impl Agenda {
                 })
             });
             let rule = &mut self.rules[index];
-            let is_stopped = !matches!(rule.status.halted, None | Some(HaltReason::Flood { .. }));
+            let is_stopped = rule.status.halted.is_some_and(HaltReason::is_stop);
             if is_stopped || rule.manner.text != manner.text {
                 rule.status.halted = None;
                 rule.exempt = rule.status.due + self.outbox.counts(&manner.name).pending;
@@ -264,6 +301,10 @@ impl Agenda {
         self.suspects.append(&mut self.orphans);
         self.restored.append(&mut self.unknown);
         self.has_answers = self.rules.iter().any(|rule| rule.manner.keeps_answer);
+        self.has_own = self
+            .rules
+            .iter()
+            .any(|rule| rule.manner.target == Target::Own);
         self.has_calls = self.rules.iter().any(|rule| rule.manner.logs_calls());
         // A rule whose source text has changed may read different fields of the answers.
         let answers = self.groups.iter().filter_map(|(key, group)| {
@@ -325,12 +366,19 @@ impl Agenda {
         self.ready.remove(index);
     }
 
-    pub(super) fn brake(&mut self, now: &Now<'_>) {
-        let reactions_max = now.reactions_max;
+    pub(crate) fn brake(&mut self, now: &Now<'_>) {
+        let reactions_max = match self.pace {
+            Some(_) if now.reactions_max < u64::MAX => PACED_CALLS_MAX,
+            _ => now.reactions_max,
+        };
         let calling = self.outbox.rules();
         let calling = calling.filter_map(|rule| self.by_name.get(rule));
         for &index in self.ready.iter().chain(calling) {
             let rule = &mut self.rules[index];
+            if rule.manner.target == Target::Own || self.pace.is_some() && !rule.manner.logs_calls()
+            {
+                continue;
+            }
             rule.forget_old_reactions(now);
             let mut due = rule.status.due;
             if !self.outbox.is_empty() {
@@ -369,7 +417,7 @@ impl Agenda {
                     Standing::Plain { .. } => (Key::default(), State::Due),
                     _ => return None,
                 };
-                let is_open = matches!(state, State::Waiting | State::Due);
+                let is_open = matches!(state, State::Waiting | State::Due | State::Old);
                 (is_open != has_reacted).then(|| Chosen {
                     rule: rule.manner.order,
                     key,
@@ -390,8 +438,17 @@ impl Agenda {
         changes
     }
 
+    /// The number of records that have changed since [`take_records`](Self::take_records).
+    pub(crate) fn changed_records(&self) -> usize {
+        self.changes.len()
+    }
+
     pub(crate) fn has_news(&self) -> bool {
         !self.changes.is_empty() || !self.halted.is_empty() || !self.warnings.is_empty()
+    }
+
+    pub(crate) fn has_rule(&self, name: &str) -> bool {
+        self.by_name.contains_key(name)
     }
 
     pub(crate) fn take_halted(&mut self) -> Vec<Halted> {

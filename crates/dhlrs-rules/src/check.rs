@@ -10,7 +10,10 @@ mod joins;
 mod moments;
 mod restarts;
 
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 pub(crate) use circles::strong_parts;
 
@@ -24,7 +27,7 @@ use crate::{
     parser::parse,
     rules::Rule,
     syntax::{RuleTree, Word},
-    value::Builtin,
+    value::{Builtin, Fallback},
 };
 
 /// Where the facts of a rule set come from.
@@ -99,7 +102,13 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
     if !checker.mistakes.is_empty() {
         return Err(refused(checker.mistakes));
     }
+    let is_own = |fact: &usize| {
+        how == Use::Store
+            && !checker.types[*fact].key.is_empty()
+            && !checker.emitted.contains_key(fact)
+    };
     Ok(Rules {
+        own: (0..checker.types.len()).filter(is_own).collect(),
         file,
         is_alone: how == Use::Alone,
         text: Text::new(text),
@@ -113,13 +122,25 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
     })
 }
 
+/// The byte offset of a call that needs a function of the program, and the arguments that a [`Fallback`] of that name expects.
+pub(crate) type FirstCall = (usize, Option<&'static str>);
+
 pub(crate) fn unknown_function(
     text: &str,
-    at: usize,
+    (at, expected): FirstCall,
     name: &str,
     functions: &Functions,
 ) -> Mistake {
+    if let Some(expected) = expected {
+        return Mistake::new(
+            MistakeKind::Type,
+            text,
+            at,
+            format_args!("{name} takes {expected}"),
+        );
+    }
     let mut known: Vec<&str> = Builtin::names().chain(["matches"]).collect();
+    known.extend(Fallback::ALL.map(|(name, _)| name));
     known.extend(functions.names());
     let known = list(known.into_iter());
     let message = format_args!("there is no function \"{name}\"; there are {known}");
@@ -135,7 +156,9 @@ struct Checker<'a> {
     by_name: BTreeMap<Text, usize>,
     /// Types that rules emit, each with the fields that its first `emit` sets.
     emitted: BTreeMap<usize, Vec<Text>>,
-    calls: BTreeMap<Text, usize>,
+    calls: BTreeMap<Text, FirstCall>,
+    /// The types and fields of conclusions that copy a value with a threshold.
+    readings: BTreeSet<(usize, usize)>,
     regexes: BTreeMap<Text, Regex>,
     mistakes: Vec<Mistake>,
     warnings: Vec<Mistake>,
@@ -153,6 +176,7 @@ impl<'a> Checker<'a> {
             by_name: BTreeMap::new(),
             emitted: BTreeMap::new(),
             calls: BTreeMap::new(),
+            readings: BTreeSet::new(),
             regexes: BTreeMap::new(),
             mistakes: Vec::new(),
             warnings: Vec::new(),

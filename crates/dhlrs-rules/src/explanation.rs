@@ -16,7 +16,8 @@ pub struct Reason {
     pub rule: Text,
     /// The line of the rule in the source, counted from 1.
     pub line: u32,
-    /// The facts that satisfy the rule's conditions. A fact that is itself a conclusion has its own `Reason`.
+    /// The facts that satisfy the rule's conditions, followed by up to 20 facts behind each aggregate.
+    /// A fact that is itself a conclusion has its own `Reason`.
     pub facts: Vec<Witness>,
 }
 

@@ -5,6 +5,8 @@ use std::{collections::BTreeMap, fmt};
 use dhlrs_bag::{Text, Value};
 use triomphe::Arc;
 
+use crate::value::Fallback;
+
 type Function = dyn Fn(&[Value]) -> Value + Send + Sync;
 
 /// Functions that rules can call beside the built-in ones.
@@ -34,7 +36,7 @@ impl Functions {
     ///
     /// The function must always return equal results for equal arguments. When a fact changes, the engine calls the
     /// function again with the old values to find the results to retract. A built-in function with the same name takes
-    /// precedence.
+    /// precedence, except `min`, `max` and `minute`.
     #[must_use]
     pub fn pure(
         mut self,
@@ -56,8 +58,10 @@ impl Functions {
     }
 
     pub(crate) fn call(&self, name: &str, arguments: &[Value]) -> Value {
-        let function = self.pure.get(name);
-        function.map_or(Value::Null, |function| function(arguments))
+        match self.pure.get(name) {
+            Some(function) => function(arguments),
+            None => Fallback::find(name).map_or(Value::Null, |function| function.call(arguments)),
+        }
     }
 }
 

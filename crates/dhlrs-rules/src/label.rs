@@ -3,7 +3,10 @@
 use dhlrs_bag::{Text, Value};
 use dhlrs_path::{Path, check_label};
 
-use crate::FactType;
+use crate::{
+    FactType,
+    value::{canonical, convert},
+};
 
 /// The maximum length in bytes of a string used as a label. A longer string is replaced by its hash.
 const TEXT_BYTES_MAX: usize = 200;
@@ -45,6 +48,15 @@ pub(crate) fn label(fact: &FactType, row: &[Value]) -> Text {
 /// The path of a conclusion in its store.
 pub(crate) fn path(fact: &FactType, label: &str) -> Text {
     Text::from(format!("{}.{label}", fact.name))
+}
+
+/// The path of an own fact. Equal numbers, such as `2` and `2.0`, are one key.
+pub(crate) fn own_path(fact: &FactType, mut row: Vec<Value>) -> Text {
+    for &field in &fact.key {
+        let value = convert(std::mem::take(&mut row[field]), fact.fields[field].kind);
+        row[field] = canonical(&value.unwrap_or_default());
+    }
+    path(fact, &label(fact, &row))
 }
 
 fn step(text: String) -> String {

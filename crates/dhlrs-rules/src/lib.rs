@@ -48,6 +48,7 @@
 //! - **[`Reasoner::next`]** chooses the next match to react, and **[`Reasoner::settle`]** accepts the outcome. The
 //!   caller persists the state of each reaction (a [`Record`]), and passes it back after a restart. A call is recorded
 //!   in the step in which its match begins, and is made even if the match has ended since.
+//! - **[Own facts](Rules::own_types)** are written by reactions within the step, and are reported like conclusions.
 //! - **[`Reasoner::why`]** and **[`Reasoner::why_not`]** explain why a conclusion exists, or why a rule does not match.
 //! - **[`Reasoner::insert`]** and **[`Reasoner::run`]** are for programs without a store: reactions change the facts at once.
 //!
@@ -96,8 +97,8 @@ pub use functions::Functions;
 pub use key::{Key, ParseKeyError};
 pub use limits::{
     CATCH_UP_MS_MAX, CONDITIONS_MAX, EXPRESSION_DEPTH_MAX, FAILED_CALLS_MAX, FIELDS_MAX,
-    KEY_FIELDS_MAX, MATCHES_MAX, MISTAKES_MAX, PAIRS_MAX, REACTIONS_MAX, REGEX_BYTES_MAX,
-    REGEXES_MAX, RULES_MAX, TEXT_BYTES_MAX, WORD_BYTES_MAX,
+    KEY_FIELDS_MAX, MATCHES_MAX, MISTAKES_MAX, PACED_CALLS_MAX, PAIRS_MAX, REACTIONS_MAX,
+    REGEX_BYTES_MAX, REGEXES_MAX, RULES_MAX, TEXT_BYTES_MAX, WORD_BYTES_MAX,
 };
 pub use misfit::Misfit;
 pub use options::Options;

@@ -47,3 +47,6 @@ pub const CATCH_UP_MS_MAX: u64 = 600_000;
 /// The maximum number of records of failed calls whose matches have ended. Above this limit, the oldest record is
 /// removed.
 pub const FAILED_CALLS_MAX: usize = 10_000;
+
+/// The number of waiting calls above which a [paced](crate::Reasoner::set_pace) rule is halted.
+pub const PACED_CALLS_MAX: u64 = 100_000;

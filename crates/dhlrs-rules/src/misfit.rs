@@ -56,6 +56,8 @@ pub(crate) enum Problem {
     Conversion(FieldKind),
     /// The value is compared with a value of this kind.
     Comparison(FieldKind),
+    /// The value is the delay of a rule, and is not a duration.
+    Delay,
 }
 
 impl Faults {
@@ -103,6 +105,9 @@ fn example(id: &str, value: &Value, problem: Problem) -> Text {
         Problem::Conversion(kind) => format!(
             "the {own} {shown}{at}{id} cannot be converted to {}, and counts as null",
             kind.name()
+        ),
+        Problem::Delay => format!(
+            "{shown}{at}{id} is neither seconds nor a text like \"5m\", so the rule reacts without a delay"
         ),
         Problem::Comparison(kind) => format!(
             "the {own} {shown}{at}{id} is compared with a value of type {}, and is neither equal, less nor greater; \

@@ -34,7 +34,7 @@ pub(crate) use split::{placed, placed_actions};
 pub(crate) use table::{Slot, Table};
 pub(crate) use view::{Tuple, View};
 
-use crate::{FactType, Functions, PAIRS_MAX, misfit::Faults};
+use crate::{FactType, Functions, PAIRS_MAX, expression::Expression, misfit::Faults};
 use node::{Node, Slots, State};
 pub(crate) use pairs::Exploded;
 use process::kept;
@@ -243,19 +243,72 @@ impl Network {
             let Op::Timed { tests, .. } = &*op else {
                 continue;
             };
-            let window = Window::of(tests, &self.view().tuple(&tuple));
-            let delta = changes.entry(node).or_default();
-            match (window.has(before), window.has(now)) {
-                (false, true) => delta.plus.extend_from_slice(&tuple),
-                (true, false) => delta.minus.extend_from_slice(&tuple),
-                _ => {}
-            }
-            if let Some(next) = window.next(now) {
-                self.alarms.insert((next, node, tuple));
-            }
+            self.retest(
+                node,
+                tests,
+                &tuple,
+                [before, now],
+                changes.entry(node).or_default(),
+            );
         }
         for (node, delta) in changes {
             self.deliver(node, &delta);
+        }
+    }
+
+    /// Sets the time back, and tests all tuples against it again. O(tuples with a test of `now`).
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        let mut timed: Vec<(NodeId, Arc<Op>)> = self
+            .by_op
+            .iter()
+            .map(|(op, node)| (*node, op.clone()))
+            .collect();
+        timed.sort_unstable_by_key(|(node, _)| *node);
+        let mut changes = Vec::new();
+        self.alarms.clear();
+        for (node, op) in timed {
+            let (Op::Timed { input, tests }, false) = (&*op, self.is_stopped(node)) else {
+                continue;
+            };
+            let mut delta = Delta::default();
+            for tuple in self.tuples(*input).chunks(self.width(node)) {
+                self.retest(node, tests, tuple, [self.now, now], &mut delta);
+            }
+            changes.push((node, delta));
+        }
+        self.now = now;
+        for (node, delta) in changes {
+            self.deliver(node, &delta);
+        }
+    }
+
+    /// Adds a tuple to `delta` if its tests differ between two times, and sets its next alarm.
+    fn retest(
+        &mut self,
+        node: NodeId,
+        tests: &[Expression],
+        tuple: &[Slot],
+        [before, now]: [Timestamp; 2],
+        delta: &mut Delta,
+    ) {
+        let window = Window::of(tests, &self.view().tuple(tuple));
+        match (window.has(before), window.has(now)) {
+            (false, true) => delta.plus.extend_from_slice(tuple),
+            (true, false) => delta.minus.extend_from_slice(tuple),
+            _ => {}
+        }
+        if let Some(next) = window.next(now) {
+            self.alarms
+                .insert((next, node, SmallVec::from_slice(tuple)));
+        }
+    }
+
+    /// Returns the labels of a type for which matches emit different conclusions.
+    pub(crate) fn contested(&self, node: NodeId) -> Vec<&Text> {
+        let node = &self.nodes[node as usize];
+        match &node.state {
+            State::Rows(rows) => rows.contested(&self.tables[node.table as usize]).collect(),
+            _ => Vec::new(),
         }
     }
 

@@ -78,6 +78,6 @@ fn outline(rule: &Rule) -> RuleOutline {
         negates,
         makes: rows.iter().map(|row| row.fact).collect(),
         reacts: matches!(rule.then, Then::React(_)),
-        waits: rule.after_ns > 0,
+        waits: rule.waits(),
     }
 }

@@ -89,11 +89,29 @@ impl<'a> Parser<'a> {
             Token::End => "unexpected end of the text".to_owned(),
             _ => format!("found `{}`", brief(self.spelling(0))),
         };
-        let remedy = match self.is_in_unquoted_text() {
-            true => "; a string needs double quotes",
-            false => "",
+        let remedy = if self.is_in_unquoted_text() {
+            "; a string needs double quotes"
+        } else {
+            self.remedy_for_foreign_syntax()
         };
         self.wrong(self.at(), format_args!("{found}; expected {what}{remedy}"))
+    }
+
+    /// Says what to write instead of a token that other rule languages have.
+    fn remedy_for_foreign_syntax(&self) -> &'static str {
+        match self.spelling(0) {
+            _ if self.record.is_some() => "",
+            "=" => "; compare with `==`, and bind a variable or pass a value with `:`",
+            "for" => "; to wait until a match has lasted, write `after 5m` behind the rule's name",
+            "or" => {
+                "; write `or` inside one pattern, as in `Tank(level < 2 or level > 9)`, or write two rules"
+            }
+            "else" => {
+                "; write a second rule with the opposite condition, or use `choose(test, x, y)`"
+            }
+            "every" => "; to repeat, add a condition such as `exists Clock(minute(at) % 10 == 0)`",
+            _ => "",
+        }
     }
 
     /// Whether the next token looks like part of an unquoted string: a word that follows `==` or `!=` on the same line,

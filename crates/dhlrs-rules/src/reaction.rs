@@ -140,6 +140,10 @@ pub struct RuleStatus {
     pub failed: u64,
     /// The number of matches whose reactions were suppressed to break a loop, because the rule's own write caused them.
     pub loops_cut: u64,
+    /// The number of writes to a store that were dropped, because their matches ended first.
+    pub dropped_writes: u64,
+    /// The number of matches that made no call, because they began and ended while a replica was catching up.
+    pub missed_calls: u64,
     /// The limit that halted the rule. `None`: the rule is running.
     pub halted: Option<crate::HaltReason>,
     /// The last error returned by a call of this rule.

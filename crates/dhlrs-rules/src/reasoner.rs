@@ -4,6 +4,7 @@ mod alone;
 mod clock;
 mod following;
 mod misfits;
+mod own;
 mod reacting;
 mod repeats;
 mod text;
@@ -49,6 +50,8 @@ pub struct Reasoner {
     stamp: u64,
     /// The time in the `Clock` fact. `None`: there is no such fact.
     minute: Option<Timestamp>,
+    /// The number of changed conclusions and records at which a step leaves further own writes to the next step.
+    step_changes_max: usize,
 }
 
 /// Changed conclusions, keyed by path, with their fields before and after the step.
@@ -86,6 +89,7 @@ impl Reasoner {
             inserted: 0,
             stamp: 0,
             minute: None,
+            step_changes_max: usize::MAX,
             rules,
             options,
         };
@@ -102,22 +106,23 @@ impl Reasoner {
     }
 
     /// Evaluates changed facts as one atomic batch at the time `now`. Time never goes back: an earlier `now` is treated
-    /// as the latest time seen.
+    /// as the latest time seen. If the clock was set, call [`shift_clock`](Self::shift_clock) first.
     ///
     /// Changes are ignored if their type is undeclared, or is produced by rules.
     pub fn step(&mut self, now: Timestamp, changes: Changes) -> Step {
-        self.agenda.is_history = changes.is_history;
+        self.agenda.is_history |= changes.is_history;
         let changed = self.advance_before(now, changes.is_restore || !changes.causes.is_empty());
-        self.agenda.is_restore = changes.is_restore;
+        self.agenda.is_restore |= changes.is_restore;
+        self.agenda.is_deliberate |= changes
+            .causes
+            .iter()
+            .any(|cause| self.agenda.has_rule(cause));
         for (store, revision) in changes.revisions {
             self.agenda.seen(&store, revision);
             self.revisions.insert(store, revision);
         }
         self.apply(&changes.list);
-        let step = self.finish(changed, &changes.causes);
-        self.agenda.is_history = false;
-        self.agenda.is_restore = false;
-        step
+        self.finish(changed, &changes.causes)
     }
 
     /// Evaluates the same rules from scratch over a different set of facts, without reactions. Returns `None` if the
@@ -142,8 +147,8 @@ impl Reasoner {
         self.next_alarm().into_iter().chain(agenda).min()
     }
 
-    /// Returns the next time at which a test with `now` changes its result. A caller that executes no reactions can use
-    /// this instead of [`next_wake`](Self::next_wake).
+    /// Returns the next time at which a test with `now` changes its result, or own facts may be written. A caller
+    /// that executes no reactions can use this instead of [`next_wake`](Self::next_wake).
     pub fn next_step(&self) -> Option<Timestamp> {
         self.next_alarm()
     }

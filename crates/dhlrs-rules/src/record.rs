@@ -49,6 +49,11 @@ pub enum RecordState {
         /// The argument values captured from the match.
         arguments: Fields,
     },
+    /// `old`: the match is older than its [paced](crate::Reasoner::set_pace) rule, and reacts when this record is removed.
+    Old {
+        /// The time at which the match was found.
+        at: Timestamp,
+    },
 }
 
 /// A record that was added, changed or removed.
@@ -101,4 +106,14 @@ pub enum HaltReason {
         /// The limit.
         pairs_max: u64,
     },
+    /// The rule's writes to own facts kept causing further matches. Its conclusions are still updated.
+    Runaway,
+}
+
+impl HaltReason {
+    /// Whether the rule is no longer evaluated. Otherwise it only does not react.
+    #[must_use]
+    pub const fn is_stop(self) -> bool {
+        !matches!(self, Self::Flood { .. } | Self::Runaway)
+    }
 }

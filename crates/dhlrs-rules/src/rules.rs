@@ -37,8 +37,10 @@ pub struct Rules {
     pub(crate) types: Vec<FactType>,
     pub(crate) rules: Vec<Rule>,
     pub(crate) warnings: Vec<Mistake>,
-    // Functions that are not built in, each with the byte offset of its first call.
-    pub(crate) calls: BTreeMap<Text, usize>,
+    /// The functions that the program must supply.
+    pub(crate) calls: BTreeMap<Text, check::FirstCall>,
+    /// The types of own facts.
+    pub(crate) own: BTreeSet<usize>,
     /// Literal time zones that are unknown. They are among the warnings too.
     pub(crate) unknown_zones: Vec<Mistake>,
     /// The built-in type `Clock`. `None`: the text does not use it.
@@ -58,7 +60,9 @@ pub(crate) struct Rule {
     /// The positions of the facts whose identities form the match key. `None`: all facts.
     pub(crate) per: Option<Vec<u32>>,
     pub(crate) after_ns: i64,
-    /// The warning that a changing value restarts the `after` delay, if it applies to this rule.
+    /// The delay that a match takes from its facts, instead of `after_ns`.
+    pub(crate) after: Option<Expression>,
+    /// The warning that a changing value restarts the `after` delay or repeats a call, if it applies to this rule.
     pub(crate) restart_warning: Option<Text>,
     pub(crate) again: bool,
     pub(crate) places: Vec<Place>,
@@ -210,7 +214,7 @@ impl Rules {
         &self.warnings
     }
 
-    /// Returns the rules whose `after` delay restarts whenever a value changes, each with the text of its warning.
+    /// Returns the rules that restart their delay or repeat their call when a value changes, each with the text of its warning.
     #[doc(hidden)]
     pub fn restart_warnings(&self) -> impl Iterator<Item = (&str, &str)> {
         self.rules
@@ -221,6 +225,38 @@ impl Rules {
     /// Returns the fact types, in source order.
     pub fn types(&self) -> &[FactType] {
         &self.types
+    }
+
+    /// Returns the types of *own facts*: types with a key that are neither read from a store nor emitted.
+    ///
+    /// Reactions write own facts within a [step](crate::Reasoner::step), which reports them like conclusions. The caller
+    /// stores them together with the step's records. After a restart, it passes them to the first step, with their paths as ids.
+    pub fn own_types(&self) -> impl Iterator<Item = &FactType> {
+        self.own.iter().map(|fact| &self.types[*fact])
+    }
+
+    /// Whether a rule writes one of the [own types](Self::own_types).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn writes_own_facts(&self) -> bool {
+        self.rules
+            .iter()
+            .flat_map(Rule::written)
+            .any(|fact| self.own.contains(&fact))
+    }
+
+    /// Whether a condition uses `now`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn tests_time(&self) -> bool {
+        let conditions = self.rules.iter().flat_map(|rule| &rule.conditions);
+        let mut tests = conditions.flat_map(|condition| match &condition.what {
+            Test::Some(select) | Test::Lone { select, .. } | Test::From { select, .. } => {
+                &select.tests
+            }
+            Test::If(tests) => tests,
+        });
+        tests.any(|test| test.any(&|part| *part == Expression::Now))
     }
 
     /// Returns the fact type called `name`, if any.
@@ -255,23 +291,10 @@ impl Rules {
 
     /// The stores that `put`, `set` and `remove` actions write to.
     pub fn written(&self) -> BTreeSet<&dhlrs_path::StoreName> {
-        let mut stores = BTreeSet::new();
-        for rule in &self.rules {
-            let Then::React(actions) = &rule.then else {
-                continue;
-            };
-            let facts = actions.writes.iter().filter_map(|action| match action {
-                Action::Put(row) => Some(row.fact),
-                Action::Set { place, .. } | Action::Remove { place } => {
-                    match rule.places[*place as usize].holds {
-                        Holds::Fact(fact) => Some(fact),
-                        _ => None,
-                    }
-                }
-            });
-            stores.extend(facts.filter_map(|fact| Some(self.types[fact].source()?.store())));
-        }
-        stores
+        let facts = self.rules.iter().flat_map(Rule::written);
+        facts
+            .filter_map(|fact| Some(self.types[fact].source()?.store()))
+            .collect()
     }
 
     /// Returns the source text.
@@ -329,7 +352,7 @@ impl Rules {
     /// Lists each missing function, with its position.
     pub fn check_functions(&self, functions: &Functions) -> Result<(), RulesError> {
         let unknown = self.calls.iter().filter(|(name, _)| !functions.has(name));
-        let mut unknown: Vec<(usize, &Text)> = unknown.map(|(name, at)| (*at, name)).collect();
+        let mut unknown: Vec<_> = unknown.map(|(name, at)| (*at, name)).collect();
         unknown.sort_unstable();
         let mistakes: Vec<Mistake> = unknown
             .into_iter()
@@ -340,6 +363,43 @@ impl Rules {
             true => Ok(()),
             false => Err(RulesError::new(self.file.clone(), mistakes)),
         }
+    }
+}
+
+impl Rule {
+    /// Returns the type that each `put`, `set` and `remove` writes.
+    pub(crate) fn written(&self) -> impl Iterator<Item = usize> {
+        let writes = match &self.then {
+            Then::React(actions) => actions.writes.as_slice(),
+            Then::Emit(_) => &[],
+        };
+        writes.iter().filter_map(|action| match action {
+            Action::Put(row) => Some(row.fact),
+            Action::Set { place, .. } | Action::Remove { place } => {
+                match self.places[*place as usize].holds {
+                    Holds::Fact(fact) => Some(fact),
+                    _ => None,
+                }
+            }
+        })
+    }
+
+    /// Whether the rule writes a type whose absence it tests.
+    pub(crate) fn fills_absence(&self) -> bool {
+        self.conditions
+            .iter()
+            .any(|condition| match &condition.what {
+                Test::Lone {
+                    select,
+                    exists: false,
+                } => self.written().any(|fact| fact == select.fact),
+                _ => false,
+            })
+    }
+
+    /// Whether the rule has `after`.
+    pub(crate) const fn waits(&self) -> bool {
+        self.after_ns > 0 || self.after.is_some()
     }
 }
 

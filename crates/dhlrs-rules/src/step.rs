@@ -8,7 +8,7 @@ use crate::{Halted, RecordChange};
 #[derive(Clone, PartialEq, Debug, Default)]
 #[non_exhaustive]
 pub struct Step {
-    /// The added, changed and removed conclusions, sorted by path.
+    /// The added, changed and removed conclusions and [own facts](crate::Rules::own_types), sorted by path.
     pub conclusions: Vec<Conclusion>,
     /// The added, changed and removed records, sorted by rule and key.
     pub records: Vec<RecordChange>,
@@ -16,6 +16,8 @@ pub struct Step {
     pub halted: Vec<Halted>,
     /// Warnings for the process log, for example about a failed call.
     pub warnings: Vec<Text>,
+    /// The lines that rules have logged while they wrote own facts.
+    pub logs: Vec<Text>,
 }
 
 /// A conclusion that was added, changed or removed.
@@ -39,5 +41,6 @@ impl Step {
             && self.records.is_empty()
             && self.halted.is_empty()
             && self.warnings.is_empty()
+            && self.logs.is_empty()
     }
 }

@@ -39,13 +39,27 @@ pub(crate) struct Seconds {
 }
 
 #[derive(Debug)]
+pub(crate) enum Delay {
+    Fixed(Seconds),
+    Field(Node),
+}
+
+impl Delay {
+    pub(crate) const fn at(&self) -> usize {
+        match self {
+            Self::Fixed(Seconds { at, .. }) | Self::Field(Node { at, .. }) => *at,
+        }
+    }
+}
+
+#[derive(Debug)]
 pub(crate) struct RuleTree {
     pub(crate) name: Word,
     /// The byte offset at which the rule ends.
     pub(crate) end: usize,
     pub(crate) salience: Option<(usize, i64)>,
     pub(crate) per: Option<Vec<Word>>,
-    pub(crate) after: Option<Seconds>,
+    pub(crate) after: Option<Delay>,
     pub(crate) again: Option<usize>,
     pub(crate) conditions: Vec<ConditionTree>,
     pub(crate) actions: Vec<ActionTree>,

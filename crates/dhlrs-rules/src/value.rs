@@ -6,6 +6,7 @@ mod calendar;
 mod convert;
 mod exact;
 mod exact_sum;
+mod fallback;
 mod order;
 
 pub(crate) use arithmetic::{Fault, calculate, negative, ns_of_seconds};
@@ -13,6 +14,7 @@ pub(crate) use builtin::Builtin;
 pub(crate) use calendar::is_zone;
 pub(crate) use convert::{convert, json_fields};
 pub(crate) use exact_sum::ExactSum;
+pub(crate) use fallback::Fallback;
 pub(crate) use order::{
     alike, canonical, equal, hash_value, is_nan, order, ranks_order, row_order, total_order,
 };

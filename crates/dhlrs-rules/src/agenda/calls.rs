@@ -198,20 +198,9 @@ impl Agenda {
             let Some(group) = group.filter(|group| group.state == State::Waiting) else {
                 continue;
             };
-            let rule = &self.rules[group.rule].manner.name;
             self.timers.remove(&(group.from, key));
             group.from = earliest.max(time);
-            if group.from > time {
-                let from = Timestamp::from_ns(group.from);
-                let waiting = RecordState::Waiting { from };
-                group.note(&mut self.changes, rule, key, true, waiting);
-                self.timers.insert((group.from, key));
-            } else {
-                // The match gets a new record when its call is logged.
-                group.has_record = false;
-                self.changes.insert((rule.clone(), key), None);
-                self.set_due(now, key, State::Due);
-            }
+            self.schedule(now, key);
         }
     }
 

@@ -33,8 +33,8 @@ pub(crate) struct Chosen {
     pub(crate) from: Timestamp,
 }
 
-// Orders two matches by priority: fewer attempts, then newer facts, then greater identities. The other criteria depend
-// on the rules.
+// Orders two matches by priority: fewer attempts, then newer facts, then greater identities. Within one rule of a
+// store, older facts and smaller identities come first.
 fn compare(view: &View<'_>, a: (&Reacting, u32), b: (&Reacting, u32)) -> Ordering {
     let (first, second) = (&a.0.matches, &b.0.matches);
     let tries = |standing: &Standing| match standing {
@@ -53,10 +53,17 @@ fn compare(view: &View<'_>, a: (&Reacting, u32), b: (&Reacting, u32)) -> Orderin
         (Some(parts), Some(_)) => parts.compare(view, second.slots(b.1), first.slots(a.1)),
         _ => Ordering::Equal,
     };
+    let by_age = || {
+        let newest_first = by_rule().then_with(by_identity);
+        if a.0.manner.is_oldest_first && std::ptr::eq(a.0, b.0) {
+            newest_first.reverse()
+        } else {
+            newest_first
+        }
+    };
     tries(first.standing(a.1))
         .cmp(&tries(second.standing(b.1)))
-        .then_with(by_rule)
-        .then_with(by_identity)
+        .then_with(by_age)
 }
 
 impl Agenda {
@@ -119,10 +126,7 @@ impl Agenda {
     /// Ends the waits that have expired, and applies the rate limit.
     pub(crate) fn ring(&mut self, now: &Now<'_>) {
         let time = now.view.now.as_ns();
-        while let Some((_, key)) = self.timers.first().copied().filter(|(at, _)| *at <= time) {
-            self.timers.pop_first();
-            self.set_due(now, key, State::Due);
-        }
+        self.ring_timers(now);
         let is_over = |wait: &Wait| matches!(wait, Wait::Revision { until, .. } if *until <= time);
         if self.waits.as_ref().is_some_and(is_over) {
             self.waits = None;
@@ -142,6 +146,8 @@ impl Agenda {
             self.reacts != Some(false)
                 && self.may_react(rule)
                 && !rule.manner.logs_calls()
+                && rule.manner.target != Target::Own
+                && self.paced_until(rule, time).is_none()
                 && self.is_free(&rule.manner.target, time)
         });
         let first = free.filter_map(|(index, rule)| Some((index, rule.queue.first()?)));
@@ -159,7 +165,7 @@ impl Agenda {
         let key = self.key(now, rule, index)?;
         let reacting = &mut self.rules[rule];
         let slots = reacting.matches.slots(index).to_vec();
-        reacting.count_reaction(now);
+        reacting.count_reaction(now, self.pace);
         let target = reacting.manner.target.clone();
         let next = match target {
             Target::Log => State::Fired,
@@ -168,7 +174,7 @@ impl Agenda {
         self.set_due(now, key, next);
         let from = Timestamp::from_ns(self.groups.get(&key)?.from);
         match target {
-            Target::Log => {}
+            Target::Log | Target::Own => {}
             Target::Store(_) => self.waits = Some(Wait::Outcome(key)),
             Target::Function(_) => self.calls += 1,
         }
@@ -184,8 +190,13 @@ impl Agenda {
     fn next_call(&mut self, now: &Now<'_>, rival: Option<i64>) -> Option<Next> {
         // A call in the outbox is made even if its rule has since been halted by a limit or removed from the rule set.
         let salience = |rule: &str| {
-            let index = self.by_name.get(rule);
-            index.map_or(0, |index| self.rules[*index].manner.salience)
+            let Some(index) = self.by_name.get(rule) else {
+                return Some(0);
+            };
+            let rule = &self.rules[*index];
+            self.paced_until(rule, now.view.now.as_ns())
+                .is_none()
+                .then_some(rule.manner.salience)
         };
         let (key, salience) = self
             .outbox
@@ -196,9 +207,9 @@ impl Agenda {
         let (call, is_first) = self.outbox.start(key)?;
         self.calls += 1;
         if let Some(index) = self.by_name.get(&call.rule).filter(|_| is_first) {
-            self.rules[*index].count_reaction(now);
+            self.rules[*index].count_reaction(now, self.pace);
         }
-        let has_record = |index: &usize| self.rules[*index].manner.after_ns > 0;
+        let has_record = |index: &usize| self.rules[*index].manner.waits();
         let is_new = !self.by_name.get(&call.rule).is_some_and(has_record);
         let is_new = is_new && is_first && self.match_of(&call).is_some();
         Some(Next::Call(Box::new(call), is_new))
@@ -232,6 +243,7 @@ impl Agenda {
             .filter(|until| *until > now.as_ns())
             .chain(timer)
             .chain(self.outbox.next_wake(now.as_ns()))
+            .chain(self.slowed(now.as_ns()).map(|(_, until)| until))
             .chain(waits);
         all.min().map(Timestamp::from_ns)
     }

@@ -7,8 +7,8 @@ use smallvec::SmallVec;
 use triomphe::Arc;
 
 use super::{
-    Agenda, CAUSES_MAX, Failure, Group, Manner, Now, Pool, Source, Standing, State,
-    outbox::record_key,
+    Agenda, CAUSES_MAX, Failure, Group, Manner, Now, Pool, SECOND_NS, Source, Standing, State,
+    Target, outbox::record_key,
 };
 use crate::{
     CATCH_UP_MS_MAX, HaltReason, Key, RecordState,
@@ -156,7 +156,7 @@ impl Agenda {
     fn is_stopped(&self, rule: &str) -> bool {
         let index = self.by_name.get(rule);
         let halted = index.and_then(|index| self.rules[*index].status.halted);
-        !matches!(halted, None | Some(HaltReason::Flood { .. }))
+        halted.is_some_and(HaltReason::is_stop)
     }
 
     // Ends all matches of a rule.
@@ -174,6 +174,7 @@ impl Agenda {
         for index in keyed {
             ended.extend(self.end(now, source, index, needs_keys));
         }
+        self.note_unwritten(source.rule, self.rules[source.rule].plain);
         let rule = &mut self.rules[source.rule];
         rule.forget_plain(rule.plain);
         (rule.matches, rule.queue) = Default::default();
@@ -192,6 +193,7 @@ impl Agenda {
         reacting.matches.remove(index);
         let Standing::Keyed { key, at, .. } = standing else {
             reacting.forget_plain(1);
+            self.note_unwritten(rule, 1);
             return None;
         };
         let group = self.groups.get_mut(&key)?;
@@ -207,6 +209,7 @@ impl Agenda {
     fn begin(&mut self, now: &Now<'_>, source: &Source, slots: &[Slot], beginning: Beginning) {
         let Source { rule, parts, .. } = source;
         let rule = *rule;
+        self.begun += 1;
         let reacting = &mut self.rules[rule];
         let (width, depth) = (slots.len(), parts.places.len());
         if !reacting.matches.has_size(width, depth) {
@@ -222,7 +225,8 @@ impl Agenda {
         // Without `per`, no two matches have the same key. So the key is computed only if it must be compared with
         // other keys, such as the keys of restored records.
         let is_plain = parts.per.is_none()
-            && reacting.manner.after_ns == 0
+            && !reacting.manner.waits()
+            && self.old.is_none()
             && reacting.status.matches == reacting.plain
             && self.restored.is_empty()
             && !reacting.manner.logs_calls()
@@ -242,7 +246,7 @@ impl Agenda {
         }
         let key = parts.key(&now.view.tuple(slots), &mut self.bytes);
         if !self.groups.contains_key(&key) {
-            let group = self.new_group(now, rule, key, beginning);
+            let group = self.new_group(now, rule, key, slots, beginning);
             self.groups.insert(key, group);
         }
         let Some(group) = self.groups.get_mut(&key) else {
@@ -293,7 +297,14 @@ impl Agenda {
         debug_assert!(other.is_none(), "two matches of a rule have one key");
     }
 
-    fn new_group(&mut self, now: &Now<'_>, rule: usize, key: Key, beginning: Beginning) -> Group {
+    fn new_group(
+        &mut self,
+        now: &Now<'_>,
+        rule: usize,
+        key: Key,
+        slots: &[Slot],
+        beginning: Beginning,
+    ) -> Group {
         let time = now.view.now.as_ns();
         // An earlier match with this key ended after its call had failed. Move that failure record to a key that no
         // call will ever use.
@@ -307,7 +318,8 @@ impl Agenda {
         reacting.status.matches += 1;
         let manner = &reacting.manner;
         let has_record = manner.has_records;
-        let earliest = time.saturating_add(manner.after_ns);
+        let earliest = time.saturating_add(manner.delay_ns(&now.view.tuple(slots)));
+        let caught_up = earliest.max(time.saturating_add(CATCH_UP_MS_MAX as i64 * 1_000_000));
         let mut group = Group::new(rule, earliest);
         group.causes = beginning.causes;
         let is_held = self.is_history && manner.logs_calls() && self.reacts != Some(false);
@@ -322,11 +334,26 @@ impl Agenda {
                     group.from = from.as_ns();
                     if self.outbox.get(record_key(key, from)).is_some() {
                         group.state = State::Running;
-                    } else if group.from > earliest && manner.logs_calls() {
-                        // The previous process exited while the replica was catching up.
-                        self.held.insert(key, earliest);
+                    } else if group.from > earliest {
+                        // The previous process exited while a replica was catching up, or its clock was ahead.
+                        let may_be_held = manner.logs_calls() && !self.never_catches_up;
+                        let latest = if may_be_held { caught_up } else { earliest };
+                        self.held.extend(may_be_held.then_some((key, earliest)));
+                        // The time in the key of a call can be slightly ahead, and must stay.
+                        if group.from > latest.saturating_add(SECOND_NS) {
+                            group.from = latest;
+                            let from = Timestamp::from_ns(latest);
+                            group.note(
+                                &mut self.changes,
+                                &manner.name,
+                                key,
+                                true,
+                                RecordState::Waiting { from },
+                            );
+                        }
                     }
                 }
+                RecordState::Old { .. } => group.state = State::Old,
                 RecordState::Fired { answer, .. } => {
                     group.state = State::Fired;
                     group.answer.clone_from(&answer);
@@ -342,7 +369,7 @@ impl Agenda {
                     }
                 }
             }
-        } else if beginning.is_loop || self.is_restore {
+        } else if beginning.is_loop || self.is_restore && !manner.initialises {
             (group.state, group.is_cut) = (State::Fired, !self.is_restore);
             reacting.status.loops_cut += u64::from(group.is_cut);
             if group.is_cut && reacting.status.loops_cut == 1 {
@@ -356,10 +383,23 @@ impl Agenda {
                 has_record,
                 RecordState::Fired { at, answer },
             );
-        } else if manner.after_ns > 0 || is_held {
+        } else if let Some(old) = self
+            .old
+            .as_mut()
+            .filter(|_| has_record && manner.target != Target::Own)
+        {
+            old.entry(rule).or_default().push(key);
+            group.state = State::Old;
+            group.note(
+                &mut self.changes,
+                &manner.name,
+                key,
+                true,
+                RecordState::Old { at: now.view.now },
+            );
+        } else if manner.waits() || is_held {
             if is_held {
-                let latest = time.saturating_add(CATCH_UP_MS_MAX as i64 * 1_000_000);
-                group.from = earliest.max(latest);
+                group.from = caught_up;
                 self.held.insert(key, earliest);
             }
             let from = Timestamp::from_ns(group.from);
@@ -394,9 +434,8 @@ impl Agenda {
             State::Waiting => drop(self.timers.remove(&(group.from, key))),
             State::Due => rule.status.due = rule.status.due.saturating_sub(1),
             State::Failed => rule.status.failed = rule.status.failed.saturating_sub(1),
-            State::Running | State::Fired => {}
+            State::Running | State::Fired | State::Old => {}
         }
-        self.held.remove(&key);
         let stays = group.state == State::Failed && self.failures.end(key);
         if group.has_record && !stays {
             let name = &rule.manner.name;
@@ -405,7 +444,12 @@ impl Agenda {
                 self.answers.push((name.clone(), key, None));
             }
         }
+        let Group { rule, state, .. } = *group;
         self.groups.remove(&key);
+        self.note_unwritten(rule, u64::from(state == State::Due));
+        if self.held.remove(&key).is_some() && state == State::Waiting {
+            self.note_uncalled(rule);
+        }
     }
 }
 

@@ -174,11 +174,12 @@ impl Outbox {
     }
 
     /// Returns the next call to make, and the salience of its rule. `in_flight` counts the calls of all functions.
+    /// `salience` returns `None` for a rule that must wait.
     pub(super) fn first(
         &self,
         time: i64,
         in_flight: usize,
-        salience: impl Fn(&str) -> i64,
+        salience: impl Fn(&str) -> Option<i64>,
     ) -> Option<(Key, i64)> {
         let limited = self
             .functions
@@ -199,10 +200,32 @@ impl Outbox {
             let calls_max = callee.options.calls_max();
             let has_room =
                 calls_max.map_or(shared < CALLS_MAX, |calls_max| callee.in_flight < calls_max);
-            has_room.then(|| (turn.tries, Reverse(salience(rule)), turn.number, *key))
+            has_room.then_some((turn.tries, Reverse(salience(rule)?), turn.number, *key))
         });
         let (_, Reverse(salience), _, key) = firsts.min()?;
         Some((key, salience))
+    }
+
+    /// The rules with a call that is neither in flight nor in its backoff.
+    pub(super) fn ready_rules(&self) -> impl Iterator<Item = &Text> {
+        self.lanes.keys().map(|(rule, _)| rule)
+    }
+
+    /// Moves all backoffs with the clock.
+    pub(super) fn shift(&mut self, jump_ns: i64) {
+        self.retries.clear();
+        for (key, entry) in &mut self.calls {
+            if let Place::Retry(at) = &mut entry.place {
+                *at = at.saturating_add(jump_ns);
+                self.retries.insert((*at, *key));
+            }
+            if let Some((since, _)) = &mut entry.failing {
+                *since = since.saturating_add(jump_ns);
+            }
+        }
+        for Trouble { rest, .. } in self.troubled.values_mut() {
+            rest.until = rest.until.saturating_add(jump_ns);
+        }
     }
 
     /// Requeues the calls whose backoff has expired.

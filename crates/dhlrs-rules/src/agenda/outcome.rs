@@ -85,6 +85,13 @@ impl Agenda {
                 self.conclude(now, key, State::Fired, None);
             }
             Outcome::Changed => {
+                if !self
+                    .groups
+                    .get(&key)
+                    .is_some_and(|group| group.state == State::Running)
+                {
+                    self.note_unwritten(index, 1);
+                }
                 self.waits = wait(seen.unwrap_or(0).saturating_add(1));
                 self.try_again(now, key, None);
             }
@@ -201,7 +208,7 @@ impl Agenda {
         let Some(group) = self.groups.get_mut(&key) else {
             return;
         };
-        let is_over = matches!(group.state, State::Fired | State::Failed);
+        let is_over = matches!(group.state, State::Fired | State::Failed | State::Old);
         if !is_over || !group.has_record {
             return;
         }
@@ -209,6 +216,7 @@ impl Agenda {
         if group.state == State::Failed {
             rule.status.failed = rule.status.failed.saturating_sub(1);
         }
+        rule.exempt += u64::from(group.state == State::Old);
         // The new call must get a different idempotency key.
         group.from = now.view.now.as_ns().max(group.from.saturating_add(1));
         (group.has_record, group.tries, group.failing_since) = (false, 0, None);
@@ -250,10 +258,10 @@ impl Agenda {
         for key in called.collect::<BTreeSet<Key>>() {
             self.end_call(now, key, None);
         }
-        let open = self
-            .groups
-            .iter()
-            .filter(|(_, group)| matches!(group.state, State::Waiting | State::Due));
+        let open = self.groups.iter().filter(|(_, group)| {
+            matches!(group.state, State::Waiting | State::Due | State::Old)
+                && !self.rules[group.rule].manner.initialises
+        });
         let open: BTreeSet<Key> = open.map(|(key, _)| *key).collect();
         for key in open {
             if let Some(group) = self.groups.get(&key) {

@@ -8,7 +8,7 @@ use crate::{
     FieldKind, MISTAKES_MAX, MistakeKind, Origin,
     expression::Expression,
     rules::{Action, Actions, Call, Holds, Row, Rule, Then},
-    syntax::{ActionKind, ActionTree, Node, RowTree, RuleTree, Word},
+    syntax::{ActionKind, ActionTree, Delay, Node, RowTree, RuleTree, Word},
 };
 
 pub(super) fn then(checker: &mut Checker<'_>, tree: &RuleTree, rule: &Rule) -> Checked<Then> {
@@ -57,7 +57,7 @@ impl Checker<'_> {
                 .as_ref()
                 .and_then(|names| names.first())
                 .map(|name| name.at),
-            tree.after.map(|after| after.at),
+            tree.after.as_ref().map(Delay::at),
             tree.again,
         ];
         if let Some(at) = reacts.into_iter().flatten().next() {
@@ -205,6 +205,10 @@ impl Checker<'_> {
                                    identifies the fact; use `put` and `remove`";
                     return self.wrong(MistakeKind::Place, field.at, message);
                 }
+                if self.how == Use::Store && self.types[fact].key.contains(&index) {
+                    let message = "cannot set this field, because it is in the key that identifies the fact; use `put` and `remove`";
+                    return self.wrong(MistakeKind::Place, field.at, message);
+                }
                 let value = self.value_for(fact, index, value, &names)?;
                 let field = index;
                 (
@@ -236,6 +240,10 @@ impl Checker<'_> {
             .map(|source| source.store.to_string())
             .unwrap_or_default();
         let first = store.get_or_insert_with(|| written.clone());
+        if first.is_empty() != written.is_empty() {
+            let message = "a rule can write either own facts or to a store; move this write to a rule of its own";
+            return self.wrong(MistakeKind::Place, action.at, message);
+        }
         if *first != written {
             let message = format_args!(
                 "a rule can write to only one store, and this rule already writes to `{first}`; move the write to \
@@ -270,9 +278,12 @@ impl Checker<'_> {
             );
             return self.wrong(MistakeKind::Place, word.at, message);
         }
-        if self.how == Use::Store && self.types[fact].source.is_none() {
+        if self.how == Use::Store
+            && self.types[fact].source.is_none()
+            && self.types[fact].key.is_empty()
+        {
             let message = format_args!(
-                "{name} has no path in a store; add `at \"STORE/PATTERN\"` to its `fact` line, or use `emit`"
+                "{name} has no path in a store; add `at \"STORE/PATTERN\"` to its `fact` line, or a `key` to keep it in the rule store, or use `emit`"
             );
             return self.wrong(MistakeKind::Place, word.at, message);
         }

@@ -13,7 +13,7 @@ use crate::{
     CONDITIONS_MAX, FieldKind, MistakeKind,
     expression::Expression,
     rules::{Condition, Holds, Place, Reducer, Rule, Select, Take, Test, Then},
-    syntax::{ConditionKind, ConditionTree, Node, PatternTree, RuleTree, TakeTree, Word},
+    syntax::{ConditionKind, ConditionTree, Delay, Node, PatternTree, RuleTree, TakeTree, Word},
 };
 
 pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> {
@@ -30,7 +30,8 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
         end: tree.end,
         salience: tree.salience.map_or(0, |(_, salience)| salience),
         per: None,
-        after_ns: tree.after.map_or(0, |after| after.ns),
+        after_ns: 0,
+        after: None,
         restart_warning: None,
         again: tree.again.is_some(),
         places: Vec::new(),
@@ -54,6 +55,11 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
         }
         rule.per = Some(places);
     }
+    match &tree.after {
+        Some(Delay::Fixed(delay)) => rule.after_ns = delay.ns,
+        Some(Delay::Field(node)) => rule.after = Some(checker.delay(node, &rule)?),
+        None => {}
+    }
     rule.then = actions::then(checker, tree, &rule)?;
     joins::warn(checker, &rule);
     rule.restart_warning = restarts::warn(checker, &rule);
@@ -61,6 +67,18 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
 }
 
 impl Checker<'_> {
+    fn delay(&mut self, node: &Node, rule: &Rule) -> Checked<Expression> {
+        let (delay, kind) = self.expression(node, &names(rule, None))?;
+        if kind.meets(FieldKind::Number) || kind == FieldKind::Text {
+            return Ok(delay);
+        }
+        let message = format_args!(
+            "`after` needs seconds or a text like \"5m\", but this value is of type {}",
+            kind.name()
+        );
+        self.wrong(MistakeKind::Type, node.at, message)
+    }
+
     fn condition(&mut self, tree: &ConditionTree, rule: &mut Rule) -> Checked<()> {
         if let Some(name) = &tree.name
             && rule

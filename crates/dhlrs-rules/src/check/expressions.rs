@@ -9,7 +9,7 @@ use crate::{
     expression::{Expression, Field, Fractional, Pattern},
     rules::{Condition, Holds, Place, Test},
     syntax::{Comparison, Node, Operator, Tree, Word},
-    value::{Builtin, is_zone},
+    value::{Builtin, Fallback, is_zone},
 };
 
 /// The names that are in scope for an expression.
@@ -234,6 +234,7 @@ impl Checker<'_> {
                 return self.wrong(MistakeKind::Type, name.at, message);
             }
         }
+        let mut kinds = Vec::new();
         let mut values = Vec::new();
         for (index, argument) in arguments.iter().enumerate() {
             let (value, kind) = self.expression(argument, names)?;
@@ -248,6 +249,7 @@ impl Checker<'_> {
                 return self.wrong(MistakeKind::Type, argument.at, message);
             }
             values.push(value);
+            kinds.push(kind);
         }
         if let (Some(Builtin::Part(_)), [_, zone]) = (signature.map(|own| own.function), arguments)
         {
@@ -260,10 +262,39 @@ impl Checker<'_> {
             ),
             None => {
                 let function = Text::new(&name.text);
-                self.calls.entry(function.clone()).or_insert(name.at);
+                match Fallback::find(&function) {
+                    Some(fallback) => self.fallback(name, fallback, arguments, &kinds),
+                    None => {
+                        _ = self
+                            .calls
+                            .entry(function.clone())
+                            .or_insert((name.at, None))
+                    }
+                }
                 (Expression::Pure(function, values), FieldKind::Any)
             }
         })
+    }
+
+    // Wrong arguments are a mistake only if the program has no function of that name.
+    fn fallback(
+        &mut self,
+        name: &Word,
+        fallback: Fallback,
+        arguments: &[Node],
+        kinds: &[FieldKind],
+    ) {
+        let checked = match (fallback, arguments.get(1).map(|zone| &zone.tree)) {
+            (Fallback::Minute, Some(Tree::Value(Value::Text(zone)))) if !is_zone(zone) => {
+                Err("a known time zone")
+            }
+            _ => fallback.check(kinds),
+        };
+        if let Err(expected) = checked {
+            self.calls
+                .entry(Text::new(&name.text))
+                .or_insert((name.at, Some(expected)));
+        }
     }
 
     // Records a warning if a time zone literal is unknown.

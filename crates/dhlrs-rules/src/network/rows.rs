@@ -45,6 +45,17 @@ struct Key {
 struct Rivals(SmallVec<[Slot; 2]>);
 
 impl Rows {
+    /// Returns the labels that have several rows, in no fixed order.
+    pub(crate) fn contested<'a>(&'a self, table: &'a Table) -> impl Iterator<Item = &'a Text> {
+        let all = self
+            .keys
+            .values()
+            .map(|key| &key.rows)
+            .chain(self.numbered.values());
+        all.filter(|rivals| rivals.0.len() > 1)
+            .filter_map(|rivals| Some(table.id(rivals.greatest()?)))
+    }
+
     /// Updates the support counts, and reports the added and removed rows.
     pub(crate) fn change(&mut self, fact: &FactType, table: &mut Table, change: &Values) -> Delta {
         let mut touched = Vec::new();

@@ -3,7 +3,7 @@
 use super::{Parsed, Parser};
 use crate::{
     syntax::{
-        ActionKind, ActionTree, ConditionKind, ConditionTree, FactLine, FieldTree, File,
+        ActionKind, ActionTree, ConditionKind, ConditionTree, Delay, FactLine, FieldTree, File,
         PatternTree, RowTree, RuleTree, Seconds, TakeTree,
     },
     tokens::Token,
@@ -75,6 +75,13 @@ impl Parser<'_> {
         Ok(Seconds { at, ns })
     }
 
+    fn delay(&mut self) -> Parsed<Delay> {
+        if self.peek().token == Token::Word && self.is_sign(1, ".") {
+            return self.expression().map(Delay::Field);
+        }
+        self.duration().map(Delay::Fixed)
+    }
+
     fn rule(&mut self) -> Parsed<RuleTree> {
         let mut rule = RuleTree {
             name: self.string("the rule's name")?,
@@ -93,7 +100,7 @@ impl Parser<'_> {
             } else if self.take_word("per") {
                 rule.per.replace(self.names("a variable")?).is_none()
             } else if self.take_word("after") {
-                rule.after.replace(self.duration()?).is_none()
+                rule.after.replace(self.delay()?).is_none()
             } else if self.take_word("again") {
                 rule.again.replace(at).is_none()
             } else {

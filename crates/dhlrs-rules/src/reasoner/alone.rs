@@ -10,7 +10,7 @@ use crate::{
     agenda::{Chosen, Next},
     changes::Change,
     expression::Expression,
-    label::label,
+    label::{label, own_path},
     reaction::Action as Does,
     rules::{Action, Actions, Holds, Then},
 };
@@ -195,7 +195,7 @@ impl Reasoner {
     }
 
     // Returns the fact changes that a reaction makes, with one change per fact.
-    fn written(&mut self, chosen: &Chosen, logs: &mut Vec<Text>) -> Vec<Change> {
+    pub(super) fn written(&mut self, chosen: &Chosen, logs: &mut Vec<Text>) -> Vec<Change> {
         let Then::React(Actions {
             writes,
             logs: lines,
@@ -217,7 +217,12 @@ impl Reasoner {
                     values
                         .iter()
                         .for_each(|(field, value)| all[*field] = value.clone());
-                    let id = new_id(&self.rules.types[row.fact], &all, &mut self.inserted);
+                    let fact = &self.rules.types[row.fact];
+                    let id = if self.rules.is_alone {
+                        new_id(fact, &all, &mut self.inserted)
+                    } else {
+                        own_path(fact, all)
+                    };
                     (row.fact, id, Some(values))
                 }
                 Action::Set {

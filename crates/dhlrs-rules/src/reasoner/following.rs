@@ -17,6 +17,7 @@ impl Reasoner {
     // removed.
     pub(super) fn finish(&mut self, mut changed: Changed, causes: &[Text]) -> Step {
         self.evaluate(Some(&mut changed), causes);
+        let logs = self.write_own_facts(&mut changed);
         if self.network.faults.has_news.take() {
             self.report_misfits();
         }
@@ -27,6 +28,7 @@ impl Reasoner {
             records: self.agenda.take_records(),
             halted: self.agenda.take_halted(),
             warnings: std::mem::take(&mut self.agenda.warnings),
+            logs,
         }
     }
 

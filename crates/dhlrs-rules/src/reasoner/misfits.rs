@@ -22,6 +22,38 @@ impl Reasoner {
         misfits.collect()
     }
 
+    /// Returns warnings about the present facts: a field that no fact has, and conclusions that compete for a key. O(facts).
+    #[must_use]
+    pub fn fact_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (fact, node) in self.rules.types.iter().zip(&self.planned.types) {
+            let name = &fact.name;
+            let contested = self.network.contested(*node);
+            if let Some(label) = contested.iter().min() {
+                warnings.push(format!(
+                    "matches emit different values for {} of the keys of {name}, such as {label}, and only the greatest \
+                     values remain: to keep all, add a field to the key", contested.len()));
+            }
+            let table = &self.network.tables[self.network.table_of(*node) as usize];
+            let Some(source) = fact.source().filter(|_| table.present().next().is_some()) else {
+                continue;
+            };
+            for (index, field) in (0..).zip(&fact.fields) {
+                if table
+                    .present()
+                    .all(|slot| table.value(slot, index).is_null())
+                {
+                    warnings.push(format!(
+                        "no {name} has a value for the field {}: \
+                         compare its `fact` line with the data at {}/{}",
+                        field.name, source.store, source.pattern
+                    ));
+                }
+            }
+        }
+        warnings
+    }
+
     pub(super) fn report_misfits(&mut self) {
         for (site, counted) in self.network.faults.misfits.borrow_mut().iter_mut() {
             if !std::mem::replace(&mut counted.is_reported, true) {

@@ -1,6 +1,9 @@
 //! The interface through which a store executes reactions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    num::NonZeroU64,
+};
 
 use dhlrs_bag::{Text, Timestamp, Value};
 use dhlrs_path::{Path, PatternStep};
@@ -245,6 +248,41 @@ impl Reasoner {
         self.options.reactions_max = reactions_max;
     }
 
+    /// Lets each rule react `pace` times at once, and then `pace` times a minute, instead of halting at the rate limit. A rule
+    /// then halts at [`PACED_CALLS_MAX`](crate::PACED_CALLS_MAX) waiting calls.
+    pub fn set_pace(&mut self, pace: Option<NonZeroU64>) {
+        self.agenda.set_pace(pace);
+    }
+
+    /// Marks the matches of the next step as older than their rules. If a paced rule has more of them than its pace, each gets
+    /// a [`RecordState::Old`], and waits for [`forget`](Self::forget) or [`skip_old`](Self::skip_old).
+    pub fn expect_old_matches(&mut self) {
+        self.agenda.list_old();
+    }
+
+    /// Marks only the matches with a [`RecordState::Old`] as having reacted.
+    pub fn skip_old(&mut self, now: Timestamp) -> Step {
+        self.advance(now);
+        let (agenda, now) = self.agenda_now(&[]);
+        agenda.skip_old(&now);
+        self.finish(Default::default(), &[])
+    }
+
+    /// Returns the rules whose reactions wait because of their pace.
+    #[must_use]
+    pub fn slowed(&self) -> BTreeSet<&str> {
+        self.agenda
+            .slowed(self.network.now.as_ns())
+            .map(|(rule, _)| rule)
+            .collect()
+    }
+
+    /// Declares that no source is a replica. A [restored](Self::restore) match then waits for at most its delay.
+    #[doc(hidden)]
+    pub const fn never_catch_up(&mut self) {
+        self.agenda.never_catches_up = true;
+    }
+
     /// Sets whether the caller executes reactions. If `reacts` is false, no new calls are queued, and
     /// [`next`](Self::next) returns only the calls that are already queued. The default is true. With a rate limit of
     /// `u64::MAX`, however, the default is false until [`next`](Self::next) is first called.
@@ -285,7 +323,8 @@ impl Reasoner {
         self.finish(Default::default(), &[])
     }
 
-    /// Marks all current matches as having reacted, and drops their pending calls.
+    /// Marks all current matches as having reacted, and drops their pending calls. A rule that creates a missing own fact
+    /// still reacts.
     ///
     /// To keep calls that are already queued, turn [`set_reacts`](Self::set_reacts) off before the step that creates
     /// the new matches. Turn it on again after `skip_all` returns.

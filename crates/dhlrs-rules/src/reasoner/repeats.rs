@@ -22,6 +22,22 @@ impl Reasoner {
 
     fn actions_of(&self, has_reacted: bool) -> impl Iterator<Item = (Text, String)> {
         self.agenda.recorded(has_reacted).filter_map(|chosen| {
+            let rule = &self.rules.rules[chosen.rule];
+            if let Some(own) = rule.written().find(|fact| self.rules.own.contains(fact)) {
+                let facts = Vec::from_iter(
+                    self.witnesses(chosen.rule, &chosen.slots)
+                        .iter()
+                        .map(|fact| fact.path.to_string()),
+                );
+                return Some((
+                    rule.name.clone(),
+                    format!(
+                        "write {} for {}",
+                        self.rules.types[own].name,
+                        facts.join(", ")
+                    ),
+                ));
+            }
             let reaction = self.reaction(&chosen).ok()?;
             let action = match &reaction.action {
                 Action::Call {

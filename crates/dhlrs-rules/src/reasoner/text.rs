@@ -10,8 +10,8 @@ use crate::{
     agenda::{Manner, Source, Target},
     changes::Change,
     label::{label, path},
-    network::{NodeId, Planned, placed_actions},
-    rules::{Action, Holds, Rule, Then},
+    network::{NodeId, Planned, placed, placed_actions},
+    rules::{Rule, Then},
 };
 
 impl Reasoner {
@@ -52,20 +52,12 @@ impl Reasoner {
         let Then::React(actions) = &rule.then else {
             return Manner::default();
         };
-        let target = match (&actions.call, actions.writes.first()) {
+        let target = match (&actions.call, rule.written().next()) {
             (Some(call), _) => Target::Function(call.function.clone()),
             (None, None) => Target::Log,
-            (None, Some(write)) => {
-                let fact = match write {
-                    Action::Put(row) => Some(row.fact),
-                    Action::Set { place, .. } | Action::Remove { place } => {
-                        match rule.places[*place as usize].holds {
-                            Holds::Fact(fact) => Some(fact),
-                            _ => None,
-                        }
-                    }
-                };
-                let source = fact.and_then(|fact| self.rules.types[fact].source.as_ref());
+            (None, Some(fact)) if self.rules.own.contains(&fact) => Target::Own,
+            (None, Some(fact)) => {
+                let source = self.rules.types[fact].source();
                 Target::Store(
                     source.map_or_else(Text::default, |source| Text::new(source.store.as_str())),
                 )
@@ -76,6 +68,12 @@ impl Reasoner {
             order,
             salience: rule.salience,
             after_ns: rule.after_ns,
+            after: rule
+                .after
+                .as_ref()
+                .map(|after| placed(after, &self.planned.rules[order].tables, None)),
+            is_oldest_first: !self.rules.is_alone,
+            initialises: target == Target::Own && rule.fills_absence(),
             again: rule.again,
             has_records: target != Target::Log && !self.rules.is_alone,
             target,
@@ -169,6 +167,7 @@ impl Reasoner {
         }
         carried.extend(changes.list);
         self.apply(&carried);
+        self.agenda.is_deliberate = true;
         let step = self.finish(changed, &changes.causes);
         let nodes = self
             .planned
@@ -188,7 +187,7 @@ impl Reasoner {
     /// rebuilt, and the errors of [`replace`](Self::replace) apply.
     pub fn resume(&mut self, now: Timestamp, rule: &str) -> Result<Step, RulesError> {
         let why = self.agenda.status(rule).and_then(|status| status.halted);
-        let is_stopped = !matches!(why, Some(HaltReason::Flood { .. }));
+        let is_stopped = why.is_none_or(HaltReason::is_stop);
         self.agenda.resume(rule);
         match is_stopped {
             true => self.replace(now, self.rules.clone(), Changes::new()),

@@ -8,13 +8,18 @@ use super::{Reasoner, fields};
 use crate::{
     Key, REASONS_MAX, Reason, Witness,
     label::{label, path},
-    network::{NodeId, Op, Slot, row},
+    network::{NodeId, Op, Slot, placed, row},
     rules::{Holds, Rule, Test},
+    value::alike,
 };
+
+/// The maximum number of facts that an explanation lists for one aggregate.
+const MEMBERS_MAX: usize = 20;
 
 // A match, and the paths of the conclusions among its facts.
 struct Support {
     rule: usize,
+    slots: Vec<Slot>,
     facts: Vec<Witness>,
     /// Whether every conclusion that this match reads was derived before the conclusion that the match supports.
     is_older: bool,
@@ -36,10 +41,11 @@ impl Reasoner {
             .and_then(|step| step.parse::<Key>().ok());
         match key.and_then(|key| self.agenda.slots(key)) {
             Some((rule, slots)) => {
-                let facts = self.witnesses(rule, &slots);
+                let facts = [self.witnesses(rule, &slots), self.members(rule, &slots)].concat();
                 waiting.extend(self.conclusions_of(&facts));
                 reasons.push(self.reason(Text::new(place), rule, facts));
             }
+            None if let Some(writers) = self.writers(place) => return writers,
             None => waiting.push_back(Text::new(place)),
         }
         let mut matches = BTreeMap::new();
@@ -47,12 +53,77 @@ impl Reasoner {
             if reasons.len() == REASONS_MAX || !seen.insert(place.clone()) {
                 continue;
             }
-            if let Some(support) = self.support(&place, &mut matches) {
+            if let Some(mut support) = self.support(&place, &mut matches) {
+                support
+                    .facts
+                    .extend(self.members(support.rule, &support.slots));
                 waiting.extend(self.conclusions_of(&support.facts));
                 reasons.push(self.reason(place, support.rule, support.facts));
             }
         }
         reasons
+    }
+
+    /// Names the rules that can write an own fact. The matches that wrote it are gone. `None`: there is no such fact.
+    fn writers(&self, place: &str) -> Option<Vec<Reason>> {
+        let fact = *self
+            .types
+            .get(place.split_once('.')?.0)
+            .filter(|fact| self.rules.own.contains(fact))?;
+        let witness = self.fact_witness(fact, self.network.fact(self.planned.types[fact], place)?);
+        let rules = self
+            .rules
+            .rules
+            .iter()
+            .enumerate()
+            .filter(|(_, rule)| rule.written().any(|written| written == fact));
+        Some(
+            rules
+                .take(REASONS_MAX)
+                .map(|(rule, _)| self.reason(Text::new(place), rule, vec![witness.clone()]))
+                .collect(),
+        )
+    }
+
+    /// Returns the facts behind the aggregates of a match. A row with the field `more` counts those that are left out.
+    fn members(&self, rule: usize, slots: &[Slot]) -> Vec<Witness> {
+        let Rule {
+            places, conditions, ..
+        } = &self.rules.rules[rule];
+        let tables = &self.planned.rules[rule].tables;
+        let view = self.network.view();
+        let mut members = Vec::new();
+        for (place, held) in places.iter().enumerate() {
+            let Holds::Group(condition) = held.holds else {
+                continue;
+            };
+            let Test::From { select, by, .. } = &conditions[condition].what else {
+                continue;
+            };
+            let group = &view.tables[tables[place] as usize].values(slots[place])[..by.len()];
+            let own = self.network.table_of(self.planned.types[select.fact]);
+            let tables = [&tables[..place], &[own]].concat();
+            let tests = Vec::from_iter(select.tests.iter().map(|test| placed(test, &tables, None)));
+            let table = &view.tables[own as usize];
+            let mut found = table.present().filter(|slot| {
+                let key =
+                    Vec::from_iter(by.iter().map(|field| table.values(*slot)[*field].clone()));
+                alike(&key, group)
+                    && view
+                        .tuple(&[&slots[..place], &[*slot]].concat())
+                        .passes(&tests)
+            });
+            members.extend(
+                found
+                    .by_ref()
+                    .take(MEMBERS_MAX)
+                    .map(|slot| self.fact_witness(select.fact, slot)),
+            );
+            if let more @ 1.. = found.count() as i64 {
+                members.push(row_witness(vec![(Text::new("more"), more.into())]));
+            }
+        }
+        members
     }
 
     fn reason(&self, path: Text, rule: usize, facts: Vec<Witness>) -> Reason {
@@ -109,6 +180,7 @@ impl Reasoner {
                         let facts = self.witnesses(rule, slots);
                         supports.push(Support {
                             rule,
+                            slots: slots.to_vec(),
                             facts,
                             is_older,
                         });
@@ -151,12 +223,7 @@ impl Reasoner {
                 };
                 let row = self.network.tables[table as usize].values(slot);
                 let names = fields.iter().map(|(name, _)| name.clone());
-                Some(Witness {
-                    fact: Text::default(),
-                    store: None,
-                    path: Text::default(),
-                    fields: names.zip(row.iter().cloned()).collect(),
-                })
+                Some(row_witness(names.zip(row.iter().cloned()).collect()))
             }
         }
     }
@@ -179,5 +246,14 @@ impl Reasoner {
             },
             fields: fields(fact, row),
         }
+    }
+}
+
+fn row_witness(fields: crate::Fields) -> Witness {
+    Witness {
+        fact: Text::default(),
+        store: None,
+        path: Text::default(),
+        fields,
     }
 }

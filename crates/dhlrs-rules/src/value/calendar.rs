@@ -13,6 +13,7 @@ pub(crate) enum Part {
     /// 1 is Monday, 7 Sunday.
     Weekday,
     Hour,
+    Minute,
     /// A Text like `2026-11-21`.
     Date,
 }
@@ -39,6 +40,7 @@ impl Part {
             // 1970 began on a Thursday.
             Self::Weekday => Value::Int((ns.div_euclid(NS_PER_DAY) + 3).rem_euclid(7) + 1),
             Self::Hour => number(11..13),
+            Self::Minute => number(14..16),
             Self::Date => text.get(..10).map_or(Value::Null, Value::from),
         }
     }

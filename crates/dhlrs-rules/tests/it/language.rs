@@ -89,7 +89,7 @@ fn warns_of_an_after_that_a_changing_value_starts_again() {
             "{rule}: {warning}"
         );
         assert_eq!(warnings(&format!("{per} after 1m {rule}")), "");
-        assert_eq!(warnings(rule), "");
+        assert_eq!(warnings(rule).is_empty(), !rule.contains("call"));
     }
     for rule in [
         "when o: Oven(heat > 9) then log o.id",

@@ -17,4 +17,6 @@ mod language;
 mod misfits;
 mod mistakes;
 mod numbers;
+mod paces;
 mod reactions;
+mod remedies;

@@ -302,7 +302,7 @@ fn refuses_what_stands_in_a_wrong_place() {
             "write it with `put`",
         ),
         (
-            "rule \"r\" when w: Well() then put Dry(well: \"a\")",
+            "rule \"r\" when w: Well() then put Near(a: \"a\")",
             34,
             "add `at \"STORE/PATTERN\"`",
         ),

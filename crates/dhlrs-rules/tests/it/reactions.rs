@@ -379,7 +379,7 @@ fn matches_of_a_former_text_leave_in_any_order() {
 }
 
 #[test]
-fn newest_facts_react_first() {
+fn the_oldest_match_of_a_rule_reacts_first() {
     let mut reasoner = reasoner(&format!(
         "{ORDERS} rule \"low\" salience -1 when o: Order() then log \"low \" + o.id \
          rule \"a\" when o: Order() then log \"a \" + o.id \
@@ -390,7 +390,7 @@ fn newest_facts_react_first() {
     let lines: Vec<String> = std::iter::from_fn(|| reasoner.next(at(0)))
         .map(|reaction| reaction.logs[0].to_string())
         .collect();
-    assert_eq!(lines, ["b 2", "b 1", "a 2", "a 1", "low 2", "low 1"]);
+    assert_eq!(lines, ["b 1", "b 2", "a 1", "a 2", "low 1", "low 2"]);
 }
 
 #[test]

@@ -1,0 +1,44 @@
+//! Counts the reactions that did not happen, because their matches ended first.
+
+use super::{Agenda, Target};
+
+impl Agenda {
+    /// Records that due matches of a rule have ended.
+    pub(super) fn note_unwritten(&mut self, rule: usize, count: u64) {
+        let is_blocked_own =
+            self.rules[rule].manner.target == Target::Own && !self.may_react(&self.rules[rule]);
+        let rule = &mut self.rules[rule];
+        let is_drop = count > 0
+            && rule.manner.has_records
+            && self.reacts == Some(true)
+            && !self.is_deliberate
+            && !self.is_restore;
+        self.has_lost_own |= is_drop && is_blocked_own;
+        let (Target::Store(store), true) = (&rule.manner.target, is_drop) else {
+            return;
+        };
+        rule.status.dropped_writes += count;
+        if rule.status.dropped_writes == count {
+            let line = format!(
+                "rule {}: a write to {store} is dropped, because the facts changed before its turn. If each change counts, \
+                 write an own fact: a type with a `key` and no `at`. `dhlrs rules status` counts further drops",
+                rule.manner.name
+            );
+            self.warn(line);
+        }
+    }
+
+    /// Records that a match has ended while its call waited for a catch-up.
+    pub(super) fn note_uncalled(&mut self, rule: usize) {
+        let rule = &mut self.rules[rule];
+        rule.status.missed_calls += 1;
+        if rule.status.missed_calls == 1 {
+            let line = format!(
+                "rule {}: a match began and ended in the history that a replica caught up on, and makes no call. \
+                 `dhlrs rules status` counts further cases",
+                rule.manner.name
+            );
+            self.warn(line);
+        }
+    }
+}
