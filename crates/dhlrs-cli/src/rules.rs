@@ -43,6 +43,12 @@ pub(crate) fn alone(action: &RulesAction, json: bool, out: &mut Output) -> Resul
     match action {
         RulesAction::Check { file, encoding } => {
             let rules = rules(file, *encoding)?;
+            if let Err(unknown) = rules.check_functions(&Functions::new()) {
+                note(&format!("{unknown}"));
+                note(
+                    "`dhlrs serve` refuses these rules: only a Rust program can add functions for expressions",
+                );
+            }
             let (types, names) = (rules.types().len(), rules.names().count());
             let stores: Vec<String> = rules_read(&rules).iter().map(ToString::to_string).collect();
             out.line(&match json {
@@ -115,6 +121,10 @@ fn try_on(rules: Rules, stores: &[String], json: bool, out: &mut Output) -> Resu
     {
         note(&format!("{place}, {}: {example}", counted(count, "time")));
     }
+    reasoner
+        .fact_warnings()
+        .iter()
+        .for_each(|warning| note(warning));
     for conclusion in step.conclusions {
         let fields = object(conclusion.new.unwrap_or_default().iter());
         out.line(&match json {
@@ -459,6 +469,12 @@ fn write_status(view: &RulesView, text: &mut String) {
             (rule.pending, "call pending", "calls pending"),
             (rule.failed, "failed", "failed"),
             (rule.loops_cut, "loop cut", "loops cut"),
+            (rule.dropped_writes, "write dropped", "writes dropped"),
+            (
+                rule.missed_calls,
+                "match missed while offline",
+                "matches missed while offline",
+            ),
         ] {
             if let Some(count @ 1..) = count {
                 let _ = write!(text, ", {}", counted_as(count, one, many));

@@ -164,6 +164,12 @@ pub struct RuleView {
     /// The number of matches that triggered no reaction because they were caused by this rule's own write.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loops_cut: Option<u64>,
+    /// The number of writes to a store whose matches ended first. `None`: there was none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dropped_writes: Option<u64>,
+    /// The number of matches that began and ended during a catch-up, and made no call. `None`: there was none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missed_calls: Option<u64>,
     /// The last failure of a reaction. `None`: there was none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,

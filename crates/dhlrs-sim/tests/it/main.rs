@@ -24,6 +24,7 @@ mod mirrors;
 )]
 #[path = "../../../dhlrs-reducer/tests/it/naive/mod.rs"]
 mod naive;
+mod own_facts;
 mod replicas;
 mod rooted;
 mod routes;

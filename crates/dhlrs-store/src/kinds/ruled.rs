@@ -9,19 +9,23 @@ mod ages;
 pub(crate) mod allowed;
 mod analysis;
 mod asked;
+mod clock;
 pub(crate) mod evaluation;
 pub(crate) mod facts;
 mod leading;
 mod loading;
 mod nodes;
+mod own;
 pub(crate) mod progress;
 mod reacting;
 pub(crate) mod restores;
 mod running;
+mod settings;
 mod sources;
 mod status;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use dhlrs_bag::{SubscriberId, Text, Timestamp};
@@ -37,6 +41,7 @@ use crate::kinds::ruled::analysis::Analysis;
 use crate::kinds::ruled::facts::Facts;
 use crate::kinds::ruled::leading::Leading;
 pub(crate) use crate::kinds::ruled::nodes::has_stopped_rule;
+use crate::kinds::ruled::own::OwnFacts;
 use crate::kinds::ruled::sources::Sources;
 use crate::port::Source;
 use crate::port::provenance::{Provenance, WholeState};
@@ -100,6 +105,17 @@ pub(crate) struct RuleContext<'a> {
 #[derive(Debug, Default)]
 pub(crate) struct Ruled {
     options: RuleOptions,
+    /// The reactions per minute to which each rule is slowed. `None`: rules halt at the rate limit.
+    pace: Option<NonZeroU64>,
+    own: OwnFacts,
+    /// The wall clock minus the monotonic clock in ms, at the last input. `None`: there was no input.
+    clock_offset_ms: Option<i64>,
+    /// The number of steps with changed facts since the rule set was activated.
+    fact_steps: u64,
+    /// Whether the active rules use `now`, so that a clock that is set back changes their matches.
+    tests_time: bool,
+    /// The warnings about facts that were logged last.
+    fact_warnings: Vec<String>,
     functions: Functions,
     /// The name of the process. `None`: the store has not opened yet.
     node: Option<NodeName>,
@@ -173,6 +189,8 @@ enum Happened {
     Settled(ErrandId, Outcome),
     /// The reaction records of these matches were removed, so the matches can trigger their reactions again.
     Forgotten(Vec<Key>),
+    /// A client has removed own facts.
+    Removed(dhlrs_rules::Changes),
     /// This rule's halt record was removed, so the rule resumes.
     Resumed(Text),
     /// A new rule set. If the flag is set, the rule set's current matches trigger no reactions.
@@ -218,7 +236,10 @@ impl Ruled {
 
     /// Queues something for the rules to process.
     fn hear(&mut self, happened: Happened) {
-        self.inbox.push_back(happened);
+        match happened {
+            Happened::Removed(facts) => self.own.unseen.extend(facts),
+            happened => self.inbox.push_back(happened),
+        }
     }
 
     /// Whether rules are active, so that the store's nodes are their conclusions.
@@ -263,7 +284,7 @@ impl Ruled {
     /// Returns the monotonic time in ms at which the rules have something to do. `None`: they wait for other inputs
     /// only.
     pub(crate) fn next_wake_ms(&self) -> Option<u64> {
-        if self.is_new || self.is_woken || !self.inbox.is_empty() {
+        if self.is_new || self.is_woken || !self.inbox.is_empty() || !self.own.unseen.is_empty() {
             return Some(0);
         }
         let leading = self.lead_wake_ms();
@@ -284,11 +305,14 @@ impl Ruled {
     fn rules_wake_ms(&self) -> Option<u64> {
         let reasoner = self.reasoner.as_ref()?;
         let wake = match self.reacts() {
-            true => reasoner.next_wake()?,
-            false => reasoner.next_step()?,
-        };
+            true => reasoner.next_wake(),
+            false => reasoner.next_step(),
+        }
+        .or(self.tests_time.then_some(Timestamp::MAX))?;
         let wall_ms = u64::try_from(wake.as_ns()).unwrap_or(0).div_ceil(1_000_000);
-        let delay_ms = wall_ms.saturating_sub(self.now.wall_ms);
+        let delay_ms = wall_ms
+            .saturating_sub(self.now.wall_ms)
+            .min(clock::SLEEP_MS_MAX);
         Some(self.now.monotonic_ms.saturating_add(delay_ms))
     }
 

@@ -18,6 +18,8 @@ pub(crate) struct Setup {
     pub(crate) ruling: Option<Ruling>,
     /// The strong store whose leader reacts for these rules. `None`: `ruling` specifies the reacting process.
     pub(crate) leader_of: Option<StoreName>,
+    /// The reactions per minute to which each rule is slowed. `None`: rules halt at the rate limit.
+    pub(crate) pace: Option<std::num::NonZeroU64>,
     /// The functions of the process, keyed by name. `None`: they are unknown.
     pub(crate) functions: Option<BTreeMap<String, FunctionOptions>>,
     /// The role of the process in each of its strong stores.
@@ -42,6 +44,8 @@ pub(crate) struct Concluded {
     pub(crate) has_read: bool,
     /// Lines for the log.
     pub(crate) warnings: Vec<String>,
+    /// The lines of `log` actions.
+    pub(crate) logs: Vec<String>,
 }
 
 impl Concluded {

@@ -182,6 +182,12 @@ impl Store {
         }
     }
 
+    /// Slows each rule to this many reactions a minute, instead of halting it. Call it before the first input.
+    #[doc(hidden)]
+    pub const fn set_pace(&mut self, pace: Option<std::num::NonZeroU64>) {
+        self.setup.pace = pace;
+    }
+
     /// Registers the functions of the process with their options.
     #[doc(hidden)]
     pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {

@@ -208,8 +208,10 @@ impl Store {
             reason,
             cause,
             warnings,
+            logs,
             ..
         } = concluded;
+        out.extend(logs.into_iter().map(Output::Log));
         out.extend(warnings.into_iter().map(Output::Warning));
         for edits in translate::packed(edits) {
             let caller = Caller::own(self.state.config.node.clone());

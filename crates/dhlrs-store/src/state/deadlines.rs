@@ -18,7 +18,7 @@ use crate::state::schedule::Schedule;
 /// can renew. The exception is a deadline that nobody holds or renews, and that passed before the start.
 const GRACE_MS: u64 = 10_000;
 /// Minimum shift in ms between the wall clock and the monotonic clock that is treated as a jump.
-const JUMP_MS_MIN: u64 = 2_000;
+pub(crate) const JUMP_MS_MIN: u64 = 2_000;
 /// The error in ms up to which a stored expiry time is not corrected.
 const DATE_ERROR_MS_MAX: u64 = 1_000;
 

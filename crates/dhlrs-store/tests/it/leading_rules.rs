@@ -25,11 +25,15 @@ struct Member {
 
 impl Member {
     fn new(number: u8, strong: &Bench) -> Self {
+        Self::with_rules(number, strong, RULES)
+    }
+
+    fn with_rules(number: u8, strong: &Bench, text: &str) -> Self {
         let node = format!("m{number}/p").parse().unwrap();
         let mut config = Config::new(node, "desk".parse().unwrap(), [number; 32]);
         config.logged = false;
         let ruling = Ruling {
-            text: Some(RULES.to_owned()),
+            text: Some(text.to_owned()),
             ..Ruling::default()
         };
         let mut rules =
@@ -252,4 +256,43 @@ fn no_later_leader_reacts_to_a_restore_whose_records_were_not_committed() {
     third.lead(&mut strong, 3);
     third.catch_up(&mut strong);
     assert_eq!(third.calls, []);
+}
+
+#[test]
+fn the_next_leader_continues_the_own_facts_and_reports_missed_revisions() {
+    const PEAK: &str = r#"fact Order(n: int) at "orders/open.{id}" fact Peak(id, n) key id
+        rule "first" when o: Order() not Peak(id == o.id) then put Peak(id: o.id, n: o.n)
+        rule "more" when o: Order() p: Peak(id == o.id, n < o.n) then set p.n = o.n"#;
+    for has_missed in [false, true] {
+        let mut strong = Bench::in_memory();
+        strong.store.show_to_rules();
+        strong.store.await_readers(true);
+        let follow = |member: &mut Member, strong: &mut Bench| {
+            member.handle(strong, Input::Source(strong.store.source().unwrap()));
+            member.commit(strong);
+        };
+        let mut first = Member::with_rules(1, &strong, PEAK);
+        first.lead(&mut strong, 1);
+        follow(&mut first, &mut strong);
+        for n in [3, 9, 4] {
+            strong.set("open.o1.n", n);
+        }
+        follow(&mut first, &mut strong);
+        if has_missed {
+            strong.set("open.o1.n", 12);
+            strong.set("open.o1.n", 5);
+        }
+        let mut second = Member::with_rules(2, &strong, PEAK);
+        assert_eq!(second.rules.published().get("Peak.o1.n"), Some(&9.into()));
+        second.lead(&mut strong, 2);
+        follow(&mut second, &mut strong);
+        assert_eq!(second.rules.published().get("Peak.o1.n"), Some(&9.into()));
+        let problems = second.rules.problems(strong.now);
+        assert_eq!(problems.len(), usize::from(has_missed), "{problems:?}");
+        assert!(
+            problems
+                .iter()
+                .all(|problem| problem.message.contains("have missed"))
+        );
+    }
 }

@@ -17,6 +17,8 @@ fact Order(state) at "shop/orders.{order}"
 rule "book" when o: Order(state == "new") then call book(order: o.order)
 fact Lamp(state, turns: int) at "shop/lamps.{lamp}"
 rule "turn" when l: Lamp(state == "on") then set l.state = "off" set l.turns = l.turns + 1
+fact Seen(order) key order
+rule "see" when o: Order(state == "new") not Seen(order == o.order) then put Seen(order: o.order)
 "#;
 
 fn reacts(kills: usize) {
@@ -122,6 +124,13 @@ fn reacts(kills: usize) {
             == kills.to_string()
     });
 
+    let seen = site.dhlrs(&["get", "shop/any/shop/rules.desk.Seen"]).ok();
+    assert!(
+        logged
+            .iter()
+            .all(|order| seen.contains(&format!("\"{order}\""))),
+        "{seen}"
+    );
     let mut shown = 0;
     while shown < kills as u64 {
         let change: serde_json::Value = serde_json::from_str(&watch.line()).unwrap();

@@ -1,16 +1,16 @@
-//! The external writes that a rule store accepts: a new rule text, and the removal of records. Removing a record lets
-//! its match react again.
+//! The external writes that a rule store accepts: a new rule text, and the removal of records or own facts.
+//! Removing a record lets its match react again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag::{Content, Edit, Text, Value};
+use dhlrs_bag::{Content, Edit, Snapshot, Text, Value};
 use dhlrs_path::{Path, Step, StoreName};
 use dhlrs_rules::Rules;
 use dhlrs_wire::{Intent, Refusal, RefusalKind};
 
 use crate::kinds::owned;
-use crate::kinds::ruled::nodes::{self, FAILED, FIRED, HALTED, PENDING};
-use crate::kinds::ruled::{Happened, RULES_NODE, RuleContext, Ruled, Ruling, SKIP_ATTRIBUTE};
+use crate::kinds::ruled::nodes::{self, FAILED, FIRED, HALTED, MISSED, OLD, PENDING};
+use crate::kinds::ruled::{Happened, RULES_NODE, RuleContext, Ruled, Ruling, SKIP_ATTRIBUTE, own};
 use crate::state::State;
 use crate::write::apply::Decided;
 use crate::write::order::Ordered;
@@ -32,7 +32,7 @@ impl Ruled {
         let happened: Vec<Happened> = happened.collect::<Result<_, _>>()?;
         let ordered = owned::order(cx.state, intent, &[], revision, room)?;
         if let Some(leading) = &mut self.leading {
-            leading.keep(&intent.edits);
+            leading.keep(&intent.edits, &self.own);
         }
         happened
             .into_iter()
@@ -72,6 +72,14 @@ impl Ruled {
     }
 
     fn removal(&self, state: &State, path: &Path<'_>) -> Option<Happened> {
+        let tree = state.head.bag.snapshot();
+        let rules = self.reasoner.as_ref().map(|reasoner| reasoner.rules());
+        if let Some(facts) = rules.and_then(|rules| own::removals(rules, &tree, path)) {
+            return Some(Happened::Removed(facts));
+        }
+        if path.step_texts().next() == Some(MISSED) {
+            return Some(Happened::Forgotten(Vec::new()));
+        }
         let mut labels = path.steps().map(|step| match step {
             Step::Label(label) => Some(label),
             _ => None,
@@ -80,8 +88,7 @@ impl Ruled {
         let depth = path.depth();
         match &*top {
             HALTED if depth == 2 => Some(Happened::Resumed(Text::new(&rule))),
-            FIRED | FAILED | PENDING if depth <= 3 && path.query().is_none() => {
-                let tree = state.head.bag.snapshot();
+            FIRED | FAILED | PENDING | OLD if depth <= 3 && path.query().is_none() => {
                 Some(Happened::Forgotten(nodes::keys_at(&tree, path)))
             }
             _ => None,
@@ -89,15 +96,19 @@ impl Ruled {
     }
 
     /// Like [`read_rules`](Self::read_rules), for a rule set that is not stored yet. The rule set must not use an
-    /// unknown time zone.
+    /// unknown time zone, or lose own facts.
     pub(super) fn read_new_rules(
         &self,
         cx: &RuleContext<'_>,
         text: &str,
     ) -> Result<Rules, Refusal> {
         let rules = self.read_rules(cx, text)?;
-        let checked = rules.check_zones();
-        checked.map_err(|error| Refusal::new(RefusalKind::Invalid, error.to_string()))?;
+        let tree = cx.state.head.bag.snapshot();
+        let old = tree
+            .get(RULES_NODE)
+            .and_then(|text| Rules::parse(text.as_text()?).ok());
+        check_successor(old.as_ref(), &rules, &tree)
+            .map_err(|why| Refusal::new(RefusalKind::Invalid, why))?;
         Ok(rules)
     }
 
@@ -154,6 +165,16 @@ impl Ruling {
         check_sources(&rules, name, stores)?;
         Ok(rules)
     }
+}
+
+/// Checks that a rule set may replace the stored one.
+pub(super) fn check_successor(
+    old: Option<&Rules>,
+    new: &Rules,
+    tree: &Snapshot,
+) -> Result<(), String> {
+    new.check_zones().map_err(|error| error.to_string())?;
+    old.map_or(Ok(()), |old| own::check_kept(old, new, tree))
 }
 
 pub(super) fn no_function(name: &str) -> String {
@@ -225,7 +246,7 @@ pub fn rules_read(rules: &Rules) -> BTreeSet<StoreName> {
 
 fn refusal() -> Refusal {
     let message = "only the rules write to this store: change the facts that they read, or write a new rule text to \
-                   `rules`. Clients can only remove records, such as `fired.RULE.KEY`, so that matches react again";
+                   `rules`. Clients can only remove whole own facts, and records, such as `fired.RULE.KEY`, so that matches react again";
     Refusal::new(RefusalKind::Invalid, message)
 }
 

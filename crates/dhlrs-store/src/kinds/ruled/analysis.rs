@@ -16,8 +16,8 @@ use crate::port::provenance::{Dependencies, Lineage};
 pub(super) struct Analysis {
     pub(super) lineage: Arc<Lineage>,
     types: Vec<(Text, Dependencies)>,
-    /// Warnings about fact types that read a type or field which their source rule store does not produce.
-    unknown_names: Vec<String>,
+    /// Warnings about `fact` lines that do not fit their source.
+    fact_warnings: Vec<String>,
     /// The rules that react.
     reactions: Vec<(RuleOutline, Dependencies)>,
 }
@@ -62,6 +62,13 @@ impl Analysis {
         lineage
             .bags
             .extend(KEPT_BY_LEADER.map(|records| (Text::new(records), lineage.whole.clone())));
+        let idle_limits = Vec::from_iter(
+            facts
+                .iter()
+                .zip(&types)
+                .filter(|(_, dependencies)| dependencies.stores.is_disjoint(mirrors))
+                .filter_map(|(fact, _)| idle_limit(fact, sources)),
+        );
         Self {
             lineage: Arc::new(lineage),
             types: facts
@@ -69,9 +76,10 @@ impl Analysis {
                 .map(|fact| Text::new(fact.name()))
                 .zip(types)
                 .collect(),
-            unknown_names: facts
+            fact_warnings: facts
                 .iter()
                 .filter_map(|fact| unknown_name(fact, sources))
+                .chain(idle_limits)
                 .collect(),
             reactions,
         }
@@ -145,7 +153,7 @@ impl Analysis {
 
     /// Warnings about likely mistakes in the rule set.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
-        self.unknown_names
+        self.fact_warnings
             .iter()
             .cloned()
             .chain(self.early_reactions())
@@ -204,6 +212,17 @@ fn unknown_name(fact: &FactType, sources: &Sources) -> Option<String> {
     Some(format!(
         "{name}.{} is always null, because {store}/{top} has no such field: compare the rules of the two stores",
         missing.name()
+    ))
+}
+
+/// Returns a warning if a type that depends on no mirror has `fresh`.
+fn idle_limit(fact: &FactType, sources: &Sources) -> Option<String> {
+    let store = fact.fresh_ns().and(fact.source())?.store();
+    sources.get(store)?;
+    Some(format!(
+        "`fresh` has no effect on {}, because its facts in {store} come from no mirror: \
+         test a timestamp of the fact against `now`",
+        fact.name()
     ))
 }
 

@@ -13,7 +13,7 @@ use dhlrs_wire::{AnyAnswer, Read, ReadTree, Refusal, RefusalKind, Selection, vie
 use crate::kinds::ruled::allowed::rules_read;
 use crate::kinds::ruled::analysis::Analysis;
 use crate::kinds::ruled::evaluation::evaluate;
-use crate::kinds::ruled::{RuleContext, Ruled, facts, nodes};
+use crate::kinds::ruled::{RuleContext, Ruled, facts, nodes, own};
 use crate::kinds::shown::{Shown, number};
 use crate::request::Caller;
 
@@ -151,6 +151,11 @@ impl Ruled {
             &cx.readers.catalog.mirrors,
         );
         let mut warnings = self.warnings_of(&analysis);
+        warnings.extend(own::field_warnings(
+            present.rules(),
+            &rules,
+            &cx.state.published.tree,
+        ));
         let lost = self.analysis.types_lost_in(&analysis).join(", ");
         let readers = cx
             .readers
@@ -161,6 +166,7 @@ impl Ruled {
         warnings.extend(readers.map(|(reader, _)| {
             format!("the rules of {reader} read this store, and may react when these types go or lose fields: {lost}")
         }));
+        let known_warnings = warnings.len();
         for (place, warning) in warnings.into_iter().take(TRIED_MAX).enumerate() {
             listed += &format!("; {warning}");
             shown.set(["warnings", &place.to_string()], warning.as_str());
@@ -171,7 +177,8 @@ impl Ruled {
             );
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         }
-        let facts = facts::all(&rules, rules.types(), &self.sources);
+        let mut facts = facts::all(&rules, rules.types(), &self.sources);
+        facts.extend(own::stored(&rules, cx.state.published.tree.root()));
         let options = Options::of_store(self.id);
         let made = Reasoner::with_options(rules, self.functions.clone(), options);
         let mut trial =
@@ -181,6 +188,9 @@ impl Ruled {
         // Conclusions may depend on the answers of earlier calls.
         trial.restore(nodes::records(tree));
         let step = trial.step(Timestamp::from_ms(now.wall_ms), facts);
+        for (place, warning) in (known_warnings..TRIED_MAX).zip(trial.fact_warnings()) {
+            shown.set(["warnings", &place.to_string()], warning.as_str());
+        }
         let (mut new, mut changed) = (Vec::new(), Vec::new());
         for Conclusion {
             path, new: fields, ..
@@ -223,11 +233,7 @@ impl Ruled {
             }
         }
         // The trial ignores the rate limit. The limit counts reactions, which the lines above predict.
-        for halted in trial
-            .halted()
-            .iter()
-            .filter(|own| nodes::is_stopped(&own.why))
-        {
+        for halted in trial.halted().iter().filter(|own| own.why.is_stop()) {
             let reason = nodes::reason(&halted.why);
             shown.set(["stopped", halted.rule.as_str()], reason.as_str());
         }
@@ -274,7 +280,7 @@ fn why_not(
                 .is_none()
         };
         let unknown = wanted.iter().find(|field| is_unknown(*field));
-        let message = match (halted.filter(|own| nodes::is_stopped(&own.why)), unknown) {
+        let message = match (halted.filter(|own| own.why.is_stop()), unknown) {
             (Some(stopped), _) => nodes::described(&stopped),
             (None, Some((field, _))) if known.contains(&rule) => format!(
                 "rule {rule} has no {field}: specify one of its variables, and a field of that variable's type"

@@ -1,10 +1,12 @@
 //! The facts in a store: their nodes, their values, and the facts that a revision has changed.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{BagNode, LIST_ITEMS_MAX, List, Snapshot, Text, Value, marks};
 use dhlrs_path::{Path, Step};
-use dhlrs_rules::{Changes, FactType, Origin, Rules};
+use dhlrs_rules::{Changes, FactField, FactType, Origin, Rules};
+use dhlrs_wire::status_view::MismatchView;
 
 use crate::kinds::ruled::sources::{Seen, Sources};
 use crate::port::Revised;
@@ -16,6 +18,8 @@ use crate::serving::records::{Paths, Recorded};
 pub(super) struct Facts {
     pub(super) fact: FactType,
     places: Recorded,
+    /// The fields that have met a bag which is no list, each with a count and the first such bag.
+    bags: RefCell<BTreeMap<Text, (u64, Path<'static>)>>,
 }
 
 impl Facts {
@@ -26,7 +30,11 @@ impl Facts {
             let source = fact.source().filter(|own| own.store().as_str() == store)?;
             let places = Recorded::new(source.pattern());
             let fact = fact.clone();
-            Some(Self { fact, places })
+            Some(Self {
+                fact,
+                places,
+                bags: RefCell::default(),
+            })
         });
         facts.collect()
     }
@@ -34,7 +42,7 @@ impl Facts {
     /// Returns the values of the fact at a path. `None`: there is no node.
     pub(super) fn values(&self, tree: &Snapshot, path: &Path<'_>) -> Option<Vec<Value>> {
         let node = tree.stored_node(path)?;
-        let value = |origin: &Origin| match origin {
+        let value = |field: &FactField| match field.origin() {
             Origin::Step(step) => match path.steps().nth(*step) {
                 Some(Step::Label(label) | Step::Displaced { label, .. }) => {
                     Value::Text(Text::new(&label))
@@ -50,14 +58,62 @@ impl Facts {
                 let attribute = attribute.and_then(|query| query.names().next());
                 let found = node.and_then(|node| match attribute {
                     Some(name) => node.attribute(&name).cloned(),
-                    None => node.stored_value().cloned().or_else(|| as_list(node)),
+                    None => node
+                        .stored_value()
+                        .cloned()
+                        .or_else(|| self.list_or_mismatch(field, node)),
                 });
                 found.unwrap_or_default()
             }
             _ => Value::Null,
         };
         let fields = self.fact.fields().iter();
-        Some(fields.map(|field| value(field.origin())).collect())
+        Some(fields.map(value).collect())
+    }
+
+    fn list_or_mismatch(&self, field: &FactField, bag: BagNode<'_>) -> Option<Value> {
+        let list = as_list(bag);
+        if list.is_none() && !bag.is_empty() {
+            self.bags
+                .borrow_mut()
+                .entry(Text::new(field.name()))
+                .or_insert_with(|| (0, bag.path()))
+                .0 += 1;
+        }
+        list
+    }
+
+    pub(super) fn mismatches(&self) -> Vec<MismatchView> {
+        let bags = self.bags.borrow();
+        bags.iter()
+            .map(|(field, (count, path))| MismatchView {
+                place: format!("{}.{field}", self.fact.name()),
+                count: *count,
+                example: format!(
+                    "{path} is an object or a very long list, and counts as null; \
+                     give its entries a `fact` line of their own"
+                ),
+            })
+            .collect()
+    }
+
+    /// Whether a fact may have changed after a revision. O(bag nodes of the facts).
+    pub(super) fn changed_since(&self, tree: &Snapshot, revision: u64) -> bool {
+        let is_later = |path: &Path<'_>| {
+            tree.stored_node(path)
+                .is_some_and(|node| node.revision() > revision)
+        };
+        self.places
+            .paths(tree)
+            .filter(|path| path.step_texts().next() != Some(super::RULES_NODE))
+            .any(|path| {
+                self.fact.fields().iter().any(|field| match field.origin() {
+                    Origin::Path(below) => path
+                        .join(&below.without_query())
+                        .is_ok_and(|path| is_later(&path)),
+                    _ => false,
+                })
+            })
     }
 }
 
@@ -115,13 +171,13 @@ fn in_tree(
 }
 
 /// Adds the facts that differ between two snapshots of a store. If `revised` lacks a revision between the two
-/// snapshots, all facts are examined.
+/// snapshots, all facts are examined, and the result is `false`.
 pub(super) fn between(
     facts: &[Facts],
     [from, to]: [&Seen; 2],
     revised: &[Revised],
     changes: &mut Changes,
-) {
+) -> bool {
     let ends = std::iter::once(&from.tree).chain(revised.iter().map(|revised| &revised.after));
     let beginnings = revised
         .iter()
@@ -138,6 +194,7 @@ pub(super) fn between(
             .for_each(|revised| changed(facts, revised, changes)),
         false => difference(facts, from, to, changes),
     }
+    has_all
 }
 
 fn difference(facts: &[Facts], from: &Seen, to: &Seen, changes: &mut Changes) {

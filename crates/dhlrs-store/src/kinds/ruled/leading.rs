@@ -1,6 +1,6 @@
 //! `reacts=//STORE`: all members of a strong store run the rules, and only the store's leader executes reactions.
 //!
-//! The leader stores a copy of its reaction records below `rules.NAME` in the strong store, and the next leader resumes
+//! The leader stores a copy of its records and own facts below `rules.NAME` in the strong store, and the next leader resumes
 //! from that copy. A leader's first write there is its *fence*: the leader's later writes succeed only if no other
 //! member has written a fence since.
 
@@ -16,7 +16,7 @@ use dhlrs_wire::{AnyAnswer, AnyReply, EDITS_MAX, Extra, Refusal, RevisionFrom};
 
 use crate::durable::standing::UpToDate;
 use crate::kinds::ruled::RULES_NODE;
-use crate::kinds::ruled::nodes::KEPT_BY_LEADER;
+use crate::kinds::ruled::own::OwnFacts;
 use crate::planted::MirrorFault;
 use crate::port::provenance::WholeState;
 use crate::port::strong::Role;
@@ -53,7 +53,7 @@ pub(super) struct Leading {
     /// first field is the strong store's revision at the last load. The second is the earliest monotonic time in ms for
     /// the next load.
     answers_taken: (u64, u64),
-    /// Whether conclusions depend on call results, and therefore on the records.
+    /// Whether conclusions depend on call results or own facts, which only the leader has at first.
     pub(super) has_answers: bool,
     /// Snapshots that readers must not see yet. Each is paired with the sequence number of the step that must be
     /// committed first.
@@ -62,6 +62,8 @@ pub(super) struct Leading {
     /// before this time may lack facts to which the previous leader has reacted. `None`: all mirrors are newer, or this
     /// member does not lead.
     doubt: Option<UpToDate>,
+    /// The revision of the strong store at the last change of a fact that this process has seen. 0: there was none.
+    pub(super) facts_changed_at: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,6 +94,7 @@ impl Leading {
             has_answers: false,
             held: VecDeque::new(),
             doubt: None,
+            facts_changed_at: 0,
         }
     }
 
@@ -130,13 +133,25 @@ impl Leading {
         }
     }
 
-    /// Queues those edits of a step that change records.
-    pub(super) fn keep(&mut self, edits: &[GuardedEdit]) {
-        let moved = edits.iter().filter(|_| self.reacts());
+    /// Queues those edits of a step that change records or own facts.
+    pub(super) fn keep(&mut self, edits: &[GuardedEdit], own: &OwnFacts) {
+        let moved = edits
+            .iter()
+            .filter(|guarded| self.reacts() && own.is_state(&guarded.edit));
         let moved = moved.filter_map(|edit| below(&self.place, &edit.edit));
         for step in packed(moved.map(GuardedEdit::from).collect()) {
             self.counts.0 += 1;
             self.steps.push_back(step);
+        }
+    }
+
+    /// Queues the revision up to which the own facts are complete, so that the next leader knows whether it has missed any.
+    pub(super) fn keep_progress(&mut self, revision: u64) {
+        if self.reacts() {
+            self.counts.0 += 1;
+            self.steps.push_back(vec![
+                Edit::set(self.progress_path(), revision.cast_signed()).into(),
+            ]);
         }
     }
 
@@ -253,8 +268,12 @@ impl Leading {
         });
     }
 
-    fn text_path(&self) -> Path<'static> {
+    pub(super) fn text_path(&self) -> Path<'static> {
         self.place.child("text").unwrap_or_default()
+    }
+
+    fn progress_path(&self) -> Path<'static> {
+        self.place.child("read").unwrap_or_default()
     }
 
     fn leader_path(&self) -> Path<'static> {
@@ -278,10 +297,9 @@ fn naming(path: Path<'static>, node: &NodeName, lead: u64, random: u64) -> Edit 
     }
 }
 
-/// Relocates an edit of a record to below `place`. `None`: the edit does not concern a record.
+/// Relocates a write or a removal to below `place`.
 fn below(place: &Path<'_>, edit: &Edit) -> Option<Edit> {
-    let top = edit.path().step_texts().next()?;
-    let mut edit = KEPT_BY_LEADER.contains(&top).then(|| edit.clone())?;
+    let mut edit = edit.clone();
     let (Edit::Set { path, .. } | Edit::Remove { path }) = &mut edit else {
         return None;
     };

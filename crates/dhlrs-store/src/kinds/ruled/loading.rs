@@ -5,18 +5,17 @@ use std::collections::BTreeSet;
 use dhlrs_bag::{Attributes, Edit, Name, Snapshot, Text, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
-use dhlrs_rules::{Options, REACTIONS_MAX, Reasoner, Rules, Step};
+use dhlrs_rules::{Changes, Options, REACTIONS_MAX, Reasoner, Rules, Step};
 
-use crate::durable::record::Record;
 use crate::durable::standing::UpToDate;
 use crate::kinds::Concluded;
-use crate::kinds::ruled::allowed::{no_function, rules_read};
+use crate::kinds::ruled::allowed::{check_successor, no_function, rules_read};
 use crate::kinds::ruled::analysis::Analysis;
 use crate::kinds::ruled::facts::{self, Facts};
 use crate::kinds::ruled::leading::Leading;
 use crate::kinds::ruled::nodes::{self, Difference};
 use crate::kinds::ruled::progress::text_hash;
-use crate::kinds::ruled::{FILE_ATTRIBUTE, ID_ATTRIBUTE, RULES_NODE, RuleContext, Ruled};
+use crate::kinds::ruled::{FILE_ATTRIBUTE, ID_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, own};
 use crate::port::{Output, Outputs};
 use crate::serving::forward::named;
 use crate::serving::readers::Readers;
@@ -25,12 +24,7 @@ impl Ruled {
     /// Loads the rule text from the file if the file has changed since it was last loaded, and otherwise from the
     /// store.
     pub(super) fn begin(&mut self, cx: &mut RuleContext<'_>, out: &mut Outputs) -> Concluded {
-        if let Some(options) = cx.setup.rule_options()
-            && options != self.options
-        {
-            cx.state.log(&Record::Rules(options.clone()));
-            self.options = options;
-        }
+        let mut concluded = self.take_options(cx);
         let own = &cx.state.config.name;
         self.leading = self
             .options
@@ -46,7 +40,7 @@ impl Ruled {
         let tree = cx.state.head.bag.snapshot();
         let root = tree.root();
         let known = |name: &str| root.attribute(name).and_then(Value::as_text);
-        let mut concluded = Concluded::default();
+
         let id = known(ID_ATTRIBUTE).and_then(|id| id.parse::<dhlrs_rules::Key>().ok());
         let mut attributes = Attributes::new();
         let mut note = |name: &str, value: String| {
@@ -59,7 +53,7 @@ impl Ruled {
         self.id = (of_cluster.or(id)).unwrap_or_else(|| (random() << 64 | random()).to_be_bytes());
         if id.is_some_and(|id| id != self.id) {
             concluded.warnings.push(format!(
-                "a leader reacts from now on, and lacks the records of this node: current matches react again, and {} pending \
+                "a leader reacts from now on, and lacks the records of this node: current matches react again, own facts start afresh, and {} pending \
                  calls are dropped",
                 nodes::count(tree.root(), nodes::PENDING)
             ));
@@ -84,7 +78,7 @@ impl Ruled {
             // Earlier releases hashed a file with its byte order mark.
             let marked = blake3::hash(format!("\u{feff}{file}").as_bytes()).to_hex();
             if known(FILE_ATTRIBUTE).is_none_or(|known| known != hash && known != marked.as_str())
-                && self.admits_file(file, text.as_deref(), out)
+                && self.admits_file(file, &tree, &mut concluded)
             {
                 note(FILE_ATTRIBUTE, hash);
                 if let Ok(path) = Path::parse(RULES_NODE) {
@@ -117,11 +111,13 @@ impl Ruled {
     }
 
     /// Whether a changed file may replace the stored rule set. Warns about the rules that this removes.
-    fn admits_file(&mut self, file: &str, stored: Option<&str>, out: &mut Outputs) -> bool {
+    fn admits_file(&mut self, file: &str, tree: &Snapshot, concluded: &mut Concluded) -> bool {
         let Ok(new) = Rules::parse(file) else {
             return true;
         };
-        if let Err(error) = new.check_zones()
+        let stored = tree.get(RULES_NODE).and_then(Value::as_text);
+        let old = stored.and_then(|text| Rules::parse(text).ok());
+        if let Err(error) = check_successor(old.as_ref(), &new, tree)
             && stored != Some(file)
         {
             let problem = format!(
@@ -130,14 +126,18 @@ impl Ruled {
             self.file_problem = Some(problem);
             return false;
         }
-        if let Some(Ok(old)) = stored.map(Rules::parse)
-            && let [.., gone] = old.differences(&new)
+        let Some(old) = old else { return true };
+        concluded.edits.extend(own::former_conclusions(&old, &new));
+        concluded
+            .warnings
+            .extend(own::field_warnings(&old, &new, tree));
+        if let [.., gone] = old.differences(&new)
             && !gone.is_empty()
         {
             let gone = gone.join(", ");
-            out.push(Output::Warning(format!(
-                "the changed file removes rules: {gone}"
-            )));
+            concluded
+                .warnings
+                .push(format!("the changed file removes rules: {gone}"));
         }
         true
     }
@@ -235,12 +235,16 @@ impl Ruled {
             self.note_process(cx.readers);
             out.push(Output::Reads(read));
         }
-        let mut warnings = self.gaps();
-        self.resumes = false;
         self.note_text(&rules);
-
         let tree = cx.state.head.bag.snapshot();
-        let [mut step, skipped] = self.first_steps(cx, now, rules, skips)?;
+        let Concluded {
+            edits: missed,
+            mut warnings,
+            ..
+        } = self.gaps(&tree);
+        self.resumes = false;
+        let step = self.first_step(cx, now, rules, skips)?;
+        let logs = step.logs.iter().map(ToString::to_string).collect();
         let reasoner = self.reasoner.as_ref()?;
         // Only the first rule set needs the list of all conclusions. For later rule sets, the evaluation step reports
         // which conclusions were retracted.
@@ -251,9 +255,7 @@ impl Ruled {
                 .collect()
         });
         warnings.extend(nodes::warnings(&step));
-        // If a record changes twice, the later change wins.
-        let again: BTreeSet<_> = skipped.records.iter().map(|record| record.key).collect();
-        step.records.retain(|record| !again.contains(&record.key));
+
         let (mut halted, mut frozen) = (reasoner.halted(), reasoner.frozen_types());
         self.is_analysis_stale = !frozen.is_empty();
         if !self.absent.is_empty() {
@@ -262,19 +264,34 @@ impl Ruled {
         }
         let mut difference = Difference::new(&tree);
         difference.step(step);
-        difference.step(skipped);
+
         difference.remove_others(reasoner.rules(), said.as_ref(), &halted, &frozen);
         warnings.extend(self.note_problems(cx));
+        warnings.extend(self.new_fact_warnings());
+        let mut edits = [missed, difference.edits()].concat();
+        self.own.put_state_first(&mut edits);
+        edits.extend(
+            self.first_paced_start(&tree)
+                .filter(|_| self.absent.is_empty()),
+        );
         Some(Concluded {
             has_read: true,
             warnings,
-            ..Concluded::of(difference.edits(), RULES_NODE.to_owned())
+            logs,
+            ..Concluded::of(edits, RULES_NODE.to_owned())
         })
     }
 
     fn note_text(&mut self, rules: &Rules) {
-        self.has_effects =
-            self.reacts() && !(rules.called().is_empty() && rules.written().is_empty());
+        self.own.types = rules
+            .own_types()
+            .map(|fact| Text::new(fact.name()))
+            .collect();
+        self.own.are_written = rules.writes_own_facts();
+        self.tests_time = rules.tests_time();
+        self.fact_steps = 0;
+        self.has_effects = self.reacts()
+            && (self.own.are_written || !rules.called().is_empty() || !rules.written().is_empty());
         self.facts = self
             .wanted
             .iter()
@@ -285,19 +302,18 @@ impl Ruled {
             .map(|rule| (self.cause_of(rule), Text::new(rule)))
             .collect();
         if let Some(leading) = &mut self.leading {
-            leading.has_answers = rules.concludes_from_answers();
+            leading.has_answers = rules.concludes_from_answers() || self.own.are_written;
         }
     }
 
-    /// Loads a rule set into the reasoner. Returns the step that evaluates the rule set, and the step that skips its
-    /// matches.
-    fn first_steps(
+    /// Loads a rule set into the reasoner, and evaluates it.
+    fn first_step(
         &mut self,
         cx: &RuleContext<'_>,
         now: Time,
         rules: Rules,
         skips: bool,
-    ) -> Option<[Step; 2]> {
+    ) -> Option<Step> {
         let (time, may_react) = (self.sources.advance_time(now), self.may_react());
         // Matches that do not react need no rate limit.
         let brake = match may_react {
@@ -310,28 +326,51 @@ impl Ruled {
             reasoner.brake_at(if skips { u64::MAX } else { brake });
             reasoner.set_reacts(may_react && !skips);
         };
+        let tree = cx.state.head.bag.snapshot();
+        // Loading the same text again answers the problem of old matches, and must not cancel the delays of other rules.
+        if skips
+            && nodes::count(tree.root(), nodes::OLD) > 0
+            && let Some(reasoner) = self
+                .reasoner
+                .as_mut()
+                .filter(|reasoner| reasoner.rules().text() == rules.text())
+        {
+            return Some(reasoner.skip_old(time));
+        }
+        let finds_old = !skips && self.first_paced_start(&tree).is_some();
+        let begin = |reasoner: &mut Reasoner| {
+            prepare(reasoner, skips);
+            if finds_old {
+                reasoner.expect_old_matches();
+            }
+        };
         let step = match &mut self.reasoner {
             None => {
-                let changes = facts::all(&rules, rules.types(), &self.sources);
-                let restored = self.restored(cx, rules, &cx.state.head.bag.snapshot())?;
+                let mut changes = own::stored(&rules, tree.root());
+                changes.extend(facts::all(&rules, rules.types(), &self.sources));
+                let restored = self.restored(cx, rules, &tree)?;
                 let reasoner = self.reasoner.insert(Box::new(restored));
-                prepare(reasoner, skips);
+                begin(reasoner);
                 reasoner.step(time, changes)
             }
             Some(reasoner) => {
                 let changes = facts::all(&rules, reasoner.missing(&rules), &self.sources);
-                prepare(reasoner, skips);
+                begin(reasoner);
                 reasoner.replace(time, rules, changes).ok()?
             }
         };
+        if !skips {
+            return Some(step);
+        }
         let reasoner = self.reasoner.as_mut()?;
-        let skipped = if skips {
-            reasoner.skip_all(time)
-        } else {
-            Step::default()
-        };
+        let skipped = reasoner.skip_all(time);
         prepare(reasoner, false);
-        Some([step, skipped])
+        // Missing own facts are created, and the matches that follow from them are skipped too.
+        Some(nodes::merged([
+            step,
+            skipped,
+            reasoner.step(time, Changes::new().restoring()),
+        ]))
     }
 
     /// Creates a reasoner from the records in a tree.
@@ -341,6 +380,11 @@ impl Ruled {
                 .ok()?;
         for (function, options) in cx.setup.functions.iter().flatten() {
             reasoner.set_function_options(function, *options);
+        }
+        reasoner.set_pace(self.pace);
+        reasoner.limit_steps(own::STEP_CHANGES_MAX);
+        if !self.reads_replicas() {
+            reasoner.never_catch_up();
         }
         reasoner.restore(nodes::records(tree));
         nodes::braked(tree)
@@ -352,6 +396,15 @@ impl Ruled {
         };
         reasoner.set_uncertain(self.analysis.reactions_of(doubted));
         Some(reasoner)
+    }
+
+    /// Returns the warnings about facts that are not in the log yet.
+    pub(super) fn new_fact_warnings(&mut self) -> Vec<String> {
+        let warnings = self
+            .reasoner
+            .iter()
+            .flat_map(|reasoner| reasoner.fact_warnings());
+        replace_lines(&mut self.fact_warnings, warnings.collect())
     }
 
     /// Analyses the active rule set again. Returns the new warnings.

@@ -9,7 +9,8 @@ use dhlrs_bag::{
 };
 use dhlrs_path::Path;
 use dhlrs_rules::{
-    Conclusion, Fields, HaltReason, Halted, Key, Record, RecordChange, RecordState, Rules, Step,
+    Conclusion, Fields, HaltReason, Halted, Key, PACED_CALLS_MAX, Record, RecordChange,
+    RecordState, Rules, Step,
 };
 use dhlrs_wire::status_view::RuleState;
 
@@ -18,10 +19,12 @@ pub(super) const FIRED: &str = "fired";
 pub(super) const FAILED: &str = "failed";
 pub(super) const PENDING: &str = "pending";
 pub(super) const HALTED: &str = "halted";
+pub(super) const OLD: &str = "old";
+pub(super) const MISSED: &str = "missed";
 /// The bags with records.
-const STATES: [&str; 4] = [WAITING, FIRED, FAILED, PENDING];
+const STATES: [&str; 5] = [WAITING, FIRED, FAILED, PENDING, OLD];
 /// The bags that a leader keeps in the strong store too.
-pub(super) const KEPT_BY_LEADER: [&str; 5] = [WAITING, FIRED, FAILED, PENDING, HALTED];
+pub(super) const KEPT_BY_LEADER: [&str; 7] = [WAITING, FIRED, FAILED, PENDING, OLD, HALTED, MISSED];
 /// The attribute of a record with the answer to its call.
 const ANSWER: &str = "answer";
 /// The attribute of a record that stores the record's time, if the record's value is a string.
@@ -32,6 +35,8 @@ const FUNCTION: &str = "function";
 const MATCH: &str = "match";
 /// The attribute that stores the rate limit of a rule that was halted for exceeding that limit.
 const BRAKE: &str = "brake";
+/// The value of [`BRAKE`] for [`HaltReason::Runaway`].
+const RUNAWAY: i64 = -1;
 
 /// The difference between a tree and the state of the rules, as edits.
 pub(super) struct Difference<'a> {
@@ -61,7 +66,8 @@ impl<'a> Difference<'a> {
             };
             match new {
                 Some(fields) => self.conclude(path, fields),
-                None => _ = self.gone.insert(path),
+                None if self.tree.stored_node(&path).is_some() => _ = self.gone.insert(path),
+                None => {}
             }
         }
         for record in step.records {
@@ -117,6 +123,7 @@ impl<'a> Difference<'a> {
         let (now, value, attributes) = match state {
             None => ("", Value::Null.into(), Attributes::new()),
             Some(RecordState::Waiting { from }) => (WAITING, time(from), Attributes::new()),
+            Some(RecordState::Old { at }) => (OLD, time(at), Attributes::new()),
             Some(RecordState::Fired { at, answer }) => (
                 FIRED,
                 time(at),
@@ -155,6 +162,7 @@ impl<'a> Difference<'a> {
         let why = reason(&halted.why);
         let brake = match halted.why {
             HaltReason::Flood { reactions_max } => i64::try_from(reactions_max).ok(),
+            HaltReason::Runaway => Some(RUNAWAY),
             _ => None,
         };
         if let Ok(path) = Path::from_labels([HALTED, halted.rule.as_str()]) {
@@ -177,8 +185,10 @@ impl<'a> Difference<'a> {
     ) {
         for top in self.tree.root().children() {
             let name = top.label().as_str();
-            let is_record = STATES.contains(&name);
-            if is_record || name == super::RULES_NODE {
+            let is_state = STATES.contains(&name)
+                || name == MISSED
+                || rules.own_types().any(|fact| fact.name() == name);
+            if is_state || name == super::RULES_NODE {
                 continue;
             }
             if name == HALTED {
@@ -238,9 +248,19 @@ impl<'a> Difference<'a> {
 pub(super) fn reason(why: &HaltReason) -> String {
     const REMEDY: &str = "join its conditions by a field, and load the text again";
     match why {
+        HaltReason::Flood {
+            reactions_max: PACED_CALLS_MAX,
+        } => format!(
+            "the brake: over {PACED_CALLS_MAX} of its reactions are waiting or recent; conclusions go on. Check the function, \
+             or raise pace=N. Remove its node in `{HALTED}` to let it go on"
+        ),
+        HaltReason::Runaway => format!(
+            "its writes of own facts keep causing matches. Give a rule with `again` an end, or add many facts up \
+             with `from … take`. Remove its node in `{HALTED}` to let it go on"
+        ),
         HaltReason::Flood { reactions_max } => format!(
             "the brake: over {reactions_max} of its matches are due, or it reacted that often within a minute; \
-             conclusions go on. Remove its node in `{HALTED}` to let it go on"
+             conclusions go on. Remove its node in `{HALTED}` to let it go on. The store's option pace=N slows rules instead"
         ),
         HaltReason::Explosion { matches_max } => {
             format!("it, or a rule that it depends on, holds over {matches_max} matches: {REMEDY}")
@@ -254,22 +274,39 @@ pub(super) fn reason(why: &HaltReason) -> String {
 
 /// `halted` for a rule that is evaluated but does not react; `stopped` for a rule that is not evaluated.
 pub(super) const fn state(why: &HaltReason) -> RuleState {
-    if is_stopped(why) {
+    if why.is_stop() {
         RuleState::Stopped
     } else {
         RuleState::Halted
     }
 }
 
-/// Whether the rule is not evaluated at all.
-pub(super) const fn is_stopped(why: &HaltReason) -> bool {
-    !matches!(why, HaltReason::Flood { .. })
-}
-
 /// Returns one sentence with the rule, its state and the reason.
 pub(super) fn described(halted: &Halted) -> String {
     let Halted { rule, why } = halted;
     format!("rule {rule} is {}: {}", state(why), reason(why))
+}
+
+/// Joins steps into one. If a conclusion or a record changes twice, the later change wins.
+pub(super) fn merged(steps: impl IntoIterator<Item = Step>) -> Step {
+    let mut all = Step::default();
+    for step in steps {
+        all.conclusions.extend(step.conclusions);
+        all.records.extend(step.records);
+        all.halted.extend(step.halted);
+        all.warnings.extend(step.warnings);
+        all.logs.extend(step.logs);
+    }
+    keep_last(&mut all.conclusions, |conclusion| conclusion.path.clone());
+    keep_last(&mut all.records, |record| record.key);
+    all
+}
+
+fn keep_last<T, K: Ord>(items: &mut Vec<T>, key: impl Fn(&T) -> K) {
+    let mut seen = BTreeSet::new();
+    items.reverse();
+    items.retain(|item| seen.insert(key(item)));
+    items.reverse();
 }
 
 /// Returns the log lines for a step.
@@ -306,6 +343,7 @@ pub(super) fn records(tree: &Snapshot) -> Vec<Record> {
                 let record = || {
                     let state = match (state, node.stored_value()) {
                         (PENDING, _) => pending(&node)?,
+                        (OLD, Some(Value::Timestamp(at))) => RecordState::Old { at: *at },
                         (WAITING, Some(Value::Timestamp(from))) => {
                             RecordState::Waiting { from: *from }
                         }
@@ -382,10 +420,12 @@ pub(super) fn braked(tree: &Snapshot) -> Vec<Halted> {
         let Some(Value::Int(reactions_max)) = rule.attribute(BRAKE) else {
             return None;
         };
-        let reactions_max = u64::try_from(*reactions_max).ok()?;
+        let why = u64::try_from(*reactions_max).map_or(HaltReason::Runaway, |reactions_max| {
+            HaltReason::Flood { reactions_max }
+        });
         Some(Halted {
             rule: Text::new(rule.label().as_str()),
-            why: HaltReason::Flood { reactions_max },
+            why,
         })
     });
     braked.collect()

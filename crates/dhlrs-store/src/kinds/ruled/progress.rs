@@ -6,12 +6,14 @@
 
 use std::sync::Arc;
 
+use dhlrs_bag::Snapshot;
 use dhlrs_path::StoreName;
 use dhlrs_rules::Rules;
 
 use crate::durable::record::Record;
 use crate::durable::rules::Progress;
-use crate::kinds::ruled::{RuleContext, Ruled};
+use crate::kinds::Concluded;
+use crate::kinds::ruled::{RuleContext, Ruled, own};
 use crate::port::provenance::{Basis, SourceBasis};
 use crate::serving::readers::CatchUp;
 use crate::serving::whole_states::WholeStates;
@@ -44,7 +46,7 @@ impl Ruled {
         // that read this store.
         let is_needed = cx.state.config.logged
             && self.leading.is_none()
-            && self.absent.is_empty()
+            && (self.absent.is_empty() || self.own.are_written)
             && (self.has_effects || cx.readers.is_read(&cx.state.config.name));
         if !self.has_begun() || !is_needed && self.progress.is_none() {
             return;
@@ -62,8 +64,9 @@ impl Ruled {
             .progress
             .as_ref()
             .filter(|logged| !has_edits && follows(&progress, logged));
-        // Rules that read this store need every state.
-        if logged.is_some_and(|logged| is_near(&progress, logged))
+        // Rules that read this store need every state. With own facts, a revision that is not logged could count as missed.
+        if !self.own.are_written
+            && logged.is_some_and(|logged| is_near(&progress, logged))
             && !cx.readers.is_read(&cx.state.config.name)
         {
             return;
@@ -111,26 +114,42 @@ impl Ruled {
         }
     }
 
-    /// Returns a warning for each source that cannot resume at the revision where the previous process stopped.
-    pub(super) fn gaps(&self) -> Vec<String> {
-        let progress = self.progress.iter().filter(|_| self.resumes);
-        let gap = |(name, last): &(String, u64)| {
-            let seen = self.sources.get(&StoreName::new(name).ok()?);
+    /// Reports each source that cannot resume at the revision where the previous process stopped.
+    pub(super) fn gaps(&self, tree: &Snapshot) -> Concluded {
+        // A new rule text replays nothing, but inherits the own facts.
+        let inherits = !self.has_begun()
+            && self
+                .own
+                .types
+                .iter()
+                .any(|name| tree.root().child(name).is_some());
+        let progress = self.progress.iter().filter(|_| self.resumes || inherits);
+        let mut gaps = Concluded::default();
+        for (name, last) in progress.flat_map(|own| &own.revisions) {
+            let seen = StoreName::new(name)
+                .ok()
+                .and_then(|name| self.sources.get(&name));
             // Skip sources that are or depend on mirrors: after a restart, they are too stale to trigger calls anyway.
             // Skip rule stores too, because a gap in a rule store is really a gap in one of its sources.
-            let seen = seen.filter(|seen| seen.up_to_date.is_none() && seen.basis().is_none())?;
+            let Some(seen) =
+                seen.filter(|seen| seen.up_to_date.is_none() && seen.basis().is_none())
+            else {
+                continue;
+            };
             let first = last.saturating_add(1);
             // The revisions that a restored store skips have no changes.
             let end = seen.revision.min(seen.tree.image_counters().revision);
-            (first <= end).then(|| {
-                format!(
+            if first <= end {
+                gaps.edits.extend(
+                    own::missed(name, end).filter(|_| self.own.are_written && self.reacts()),
+                );
+                gaps.warnings.push(format!(
                     "the rules cannot replay revisions {first} to {end} of {name}: if the node has \
                      crashed, short-lived matches in those revisions may not have triggered a call"
-                )
-            })
-        };
-        let revisions = progress.flat_map(|own| &own.revisions);
-        revisions.filter_map(gap).collect()
+                ));
+            }
+        }
+        gaps
     }
 
     /// Records which revisions of a source are old history from a catch-up. Call it before the revisions are handed

@@ -8,7 +8,7 @@ use dhlrs_rules::{Changes, Step};
 use crate::kinds::Concluded;
 use crate::kinds::ruled::nodes::{self, Difference};
 use crate::kinds::ruled::sources::{Advance, Cut, Seen};
-use crate::kinds::ruled::{Happened, RuleContext, Ruled, facts, restores};
+use crate::kinds::ruled::{Happened, RuleContext, Ruled, facts, own, restores};
 use crate::port::{Output, Outputs};
 use crate::serving::forward::cause::{answer_id, mark_answered};
 use crate::state::State;
@@ -71,7 +71,13 @@ impl Ruled {
             concluded.warnings.extend(self.analyse(cx));
         }
         if let Some(leading) = &mut self.leading {
-            leading.keep(&concluded.edits);
+            leading.keep(&concluded.edits, &self.own);
+            if concluded.has_read
+                && self.own.are_written
+                && let Some(seen) = self.sources.get(&leading.store)
+            {
+                leading.keep_progress(seen.revision);
+            }
         }
         Some(concluded)
     }
@@ -83,6 +89,19 @@ impl Ruled {
         out: &mut Outputs,
     ) -> Option<Concluded> {
         self.allow_reactions(self.ages.stale(now));
+        if !self.own.unseen.is_empty() {
+            return Some(self.write_own_facts(cx.state));
+        }
+        if let Some(concluded) = self.follow_jump(cx.state, now) {
+            return Some(concluded);
+        }
+        if self
+            .reasoner
+            .as_ref()
+            .is_some_and(|reasoner| reasoner.has_own_writes())
+        {
+            return Some(self.write_own_facts(cx.state));
+        }
         if let Some(happened) = self.inbox.pop_front() {
             return Some(self.take_up(cx.state, now, happened, out));
         }
@@ -106,10 +125,9 @@ impl Ruled {
         }
         if let Some(cut) = self.sources.next_cut(now) {
             // Evaluate time conditions in a separate step first. Otherwise their conclusions would inherit this
-            // change's cause, and the rules that read those conclusions would wrongly detect a loop.
-            let by_clock = self
-                .sources
-                .has_cause(&cut)
+            // change's cause, and the rules that read those conclusions would wrongly detect a loop. Own facts would miss a delay
+            // that has ended before this change.
+            let by_clock = (self.own.are_written || self.sources.has_cause(&cut))
                 .then(|| self.follow_clock(cx.state, now))
                 .flatten();
             return Some(by_clock.unwrap_or_else(|| self.follow_sources(cx, now, cut)));
@@ -138,6 +156,16 @@ impl Ruled {
             .or_else(|| self.react(cx.state, now, out))
     }
 
+    /// Continues the current revision, with the own facts that others have changed.
+    fn write_own_facts(&mut self, state: &State) -> Concluded {
+        let unseen = std::mem::take(&mut self.own.unseen);
+        let step = self
+            .reasoner
+            .as_mut()
+            .map(|reasoner| reasoner.step(self.sources.time(), unseen));
+        self.concluded(state, step.unwrap_or_default())
+    }
+
     fn take_up(
         &mut self,
         state: &State,
@@ -154,7 +182,7 @@ impl Ruled {
                 self.want(rules, skips, out);
                 Step::default()
             }
-            (_, None) => Step::default(),
+            (_, None) | (Happened::Removed(_), _) => Step::default(),
             (Happened::Settled(errand, outcome), Some(reasoner)) => {
                 match self.under_way.remove(&errand) {
                     Some(reaction) => {
@@ -164,15 +192,8 @@ impl Ruled {
                 }
             }
             (Happened::Forgotten(keys), Some(reasoner)) => {
-                let (mut all, time) = (Step::default(), self.sources.advance_time(now));
-                for key in keys {
-                    let step = reasoner.forget(time, key);
-                    all.conclusions.extend(step.conclusions);
-                    all.records.extend(step.records);
-                    all.halted.extend(step.halted);
-                    all.warnings.extend(step.warnings);
-                }
-                all
+                let time = self.sources.advance_time(now);
+                nodes::merged(keys.into_iter().map(|key| reasoner.forget(time, key)))
             }
             (Happened::Resumed(rule), Some(reasoner)) => {
                 self.is_analysis_stale = true;
@@ -236,6 +257,8 @@ impl Ruled {
             return None;
         }
         let (mut changes, mut source, mut cause) = (Changes::new(), None, Vec::new());
+        let mut missed = Vec::new();
+        let writes_own = self.own.are_written && self.reacts();
         for Advance {
             store,
             before,
@@ -250,7 +273,17 @@ impl Ruled {
                 continue;
             };
             let known = changes.len();
-            facts::between(facts, [before, seen], revised, &mut changes);
+            let has_all = facts::between(facts, [before, seen], revised, &mut changes);
+            if !has_all && writes_own && seen.up_to_date.is_none() && seen.basis().is_none() {
+                missed.extend(own::missed(store.as_str(), seen.revision));
+            }
+            if has_all
+                && changes.len() > known
+                && let Some(leading) = &mut self.leading
+                && let Some(strong) = self.sources.get(&leading.store)
+            {
+                leading.facts_changed_at = strong.revision;
+            }
             changes = changes.and(store.as_str(), seen.revision);
             if self
                 .history
@@ -282,12 +315,24 @@ impl Ruled {
         mark_answered(&mut cause);
         let causes: Vec<Text> = cause.iter().map(|id| self.name_of(id)).collect();
         let changes = changes.caused_by(causes.iter().map(Text::as_str));
-        let has_read = !changes.is_empty();
+        let has_facts = !changes.is_empty();
+        // The progress of a leader is itself a revision of its source.
+        let has_read = has_facts || writes_own && self.leading.is_none() && source.is_some();
         let step = self.reasoner.as_mut()?.step(self.sources.time(), changes);
+        if self.reasoner.as_mut()?.take_lost_own_writes() {
+            missed
+                .extend(source.and_then(|(store, revision)| own::missed(store.as_str(), revision)));
+        }
         let reason = source
             .filter(|_| !step.is_empty())
             .map(|(store, revision)| format!("{store}@{revision}"));
         let mut concluded = self.concluded(state, step);
+        concluded.edits.extend(missed);
+        self.fact_steps += u64::from(has_facts);
+        // The fields of the first fact may arrive one by one, and the check reads all facts.
+        if has_facts && self.fact_steps >= 16 && self.fact_steps.is_power_of_two() {
+            concluded.warnings.extend(self.new_fact_warnings());
+        }
         if is_restore {
             restores::mark_records(&mut concluded.edits);
         }
@@ -308,9 +353,13 @@ impl Ruled {
         let tree = state.head.bag.snapshot();
         let mut difference = Difference::new(&tree);
         let warnings = nodes::warnings(&step);
+        let logs = step.logs.iter().map(ToString::to_string).collect();
         difference.step(step);
+        let mut edits = difference.edits();
+        self.own.put_state_first(&mut edits);
         Concluded {
-            edits: difference.edits(),
+            edits,
+            logs,
             warnings,
             ..Concluded::default()
         }

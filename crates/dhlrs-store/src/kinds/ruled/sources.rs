@@ -130,6 +130,12 @@ impl Sources {
         self.time.unwrap_or(Timestamp::MIN)
     }
 
+    pub(super) fn shift_time(&mut self, now: Timestamp, jump_ns: i64) {
+        self.time = self
+            .time
+            .map(|time| Timestamp::from_ns(time.as_ns().saturating_add(jump_ns.max(0))).min(now));
+    }
+
     /// Advances to the latest time at which the current cut is known to be valid, and returns that time.
     pub(super) fn advance_time(&mut self, now: Time) -> Timestamp {
         const MS_NS: i64 = 1_000_000;

@@ -2,13 +2,14 @@
 
 use dhlrs_bag::BagNode;
 use dhlrs_clock::Time;
-use dhlrs_path::StoreName;
+use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Halted, Reasoner};
 use dhlrs_wire::status_view::{
     FunctionView, HealthGrade, MismatchView, RuleState, RuleView, RulesView,
 };
 use dhlrs_wire::{Problem, ProblemKind};
 
+use crate::kinds::ruled::facts::Facts;
 use crate::kinds::ruled::{Ruled, nodes};
 use crate::kinds::shown::clamped;
 use crate::state::State;
@@ -88,10 +89,12 @@ impl Ruled {
             reacts_at: reacts_at.map(ToString::to_string),
             node: reacts_at.map(|_| state.config.node.to_string()),
             problems,
-            warnings: self.warnings.clone(),
+            warnings: [self.warnings.clone(), reasoner.fact_warnings()].concat(),
             catching_up: self.is_catching_up(),
             faults: reasoner.faults(),
-            misfits: misfits.collect(),
+            misfits: misfits
+                .chain(self.facts.values().flatten().flat_map(Facts::mismatches))
+                .collect(),
             sources: sources.collect(),
             ages: ages.collect(),
             functions: functions.collect(),
@@ -146,6 +149,41 @@ impl Ruled {
                 "the leader has given up {failed} reactions: inspect them at the leader, and remove `failed.RULE`"
             ));
         }
+        let store = &state.config.name;
+        let records = self.leaders_records().unwrap_or(tree.root());
+        for rule in records
+            .child(nodes::OLD)
+            .iter()
+            .flat_map(BagNode::children)
+            .filter(|rule| !rule.is_empty())
+        {
+            let name = rule.label();
+            let path = Path::from_labels([nodes::OLD, name.as_str()]).unwrap_or_default();
+            problems.push(format!(
+                "rule {name} has not reacted to {} matches that are older than the rule: \
+                 `dhlrs rm '//{store}/{path}'` lets them react, \
+                 and `dhlrs rules load --skip` of the same text skips them",
+                rule.stored_len()
+            ));
+        }
+        for source in records
+            .child(nodes::MISSED)
+            .iter()
+            .flat_map(BagNode::children)
+        {
+            problems.push(format!(
+                "the rules have missed {} of {}, so their own facts may lack changes: \
+                 check them, and run `dhlrs rm //{store}/missed`",
+                source.stored_value().cloned().unwrap_or_default(),
+                source.label()
+            ));
+        }
+        for rule in reasoner.slowed() {
+            let due = reasoner.status(rule).map_or(0, |status| status.due);
+            problems.push(format!(
+                "rule {rule} has reached its pace, and {due} of its reactions wait"
+            ));
+        }
         problems.extend(self.sources.problem());
         problems.extend(self.ages.too_old(now).chain(self.lead_problem()));
         problems
@@ -176,6 +214,12 @@ fn rule_view(reasoner: &Reasoner, rule: &str, halted: &[Halted]) -> RuleView {
         pending: status.map(|status| status.pending),
         failed: status.map(|status| status.failed),
         loops_cut: status.map(|status| status.loops_cut),
+        dropped_writes: status
+            .map(|status| status.dropped_writes)
+            .filter(|count| *count > 0),
+        missed_calls: status
+            .map(|status| status.missed_calls)
+            .filter(|count| *count > 0),
         last_error: status
             .and_then(|status| status.last_error.as_ref())
             .map(ToString::to_string),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::{BagNode, Snapshot, Value};
+use dhlrs_bag::{BagNode, Edit, Snapshot, Text, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_rules::Changes;
@@ -13,7 +13,7 @@ use crate::kinds::Concluded;
 use crate::kinds::difference::TreeDifference;
 use crate::kinds::ruled::nodes::{FIRED, KEPT_BY_LEADER};
 use crate::kinds::ruled::restores::uncommitted_records;
-use crate::kinds::ruled::{RuleContext, Ruled};
+use crate::kinds::ruled::{RuleContext, Ruled, own};
 use crate::planted::MirrorFault;
 use crate::port::Outputs;
 use crate::port::strong::Role;
@@ -79,13 +79,31 @@ impl Ruled {
                 if seen.revision >= fence || MirrorFault::LeaderDoesNotWait.is_planted() {
                     (leading.phase, leading.has_records, leading.failure) =
                         (Phase::Reacting(fence), true, None);
-                    let mut records =
-                        replaced(cx.state, KEPT_BY_LEADER, Some((&seen.tree, &leading.place)));
-                    let restored = uncommitted_records(
+                    let mut records = replaced(
+                        cx.state,
+                        KEPT_BY_LEADER
+                            .into_iter()
+                            .chain(self.own.types.iter().map(Text::as_str)),
+                        Some((&seen.tree, &leading.place)),
+                    );
+                    let mut restored = uncommitted_records(
                         &cx.state.head.bag.snapshot(),
                         seen.tree.stored_node(&leading.place),
                     );
-                    leading.keep(&restored);
+                    let read = seen
+                        .tree
+                        .get(leading.progress_path().as_str())
+                        .and_then(Value::as_int)
+                        .map(i64::cast_unsigned);
+                    // The tree shows changes from before this process, and the process has seen removals.
+                    let mut facts = self.facts.get(&leading.store).into_iter().flatten();
+                    if let Some(read) = read.filter(|_| self.own.are_written)
+                        && (leading.facts_changed_at > read
+                            || facts.any(|facts| facts.changed_since(&seen.tree, read)))
+                    {
+                        restored.extend(own::missed(leading.store.as_str(), fence));
+                    }
+                    leading.keep(&restored, &self.own);
                     records.edits.extend(restored);
                     return Some(self.begin_with(records));
                 }
@@ -131,7 +149,29 @@ impl Ruled {
         let leading = self.leading.as_mut()?;
         let seen = self.sources.get(&leading.store)?;
         leading.answers_taken = (seen.revision, now.monotonic_ms + ANSWERS_EVERY_MS);
-        let mut records = replaced(state, [FIRED], Some((&seen.tree, &leading.place)));
+        let copy = Some((&seen.tree, &leading.place));
+        let mut records = replaced(state, self.own.types.iter().map(Text::as_str), copy);
+        let rules = self.reasoner.as_ref()?.rules();
+        // Own facts alone need no restart of the rules.
+        if !rules.concludes_from_answers() {
+            records.edits.first()?;
+            let head = state.head.bag.snapshot();
+            let removals = records
+                .edits
+                .iter()
+                .filter(|guarded| matches!(guarded.edit, Edit::Remove { .. }));
+            let removals =
+                removals.filter_map(|guarded| own::removals(rules, &head, guarded.edit.path()));
+            let facts = seen
+                .tree
+                .stored_node(&leading.place)
+                .map(|top| own::stored(rules, top));
+            removals
+                .chain(facts)
+                .for_each(|changes| self.own.unseen.extend(changes));
+            return Some(records);
+        }
+        records.edits.extend(replaced(state, [FIRED], copy).edits);
         records.edits.extend(uncommitted_records(
             &state.head.bag.snapshot(),
             seen.tree.stored_node(&leading.place),
@@ -195,9 +235,9 @@ impl Ruled {
 
 /// Returns the edits that replace these bags of records with the bags below the path in `by`. If `by` is `None`, the
 /// edits remove the bags.
-fn replaced(
+fn replaced<'a>(
     state: &State,
-    bags: impl IntoIterator<Item = &'static str>,
+    bags: impl IntoIterator<Item = &'a str>,
     by: Option<(&Snapshot, &Path<'static>)>,
 ) -> Concluded {
     let head = state.head.bag.snapshot();
