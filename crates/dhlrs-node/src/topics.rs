@@ -66,8 +66,8 @@ impl From<TransportError> for End {
 pub(crate) enum TopicUse {
     /// A publication, identified by its index in the store.
     Changes(usize),
-    /// Commands to the store.
-    Commands,
+    /// Commands to the store. `stamps`: each value gets its time of arrival.
+    Commands { stamps: bool },
     /// The events of the store's replicas.
     Replicas,
 }
@@ -138,7 +138,7 @@ impl TopicTask {
                 TopicUse::Changes(publication) => {
                     publishing::run(self, publication, &mut progress).await
                 }
-                TopicUse::Commands => consuming::run(self, &mut progress).await,
+                TopicUse::Commands { .. } => consuming::run(self, &mut progress).await,
                 TopicUse::Replicas => replicating::run(self, &mut progress).await,
             };
             if progress.records > before {
@@ -170,7 +170,7 @@ impl TopicTask {
                 End::Stopped(why) => {
                     let used_for = match self.used_for {
                         TopicUse::Changes(_) => "published",
-                        TopicUse::Commands => "consumed",
+                        TopicUse::Commands { .. } => "consumed",
                         TopicUse::Replicas => "used",
                     };
                     warn!(store = %self.store, topic = %self.url, "the topic is no longer {used_for}: {why}");
@@ -243,7 +243,7 @@ impl TopicTask {
         progress.told_at = Some(Instant::now());
         let used_for = match self.used_for {
             TopicUse::Changes(_) => "publish",
-            TopicUse::Commands => "consume",
+            TopicUse::Commands { .. } => "consume",
             TopicUse::Replicas => "replicate",
         };
         let status = TopicStatus {

@@ -120,9 +120,9 @@ pub use port::{Gossip, Neighbour, Reacting, Recovered, Revised, Source};
 pub use request::{Caller, ErrandId, RequestId};
 #[doc(hidden)]
 pub use serving::forward::echo::EchoFilter;
-#[doc(hidden)]
-pub use serving::forward::lacking::Lacking;
 pub use serving::forward::lacking::Unpublished;
+#[doc(hidden)]
+pub use serving::forward::lacking::{Lacking, TopicFinding};
 pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication};
 #[doc(hidden)]
 pub use serving::forward::recent::PendingRevision;
@@ -130,6 +130,8 @@ pub use serving::forward::recent::PendingRevision;
 pub use serving::readers::{CatchUp, StoreCatalog, stores_behind};
 
 pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
+#[doc(hidden)]
+pub use serving::records::STAMP;
 #[doc(hidden)]
 pub use serving::records::typed_value;
 pub use serving::records::{NodeRecord, Recorded, content_from_json};

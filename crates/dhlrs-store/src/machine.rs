@@ -11,6 +11,7 @@ mod links;
 mod locks;
 mod named_blobs;
 mod notify;
+mod omissions;
 mod publications;
 mod questions;
 mod recover;
@@ -69,6 +70,7 @@ pub struct Store {
     setup: Setup,
     /// The state of the log recovery in progress. Empty while the store is open.
     recovery: Box<Recovery>,
+    omissions: omissions::Omissions,
 }
 
 impl Store {
@@ -180,6 +182,7 @@ impl Store {
             neighbours: Neighbours::new(),
             setup,
             recovery: Box::default(),
+            omissions: omissions::Omissions::default(),
         };
         if !store.state.config.logged {
             store.opened_for_the_first_time();

@@ -120,6 +120,8 @@ pub enum AnyRequest {
     Roster(#[serde(with = "text")] dhlrs_path::StoreName),
     /// Asks a store whether it is replicated.
     IsReplica,
+    /// Reports a gap, or its end, to the target of a forward.
+    Gap(Box<crate::GapNotice>),
     // Add new request types here, before the variants that serde skips.
     #[serde(skip)]
     OpenSession,
@@ -219,6 +221,8 @@ pub enum AnyReply {
         #[serde(deserialize_with = "bounded_vec::<_, _, NOTES_MAX>")] Vec<Note>,
     ),
     IsReplica(bool),
+    /// The action that an admin has marked a gap for. `None`: it is not marked.
+    Gap(Option<BacklogAction>),
     // Add new reply types here, before the variants that serde skips.
     #[serde(skip)]
     Session {
@@ -290,7 +294,7 @@ impl AnyRequest {
                 let levels = extras.iter().map(|extra| match extra {
                     Extra::Unchanged { .. } | Extra::Confirm | Extra::Add { .. } => 4,
                     Extra::Lead(_) | Extra::Once(_) | Extra::Expire { .. } | Extra::Locked(_) => 5,
-                    Extra::Settle { .. } | Extra::Series(_) => 7,
+                    Extra::Settle { .. } | Extra::Series(_) | Extra::Consumed { .. } => 7,
                 });
                 let level = levels.max().unwrap_or(1);
                 (
@@ -328,6 +332,7 @@ impl AnyRequest {
             Self::NextChanges(_) => (Store, 4, Reads, NoPath),
 
             Self::IsReplica => (Store, 7, Reads, NoPath),
+            Self::Gap(notice) => (Store, 7, Writes, Subtree(&notice.path)),
             Self::Feeds { .. } => (Store, 1, Reads, NoPath),
             Self::Checkpoint => (Store, 1, Reads, WholeStore),
             Self::MarkCheckpoint { .. } | Self::Drafts(DraftsRequest::List { .. }) => {

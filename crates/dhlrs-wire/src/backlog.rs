@@ -1,6 +1,9 @@
 //! The backlogs of forwards and publications: their reports, and the actions on their gaps.
 
+use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
+
+use crate::{Incarnation, text};
 
 /// The maximum number of reports in a received answer. A store has up to 64 forwards and 64 publications.
 pub(crate) const BACKLOGS_MAX: usize = 1_024;
@@ -41,4 +44,19 @@ pub enum BacklogAction {
     Repair,
     /// Marks the gap as resolved without sending anything.
     Dismiss,
+}
+
+/// The state of a forward's gap, as its source reports it to the target.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GapNotice {
+    /// The path in the target to which the forward writes.
+    #[serde(with = "text")]
+    pub path: Path<'static>,
+    /// The source's address and pattern. All members of a cluster use the same address.
+    pub source: String,
+    pub incarnation: Incarnation,
+    /// The cause of the gap, for people. `None`: the forward has no gap.
+    pub cause: Option<String>,
+    pub is_repairing: bool,
 }

@@ -129,6 +129,9 @@ pub enum Extra {
     /// ordinary one.
     #[doc(hidden)]
     Series(KeySeries),
+    /// A precondition that the previous command of a topic was executed: the store's position in the topic must be this one.
+    #[doc(hidden)]
+    Consumed { topic: String, position: String },
 }
 
 /// The time to live (TTL) of a bag node.

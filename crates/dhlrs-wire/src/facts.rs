@@ -180,7 +180,11 @@ fn extra_path(extra: &Extra) -> Option<Path<'_>> {
         | Extra::Expire { path, .. }
         | Extra::Settle { path, .. }
         | Extra::Locked(path) => Some(path.borrowed()),
-        Extra::Confirm | Extra::Lead(_) | Extra::Once(_) | Extra::Series(_) => None,
+        Extra::Confirm
+        | Extra::Lead(_)
+        | Extra::Once(_)
+        | Extra::Series(_)
+        | Extra::Consumed { .. } => None,
     }
 }
 

@@ -8,13 +8,14 @@ use crate::values::target::StoreTarget;
 pub struct ForwardArgs {
     /// The action
     pub action: ForwardAction,
-    /// The source store: MACHINE/PROCESS/STORE or '//STORE'
+    /// The source store, or a target store whose status lists the gap: MACHINE/PROCESS/STORE or '//STORE'
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
     /// Selects a forward or publication by its target, as shown in the `backlog` line of `dhlrs status`
     ///
     /// By default, the command selects every forward and publication that has a gap (dropped changes). If the store has
-    /// just one forward or publication, that one is always selected.
+    /// just one forward or publication, that one is always selected. If that selects nothing, it selects the gaps of all
+    /// forwards into the store.
     #[arg(long, value_name = "TARGET")]
     pub to: Option<String>,
     /// The connection options.

@@ -62,6 +62,7 @@ pub struct ServeArgs {
     /// - reacts=NODE: runs reactions only on NODE. `here` means this node, and //STORE means
     ///   the leader of that strong store.
     /// - brake=N: a rate limit; halts any rule that exceeds N reactions per minute.
+    /// - pace=N: slows each rule to N reactions per minute, instead of halting it.
     ///
     /// Options for a mirror:
     /// - or=MACHINE/PROCESS/STORE: a fallback source, used if the sources before it fail.
@@ -173,7 +174,8 @@ pub struct ServeArgs {
     ///
     /// With the prefix `exact,`, the target is made identical to the source when the forward first starts and after a
     /// gap (dropped changes). Bag nodes that exist only at the target are then removed. With the prefix `keep,`,
-    /// removals and expiries are not forwarded.
+    /// removals and expiries are not forwarded. With `keep=RECORDS,`, such as `keep=orders.*,`, removals inside
+    /// those records are forwarded.
     #[arg(long, value_name = "[exact,|keep,]STORE/PATTERN=ADDRESS")]
     pub forward: Vec<Forward>,
     /// Limits the backlog of unsent changes per forward or publication, e.g. 500MiB; by default 4GiB
@@ -194,6 +196,9 @@ pub struct ServeArgs {
     /// removes the bag node. Requires --data or --cluster.
     #[arg(long, value_name = "STORE/PATTERN=URL")]
     pub consume: Vec<TopicOption>,
+    /// Writes the time of arrival of each consumed value to its attribute `at`, so that equal readings count as changes
+    #[arg(long, requires = "consume")]
+    pub stamp: bool,
     /// Registers a program or a URL as a function that rules can call (repeatable)
     ///
     /// Each call is passed as JSON: to a program on stdin, and to a URL in a POST request. A call may be delivered more

@@ -71,6 +71,9 @@ pub struct SetArgs {
     /// Without this option, setting an unchanged value is a no-op.
     #[arg(long)]
     pub confirm: bool,
+    /// Also writes the time of arrival to the attribute `at`, so that equal readings count as changes
+    #[arg(long)]
+    pub stamp: bool,
     /// The compare-and-swap preconditions.
     #[command(flatten)]
     pub unchanged: UnchangedArgs,

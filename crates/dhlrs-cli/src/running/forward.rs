@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dhlrs::{BacklogReport, StoreAddress, StoreHandle};
-use dhlrs_wire::{NodeReport, PartPhase, RefusalKind};
+use dhlrs_wire::{NodeReport, PartPhase, Problem, ProblemKind, RefusalKind};
 use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
@@ -15,6 +15,9 @@ use crate::output::notes::remark;
 
 /// The polling interval for the state of a repair.
 const POLL_TIME: Duration = Duration::from_millis(200);
+
+const CHOICE_HINT: &str = "specify the source store, or a target store that lists the gap; \
+                           --to takes a target as `dhlrs status` shows it";
 
 pub(crate) async fn forward(
     client: &Client,
@@ -30,10 +33,17 @@ pub(crate) async fn forward(
     if let Some(target) = &args.to {
         request = request.to(target);
     }
-    let mut reports = request.timeout(client.timeout()).await.map_err(|cause| match cause.refusal() {
-Some(RefusalKind::Missing) => Failure::from(cause).hint("specify the source store; --to takes a target from the `backlog` lines of `dhlrs status`"),
-_ => cause.into(),
-})?;
+    let mut reports =
+        request
+            .timeout(client.timeout())
+            .await
+            .map_err(|cause| match cause.refusal() {
+                Some(RefusalKind::Missing) => Failure::from(cause).hint(CHOICE_HINT),
+                _ => cause.into(),
+            })?;
+    let address = store.address().clone();
+    let own = store.backlogs().timeout(client.timeout()).await?;
+    let is_incoming = |report: &BacklogReport| own.iter().all(|own| own.pattern != report.pattern);
     if args.action == ForwardAction::Repair {
         await_repairs(client, &sender(client, store).await?, &mut reports).await?;
     }
@@ -41,6 +51,7 @@ _ => cause.into(),
         let outcome = match args.action {
             ForwardAction::Dismiss => "dismissed",
             ForwardAction::Repair if report.is_repairing => "repairing",
+            ForwardAction::Repair if is_incoming(report) => "marked for its source to repair",
             ForwardAction::Repair => "repaired",
         };
         out.line(&match json {
@@ -53,7 +64,32 @@ _ => cause.into(),
             remark("repair_waits", &message, hint, json);
         }
     }
+    if args.to.is_none()
+        && !reports
+            .iter()
+            .any(|report| report.is_repairing || is_incoming(report))
+    {
+        remark_other_gaps(client, &address, json).await;
+    }
     Ok(Exit::Done)
+}
+
+/// The store's own gaps are settled, so any other gap belongs to a forward into the store.
+async fn remark_other_gaps(client: &Client, store: &StoreAddress, json: bool) {
+    let is_gap = |problem: &Problem| {
+        problem.kind == ProblemKind::ForwardGap
+            && problem.store.as_deref() == Some(store.store().as_str())
+    };
+    if let Ok(node) = report_of(client, store.node().clone(), true).await
+        && node.problems.listed().iter().any(is_gap)
+    {
+        remark(
+            "other_gaps",
+            "the store lists further gaps, such as those of forwards into it",
+            "choose each with --to; `dhlrs status` shows their targets",
+            json,
+        );
+    }
 }
 
 /// Returns a handle to the store on the node that runs the store's forwards. In a cluster, that node is the leader.

@@ -12,7 +12,7 @@ use crate::values::duration::parse_duration;
 
 /// The value of `--store`: `NAME[=owned[,memory|,sync=DURATION]]`,
 /// `NAME=replicated[,root=KEY][,retain=all][,attachments=all][,topic=URL]`,
-/// `NAME=rules:FILE[,reacts=here|MACHINE/PROCESS|//STORE][,brake=N]` or
+/// `NAME=rules:FILE[,reacts=here|MACHINE/PROCESS|//STORE][,brake=N|,pace=N]` or
 /// `NAME=mirror:ADDRESS[,or=STORE][,every=DURATION]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreOption {
@@ -65,6 +65,8 @@ pub struct RulesOption {
     pub reacts: Option<Reacts>,
     /// The rate limit, in reactions per rule per minute.
     pub brake: Option<u64>,
+    /// The reactions per minute to which each rule is slowed.
+    pub pace: Option<u64>,
 }
 
 /// The node that executes reactions.
@@ -144,6 +146,8 @@ pub struct Forward {
     pub address: Address,
     /// The mode selected by the `exact,` or `keep,` prefix.
     pub mode: ForwardMode,
+    /// The pattern in the prefix `keep=RECORDS,`.
+    pub records: Option<String>,
 }
 
 /// The value of `--publish` or `--consume`: `STORE/PATTERN=URL`.
@@ -270,7 +274,8 @@ fn persistence_option(text: &str, option: &str) -> Result<Option<Persistence>, F
 }
 
 fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
-    const HINT: &str = "write NAME=rules:FILE, followed by any of ,reacts=here ,reacts=MACHINE/PROCESS ,reacts=//STORE ,brake=N";
+    const HINT: &str = "write NAME=rules:FILE, followed by any of ,reacts=here ,reacts=MACHINE/PROCESS ,reacts=//STORE ,brake=N ,pace=N";
+    let mut pace = None;
     let (mut file, mut reacts, mut brake) = (rules, None, None);
     // Split from the right, because a file name may contain commas.
     while let Some((rest, (name, value))) = file
@@ -291,11 +296,15 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
                     node.map_err(|cause| usage(text, format!("in `{value}`: {cause}"), HINT))?;
                 reacts = Some(Reacts::At(node));
             }
-            ("brake", number) => {
+            ("brake" | "pace", number) => {
                 let number = number.parse();
                 let number =
                     number.map_err(|_| usage(text, format!("`{value}` is not a number"), HINT))?;
-                brake = Some(number);
+                if name == "pace" {
+                    pace = Some(number);
+                } else {
+                    brake = Some(number);
+                }
             }
             _ => break,
         }
@@ -308,6 +317,7 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
         file: file.into(),
         reacts,
         brake,
+        pace,
     })
 }
 
@@ -440,12 +450,20 @@ impl FromStr for Forward {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str = "write 'STORE/PATTERN=MACHINE/PROCESS/STORE/PATH', optionally prefixed with `exact,` or `keep,`";
+        const HINT: &str = "write 'STORE/PATTERN=MACHINE/PROCESS/STORE/PATH', optionally prefixed with `exact,`, `keep,` or `keep=RECORDS,`";
+        let mut records = None;
         // The mode precedes the store name, which cannot contain commas. A suffix would be ambiguous, because a path
         // can.
         let (mode, rest) = match text.split_once(',') {
             Some(("exact", rest)) => (ForwardMode::Exact, rest),
             Some(("keep", rest)) => (ForwardMode::Keep, rest),
+            Some((mode, rest))
+                if let Some(pattern) = mode.strip_prefix("keep=")
+                    && rest.contains('=') =>
+            {
+                records = Some(pattern.to_owned());
+                (ForwardMode::Keep, rest)
+            }
             _ => (ForwardMode::Plain, text),
         };
         if matches!(rest.split_once(','), Some(("exact" | "keep", _))) {
@@ -464,6 +482,7 @@ impl FromStr for Forward {
             pattern,
             address,
             mode,
+            records,
         })
     }
 }

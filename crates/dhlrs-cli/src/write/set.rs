@@ -182,6 +182,9 @@ pub(crate) fn request(
     if args.confirm {
         set = set.confirm();
     }
+    if args.stamp {
+        set = set.stamp();
+    }
     if let Some(reason) = &args.reason {
         set = set.reason(reason);
     }

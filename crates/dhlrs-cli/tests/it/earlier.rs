@@ -528,3 +528,40 @@ fn shares_rights_as_a_member() {
     drop(a);
     assert_eq!(lines(&start_earlier("a")), kept);
 }
+
+#[test]
+#[ignore = "needs the program of a release"]
+fn passes_gaps_on_and_takes_a_repair() {
+    let world = World::new();
+    let centre = world.serve(&["--name", "new/p"]);
+    let old = serve_earlier(&world, &["--connect", &centre.url]);
+    let options = ["--name", "gate/p", "--data", "gate", "--connect", &old.url];
+    let gate = world.serve(&options);
+    gate.dhlrs(&world, &["set", "//main/a", "1"]).ok();
+    gate.terminate();
+    let gate = world.serve(
+        &[
+            &options[..],
+            &[
+                "--forward",
+                "main/**=new/p/main",
+                "--forward",
+                "main/**=old/p/main",
+            ],
+        ]
+        .concat(),
+    );
+    dhlrs_process_testkit::until("the mark", || {
+        centre.dhlrs(&world, &["forward", "repair", "//main"]).code == 0
+    });
+    gate.dhlrs(
+        &world,
+        &["forward", "repair", "//main", "--to", "old/p/main"],
+    )
+    .ok();
+    for target in [&centre, &old] {
+        target
+            .dhlrs(&world, &["wait", "//main/a", "1", "--timeout", "60s"])
+            .ok();
+    }
+}

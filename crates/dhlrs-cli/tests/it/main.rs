@@ -61,6 +61,7 @@ mod notes;
 mod odd_commands;
 mod outposts;
 mod radio;
+mod readings;
 mod released;
 mod replacing;
 mod replicas;

@@ -91,6 +91,7 @@ impl Sight {
             | AnyReply::History(_)
             | AnyReply::IsResolved(_)
             | AnyReply::IsReplica(_)
+            | AnyReply::Gap(_)
             | AnyReply::NotedPage(..)
             | AnyReply::PlainOutcomes(_)
             | AnyReply::PlainSearched(_)

@@ -285,6 +285,7 @@ impl Step<'_> {
             | AnyRequest::Attributions(_)
             | AnyRequest::Checkpoint
             | AnyRequest::IsReplica
+            | AnyRequest::Gap(_)
             | AnyRequest::IsResolved { .. }
             | AnyRequest::Search(_)
             | AnyRequest::WatchSearch(_)

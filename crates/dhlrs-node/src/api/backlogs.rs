@@ -18,7 +18,8 @@ impl StoreHandle {
     }
 
     /// Resends the current values through each forward and publication that has a gap. If the store has only one
-    /// forward or publication, uses it even without a gap.
+    /// forward or publication, uses it even without a gap. If that selects nothing, marks the gaps that the sources of
+    /// forwards have reported to this store, so that those sources repair them.
     ///
     /// Returns the backlog reports once the repair has begun. Use [`backlogs`](Self::backlogs) to see when the repair
     /// is complete. A remote caller needs admin rights.

@@ -4,6 +4,7 @@ pub(crate) mod append;
 mod envelope;
 mod part;
 mod queued;
+pub(crate) mod stamp;
 
 use std::time::Duration;
 
@@ -162,6 +163,15 @@ impl SetBuilder {
     /// Replaces scalar values along the path with bags.
     pub fn overwrite(mut self) -> Self {
         self.overwrite = true;
+        self
+    }
+
+    /// Also writes the current time to the attribute `at`, so that an equal reading is a change for rules, forwards and topics.
+    /// The stamps of one process increase, unless its clock is set back.
+    pub fn stamp(mut self) -> Self {
+        self.envelope
+            .stamps
+            .extend(self.path.as_ref().map(stamp::stamp));
         self
     }
 
@@ -587,6 +597,15 @@ impl WriteBuilder {
         self
     }
 
+    /// Like [`SetBuilder::stamp`], after the edits.
+    pub fn stamp(mut self, path: impl IntoPath) -> Self {
+        match path.into_path() {
+            Ok(path) => self.envelope.stamps.push(stamp::stamp(&path)),
+            Err(error) => self.edits = Err(error.into()),
+        }
+        self
+    }
+
     /// Like [`SetBuilder::unique_labels`], for each `set_from` of a transaction.
     pub fn unique_labels(mut self) -> Self {
         self.envelope.options.unique_labels = true;
@@ -645,10 +664,8 @@ impl WriteBuilder {
         self
     }
 
-    /// Makes a strong store refuse the write once this leadership term has ended. `None`: the store
-    /// is not strong.
-    pub(crate) fn under_lead(mut self, lead: Option<u64>) -> Self {
-        self.envelope.extras.extend(lead.map(Extra::Lead));
+    pub(crate) fn with_extra(mut self, extra: Option<Extra>) -> Self {
+        self.envelope.extras.extend(extra);
         self
     }
 

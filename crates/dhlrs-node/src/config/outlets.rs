@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_path::Pattern;
+use dhlrs_path::{Pattern, PatternStep};
 use dhlrs_store::{Forward, ForwardMode, TopicOptions};
 use dhlrs_transport::TransportUrl;
 
@@ -27,6 +27,44 @@ impl StoreOptions {
         self
     }
 
+    /// Adds a forward in the mode [`Keep`](ForwardMode::Keep) for the records that match `records`, such as `orders.*`. Removals
+    /// inside a record are sent, so the target keeps each record as it was last written.
+    #[must_use]
+    pub fn forward_keeping(self, pattern: &str, address: &str, records: &str) -> Self {
+        let mut options = self.forward_with(pattern, address, ForwardMode::Keep);
+        let is_valid = |records: &Pattern| {
+            records.query().is_none()
+                && !records.as_str().contains('/')
+                && records.steps().count() > 0
+                && records.steps().all(|step| step != PatternStep::AnyDepth)
+                && options.forwards.last().is_some_and(|forward| {
+                    forward
+                        .pattern
+                        .intersects_subtree(&records.literal_prefix())
+                })
+        };
+        let parsed = Pattern::parse(records).ok().filter(is_valid);
+        if parsed.is_none() {
+            let message = format!(
+                "cannot keep the records {records:?}: write a pattern without a store and without `**`, such as `orders.*`, that overlaps {pattern:?}"
+            );
+            options
+                .mistake
+                .get_or_insert(NodeError::new(NodeErrorKind::Config, message));
+        }
+        if let Some(last) = options.outlets.records.last_mut() {
+            *last = parsed;
+        }
+        options
+    }
+
+    /// Gives each [consumed](Self::consume) value its time of arrival, as [`SetBuilder::stamp`](crate::builders::SetBuilder::stamp) does.
+    #[must_use]
+    pub const fn stamp_commands(mut self) -> Self {
+        self.stamps_commands = true;
+        self
+    }
+
     /// Each forward with its mode.
     pub(crate) fn forward_modes(&self) -> impl Iterator<Item = (&Forward, &ForwardMode)> {
         self.forwards.iter().zip(&self.outlets.modes)
@@ -47,8 +85,17 @@ impl StoreOptions {
             .forward_modes()
             .filter(|(_, mode)| **mode != ForwardMode::Plain)
             .map(|(forward, mode)| format!("{mode:?} {} {}", forward.pattern, forward.to));
+        let records =
+            self.forwards
+                .iter()
+                .zip(&self.outlets.records)
+                .filter_map(|(forward, records)| {
+                    Some(format!("records {} {}", records.as_ref()?, forward.to))
+                });
         forwards
             .chain(modes)
+            .chain(records)
+            .chain((self.stamps_commands && !self.consumed.is_empty()).then(|| "stamp".to_owned()))
             .chain(
                 topics
                     .map(|(verb, (pattern, url))| format!("{verb} {pattern} {}", topic_name(url))),
@@ -69,6 +116,7 @@ pub(crate) fn topic_options(url: &str) -> TopicOptions {
     let url = url.parse::<TransportUrl>().ok();
     TopicOptions {
         shown: url.as_ref().map(ToString::to_string).unwrap_or_default(),
+        keeps_history: url.as_ref().is_some_and(TransportUrl::history),
         has_lists: url.is_some_and(|url| url.lists()),
     }
 }

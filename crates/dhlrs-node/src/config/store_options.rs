@@ -1,6 +1,7 @@
 //! The options of one store.
 
 use std::fmt::Display;
+use std::num::NonZeroU64;
 
 use dhlrs_bag::{Content, Value};
 use dhlrs_engine::ClusterNames;
@@ -47,6 +48,9 @@ pub struct StoreOptions {
     pub(crate) forwards: Vec<Forward>,
     /// The modes of the forwards, the bound of a backlog, and the spool of a strong store.
     pub(crate) outlets: OutletOptions,
+    pub(crate) pace: Option<NonZeroU64>,
+    /// Whether consumed commands get their time of arrival.
+    pub(crate) stamps_commands: bool,
     /// Each published pattern, with the URL of the topic that receives its changes.
     pub(crate) publications: Vec<(Pattern, String)>,
     /// The URL of each consumed topic, with the pattern of the paths that its commands may write.
@@ -141,6 +145,20 @@ impl StoreOptions {
         self.change_rules(|ruling, _| {
             ruling.reactions_max = Some(reactions_max);
             Ok(())
+        })
+    }
+
+    /// Slows the [`rules`](Self::rules) instead of halting them: each rule reacts this many times at once, and then this many
+    /// times a minute. It excludes [`brake`](Self::brake).
+    #[must_use]
+    pub fn pace(mut self, reactions_per_minute: u64) -> Self {
+        self.pace = NonZeroU64::new(reactions_per_minute);
+        self.change_rules(|_, _| match reactions_per_minute {
+            0 => Err(NodeError::new(
+                NodeErrorKind::Config,
+                "the pace of rules must be at least 1",
+            )),
+            _ => Ok(()),
         })
     }
 
@@ -249,9 +267,12 @@ impl StoreOptions {
             sync_within_ms: None,
             bindings: Bindings::new(),
             forwards: Vec::new(),
+            pace: None,
+            stamps_commands: false,
             outlets: OutletOptions {
                 backlog_bytes_max: BACKLOG_BYTES_MAX,
                 modes: Vec::new(),
+                records: Vec::new(),
                 topics: Vec::new(),
                 spool: None,
                 spooled: Vec::new(),
@@ -400,6 +421,7 @@ impl StoreOptions {
             let to = address.parse().map_err(mistake(what))?;
             options.forwards.push(Forward { pattern, to });
             options.outlets.modes.push(mode);
+            options.outlets.records.push(None);
             Ok(())
         })
     }
@@ -434,7 +456,7 @@ impl StoreOptions {
 
     /// Executes the commands that any program writes to the topic of a broker. The key of a record is a path that
     /// matches `pattern`, and the body is the new value as JSON. A record without a body removes the bag node. Each
-    /// command is executed once, in the order of the topic. A command that can never succeed goes to the dead-letter
+    /// command is executed once, as one revision, in the order of the topic. A command that can never succeed goes to the dead-letter
     /// topic `TOPIC-refused`, with the reason.
     #[must_use]
     pub fn consume(self, pattern: &str, url: &str) -> Self {

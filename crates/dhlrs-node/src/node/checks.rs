@@ -78,6 +78,11 @@ pub(super) fn check_rules(
         ruling.calls = Some(functions.keys().cloned().collect());
         let name = options.name.clone()?;
         let wrong = |what| NodeError::new(NodeErrorKind::Config, format!("store {name}: {what}"));
+        if options.pace.is_some() && ruling.reactions_max.is_some() {
+            return Err(wrong(
+                "rules can have a brake or a pace, but not both".to_owned(),
+            ));
+        }
         let leader_of = leader_of.as_ref();
         if let Some(store) = leader_of.filter(|store| !strong.contains(*store)) {
             return Err(wrong(format!(
@@ -172,7 +177,14 @@ pub(super) fn topics(
         let published = options.publications.iter().enumerate();
         let published = published.map(|(number, topic)| (topic, TopicUse::Changes(number)));
         let consumed = options.consumed.iter();
-        let consumed = consumed.map(|topic| (topic, TopicUse::Commands));
+        let consumed = consumed.map(|topic| {
+            (
+                topic,
+                TopicUse::Commands {
+                    stamps: options.stamps_commands,
+                },
+            )
+        });
         let whole = Pattern::subtree_of(&Path::default());
         let whole = whole.map_err(|error| {
             NodeError::caused_by(NodeErrorKind::Config, error.to_string(), error)
@@ -210,7 +222,10 @@ pub(super) fn topics(
             // The store records its read position under the topic's name.
             let is_same =
                 |(store, _, known, its): &(StoreName, Pattern, TransportUrl, TopicUse)| {
-                    let both = matches!((its, used_for), (TopicUse::Commands, TopicUse::Commands));
+                    let both = matches!(
+                        (its, used_for),
+                        (TopicUse::Commands { .. }, TopicUse::Commands { .. })
+                    );
                     both && *store == name && known.path() == url.path()
                 };
             if topics.iter().any(is_same) {

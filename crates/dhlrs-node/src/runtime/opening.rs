@@ -144,6 +144,7 @@ impl Driver {
         }
         if let Some(store) = engine.store_mut(&name) {
             store.configure_outlets(outlets);
+            store.set_pace(options.pace);
             if let Some(data) = durable {
                 store.keep_attributions(data.attributions(&name)?);
                 if let Some(source) = data.kept_log(&name) {

@@ -6,7 +6,7 @@ use std::hash::{BuildHasher, RandomState};
 use bytes::Bytes;
 use dhlrs_bag::Snapshot;
 use dhlrs_path::Path;
-use dhlrs_store::TopicCursor;
+use dhlrs_store::{TopicCursor, TopicFinding};
 use dhlrs_transport::{Look, Reading};
 
 use crate::entropy::random_bytes;
@@ -14,6 +14,9 @@ use crate::topics::event::{Event, body_within};
 use crate::topics::making::Batch;
 use crate::topics::publishing::Session;
 use crate::topics::{End, Progress};
+
+/// Marks the records of a history that are no changes. Earlier consumers would refuse a removal with a new header.
+const REASON: &str = "topic repair";
 
 /// The result of comparing a topic's keys with a tree.
 struct Keys {
@@ -49,6 +52,11 @@ impl Session<'_> {
         let hash = |key: &str| hasher.hash_one(key);
         let foreign = std::mem::take(&mut self.foreign).into_iter();
         gone.extend(foreign.filter(|key| self.body(tree, key, body_bytes_max).is_none()));
+        let spared = if self.spares_keys {
+            std::mem::take(&mut gone).len()
+        } else {
+            0
+        };
         let is_new = self.cursor.position.is_none();
         if is_new && !gone.is_empty() && self.recorded.all(tree).next().is_none() {
             let why = format!(
@@ -67,7 +75,7 @@ impl Session<'_> {
             &self.source,
             self.revision(number),
             0,
-            None,
+            self.task.url.history().then(|| REASON.to_owned()),
             &[self.subscriber],
         );
         let random = random_bytes().unwrap_or_default();
@@ -97,7 +105,7 @@ impl Session<'_> {
             position: Some(self.last.to_string()),
             differs: false,
         };
-        Ok(())
+        self.note(TopicFinding::Compared { spared }).await
     }
 
     /// Whether the topic has the value of each bag node of this tree.
@@ -108,9 +116,11 @@ impl Session<'_> {
             gone,
         } = self.keys(tree).await?;
         // A former leader may have appended a value after the record that removed its key.
-        Ok((gone.is_empty() || self.task.lead.is_none())
-            && (self.recorded.all(tree))
-                .all(|node| equal.contains(&hasher.hash_one(node.path.as_str()))))
+        Ok(
+            (gone.is_empty() || self.spares_keys || self.task.lead.is_none())
+                && (self.recorded.all(tree))
+                    .all(|node| equal.contains(&hasher.hash_one(node.path.as_str()))),
+        )
     }
 
     /// Reads the newest record of each key.

@@ -1,4 +1,4 @@
-//! Consumes a topic of commands over one connection. Commands are executed in transactions that also record the
+//! Consumes a topic of commands over one connection. Each command is a transaction that also records the
 //! consumed position.
 
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
@@ -8,21 +8,23 @@ use dhlrs_transport::{
     Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic, TransportError,
     TransportErrorKind,
 };
-use dhlrs_wire::{PartPhase, REASON_BYTES_MAX, RefusalKind, WritePurpose};
+use dhlrs_wire::{Extra, PartPhase, REASON_BYTES_MAX, RefusalKind, WritePurpose};
+use futures_util::future::join_all;
 use tokio::time::{Duration, Instant, timeout_at};
 use tracing::warn;
 
 use crate::api::store_handle::StoreHandle;
 use crate::api::write::WriteBuilder;
+use crate::api::write::stamp::stamp;
 use crate::error::Error;
 use crate::topics::command::{Command, check_entry};
 use crate::topics::event;
 use crate::topics::structured::check_subject;
-use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
+use crate::topics::{CHECK_EVERY, End, Progress, TopicTask, TopicUse};
 
-/// The maximum number of records per transaction.
+/// The maximum number of commands in flight.
 const BATCH_RECORDS_MAX: usize = 64;
-/// The maximum total size of the bodies in a transaction. A single record may exceed this limit.
+/// The maximum total size of the bodies in flight. A single record may exceed this limit.
 const BATCH_BYTES_MAX: usize = 256 << 10;
 /// The interval for polling a store that is not open yet, in ms.
 const WAIT_MS: u64 = 500;
@@ -203,7 +205,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Waits for commands, and takes as many as are available and fit one transaction. Also returns whether the topic
+    /// Waits for commands, and takes as many as are available and may be in flight. Also returns whether the topic
     /// has no more commands. Stops waiting when a check is due.
     async fn next(&mut self) -> Result<(Vec<Taken>, bool), TransportError> {
         let mut batch: Vec<Taken> = Vec::new();
@@ -246,65 +248,56 @@ impl<'a> Session<'a> {
         Ok((batch, false))
     }
 
-    /// Executes commands in order, in as few transactions as possible. If the store refuses a
-    /// transaction, its commands are retried one by one.
+    /// Executes commands in order. They are sent together, so that they share a sync.
     async fn carry_out(&mut self, batch: Vec<Taken>, progress: &mut Progress) -> Result<(), End> {
         let mut rest = batch.as_slice();
         while let Some(first) = rest.first() {
-            // The reason of a change lists the ids of all its commands.
-            let mut reason_bytes = 0;
-            let alike = rest.iter().take_while(|next| {
-                reason_bytes += next.id().map_or(0, |id| id.len() + 1);
-                next.goes_with(first) && reason_bytes <= REASON_BYTES_MAX + 1
-            });
-            let count = alike.count().max(1);
-            let (together, after) = rest.split_at_checked(count).unwrap_or((rest, &[]));
-            rest = after;
-            if let Err(error) = self.write(together).await? {
-                if together.len() == 1 {
-                    self.refuse(first, &error, progress.refused).await?;
+            let written = match &first.command {
+                Ok(_) => self.write(rest).await,
+                Err(why) => Err(Refused::ForGood(why.clone())),
+            };
+            let count = match written {
+                Ok(count) => count,
+                Err(Refused::Now(end)) => return Err(end),
+                Err(Refused::ForGood(why)) => {
+                    self.refuse(first, &why, progress.refused).await?;
                     progress.refused += 1;
-                    continue;
+                    1
                 }
-                for one in together {
-                    if let Err(error) = self.write(std::slice::from_ref(one)).await? {
-                        self.refuse(one, &error, progress.refused).await?;
-                        progress.refused += 1;
-                    }
-                }
-            }
+            };
+            rest = &rest[count..];
         }
         Ok(())
     }
 
-    /// Writes the commands in one transaction, together with the position after the last command. The inner error is
-    /// permanent, so a retry cannot help.
-    async fn write(&mut self, together: &[Taken]) -> Result<Result<(), String>, End> {
-        let commands: Result<Vec<&Command>, &String> = together
-            .iter()
-            .map(|taken| taken.command.as_ref())
-            .collect();
-        let commands = match commands {
-            Ok(commands) => commands,
-            Err(why) => return Ok(Err(why.clone())),
-        };
-        let Some((first, last)) = commands.first().zip(together.last()) else {
-            return Ok(Ok(()));
-        };
-        let (cause, incarnation) = (first.cause.clone(), first.incarnation);
-        let reason = commands.iter().filter_map(|command| command.id.as_deref());
-        let reason = short(&reason.collect::<Vec<_>>().join(" "), REASON_BYTES_MAX);
-        let edits = commands
-            .iter()
-            .zip(together)
-            .filter(|(_, taken)| !taken.is_echo);
-        let edits = edits.map(|(command, _)| command.edit.clone()).collect();
-        let write = |write: WriteBuilder| write.cause(cause).incarnation(incarnation);
-        match self.transact(edits, &last.position, reason, write).await {
-            Ok(()) => Ok(Ok(())),
-            Err(Refused::ForGood(why)) => Ok(Err(why)),
-            Err(Refused::Now(end)) => Err(end),
-        }
+    /// Writes the commands up to the first one that is unreadable or refused, and returns their number.
+    async fn write(&mut self, batch: &[Taken]) -> Result<usize, Refused> {
+        let stamps = matches!(self.task.used_for, TopicUse::Commands { stamps: true });
+        let writes = batch.iter().map_while(|taken| {
+            let command = taken.command.as_ref().ok()?;
+            let mut edits = Vec::new();
+            if !taken.is_echo {
+                edits.push(command.edit.clone());
+                if let (Edit::Set { path, .. }, true) = (&command.edit.edit, stamps) {
+                    edits.push(stamp(path));
+                }
+            }
+            let write = self
+                .transaction(edits, &taken.position)
+                .cause(command.cause.clone())
+                .incarnation(command.incarnation);
+            let write = match command.id.as_deref() {
+                None | Some("") => write,
+                // The sender of a command must not be able to suppress the reactions of rules.
+                id if WritePurpose::of(id) == WritePurpose::QuietRestore => {
+                    write.reason(RESTORED_WITH_REACTIONS)
+                }
+                Some(id) => write.reason(short(id, REASON_BYTES_MAX)),
+            };
+            Some((write, &taken.position))
+        });
+        let writes = writes.collect();
+        self.send(writes).await
     }
 
     /// Writes a record that can never succeed to the dead-letter topic, and continues with the next record.
@@ -347,22 +340,33 @@ impl<'a> Session<'a> {
         if refused_before < TOLD_MAX {
             warn!(%store, %topic, %at, "a command was refused: {why}");
         }
-        let noted = self.transact(Vec::new(), &taken.position, String::new(), |write| write);
-        match noted.await {
-            Ok(()) => Ok(()),
+        let write = self.transaction(Vec::new(), &taken.position);
+        match self.send(vec![(write, &taken.position)]).await {
+            Ok(_) => Ok(()),
             Err(Refused::Now(end)) => Err(end),
             Err(Refused::ForGood(why)) => Err(End::Store(why)),
         }
     }
 
-    /// Writes edits and the position in one transaction.
-    async fn transact(
-        &mut self,
-        mut edits: Vec<GuardedEdit>,
-        position: &Position,
-        reason: String,
-        with: impl FnOnce(WriteBuilder) -> WriteBuilder,
-    ) -> Result<(), Refused> {
+    /// Builds the write of edits and of the position after them.
+    fn transaction(&self, mut edits: Vec<GuardedEdit>, position: &Position) -> WriteBuilder {
+        let mut attributes = Attributes::new();
+        attributes.insert(self.noted_as.clone(), Value::from(position.to_string()));
+        edits.push(
+            Edit::SetAttributes {
+                path: Path::ROOT,
+                attributes,
+            }
+            .into(),
+        );
+        // The next leader reads the position once, so this leader must not write after its term.
+        WriteBuilder::new(self.handle.clone(), Ok(edits), true)
+            .with_extra(self.task.lead.map(Extra::Lead))
+            .timeout(Duration::from_millis(WRITE_MS_MAX))
+    }
+
+    /// Sends writes that each succeed only after the one before. Returns the number that succeeded, or the first one's refusal.
+    async fn send(&mut self, writes: Vec<(WriteBuilder, &Position)>) -> Result<usize, Refused> {
         let found = noted(self.task, &self.noted_as).await;
         if found.map_err(Refused::Now)? != self.noted {
             let why = format!(
@@ -372,35 +376,37 @@ impl<'a> Session<'a> {
             );
             return Err(Refused::Now(End::Stopped(why)));
         }
-        let (known, position) = (position, position.to_string());
-        let mut attributes = Attributes::new();
-        attributes.insert(self.noted_as.clone(), Value::from(position.as_str()));
-        let path = Path::default();
-        edits.push(Edit::SetAttributes { path, attributes }.into());
-        let write = WriteBuilder::new(self.handle.clone(), Ok(edits), true);
-        // The next leader reads the position once, so this leader must not write after its term.
-        let write = write
-            .under_lead(self.task.lead)
-            .timeout(Duration::from_millis(WRITE_MS_MAX));
-        let write = match reason.as_str() {
-            "" => write,
-            // The sender of a command must not be able to suppress the reactions of rules.
-            reason if WritePurpose::of(Some(reason)) == WritePurpose::QuietRestore => {
-                write.reason(RESTORED_WITH_REACTIONS)
-            }
-            _ => write.reason(reason),
-        };
-        match with(write).await {
-            Ok(_) => {
-                (self.noted, self.known) = (Some(position), Some(known.clone()));
-                Ok(())
-            }
-            Err(error) if is_final(&error) => {
-                self.task.check_lead().await.map_err(Refused::Now)?;
-                Err(Refused::ForGood(error.message().to_owned()))
-            }
-            Err(error) => Err(Refused::Now(End::Store(error.to_string()))),
+        let topic = &self.noted_as.as_str()[CONSUMED_PREFIX.len()..];
+        let (writes, positions): (Vec<_>, Vec<_>) = writes.into_iter().unzip();
+        let mut sent = Vec::new();
+        let mut guard = None;
+        for (write, position) in writes.into_iter().zip(&positions) {
+            let next = Extra::Consumed {
+                topic: topic.to_owned(),
+                position: position.to_string(),
+            };
+            sent.push(write.with_extra(guard.replace(next)).into_future());
         }
+        let mut count = 0;
+        for (result, position) in join_all(sent).await.into_iter().zip(positions) {
+            match result {
+                Ok(_) => {
+                    self.noted = Some(position.to_string());
+                    self.known = Some(position.clone());
+                    count += 1;
+                }
+                Err(error) if !is_final(&error) => {
+                    return Err(Refused::Now(End::Store(error.to_string())));
+                }
+                // The next round sends this write first, without the guard that may have failed.
+                Err(_) if count > 0 => break,
+                Err(error) => {
+                    self.task.check_lead().await.map_err(Refused::Now)?;
+                    return Err(Refused::ForGood(error.message().to_owned()));
+                }
+            }
+        }
+        Ok(count)
     }
 }
 
@@ -410,23 +416,6 @@ enum Refused {
     ForGood(String),
     /// The failure ends the session.
     Now(End),
-}
-
-impl Taken {
-    /// The sender's id for the command.
-    fn id(&self) -> Option<&str> {
-        self.command.as_ref().ok()?.id.as_deref()
-    }
-
-    /// Whether both commands can share one transaction.
-    fn goes_with(&self, first: &Self) -> bool {
-        match (&self.command, &first.command) {
-            (Ok(command), Ok(first)) => {
-                (&command.cause, command.incarnation) == (&first.cause, first.incarnation)
-            }
-            _ => false,
-        }
-    }
 }
 
 /// Waits while publications compare their topics with the tree. A comparison does not know what caused a value, so it

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
 use dhlrs_bag::{Snapshot, SubscriberId};
-use dhlrs_store::{Authority, GapCause, PendingRevision, Recorded, TopicCursor};
+use dhlrs_store::{Authority, GapCause, PendingRevision, Recorded, TopicCursor, TopicFinding};
 use dhlrs_transport::{
     Keeps, Look, Place, Position, ReadFrom, Reading, Record, Topic, TransportErrorKind,
 };
@@ -34,7 +34,9 @@ const REPAIR: &str = "the node appends the values that the topic lacks";
 
 /// Publishes the changes of a store until something fails.
 pub(super) async fn run(task: &TopicTask, publication: usize, progress: &mut Progress) -> End {
-    let recorded = Recorded::new(&task.pattern).with_lists(task.url.lists());
+    let recorded = Recorded::new(&task.pattern)
+        .with_lists(task.url.lists())
+        .with_stamps(task.url.history());
     match Session::begin(task, publication, &recorded, progress).await {
         Ok(session) => session.run(progress).await,
         Err(end) => end,
@@ -62,6 +64,8 @@ pub(super) struct Session<'a> {
     /// Whether a new replica takes over a topic. The topic then already contains the history that the replica is
     /// receiving.
     skips_backlog: bool,
+    /// See [`Lacking::spares_keys`](dhlrs_store::Lacking::spares_keys).
+    pub(super) spares_keys: bool,
     published: watch::Receiver<Published>,
     /// Where the topic ended at the last check. `None`: this session has not checked the topic yet.
     checked: Option<Position>,
@@ -116,6 +120,7 @@ impl<'a> Session<'a> {
             former: FormerEnds::new(),
             foreign: BTreeSet::new(),
             skips_backlog: false,
+            spares_keys: false,
             published,
             checked: None,
             check_at: Instant::now(),
@@ -149,6 +154,7 @@ impl<'a> Session<'a> {
         let mut records = self.topic.read(ReadFrom::After(at)).await?;
         let (mut has_gap, is_strong, published) =
             (false, self.task.lead.is_some(), self.cursor.revision);
+        let mut is_restored = false;
         loop {
             match records.next().await? {
                 Reading::Record { position, record } => {
@@ -161,7 +167,7 @@ impl<'a> Session<'a> {
                             let number = event::own_number(&record);
                             // A backup was restored, so revision numbers are being reused.
                             let is_later = |(revision, _): (u64, u64)| revision > opened_at;
-                            self.cursor.differs |= !has_topic && number.is_some_and(is_later);
+                            is_restored |= !has_topic && number.is_some_and(is_later);
                             // A former leader has appended stale records after newer values.
                             self.cursor.differs |= is_strong
                                 && number.is_none_or(|(revision, _)| revision <= published);
@@ -191,13 +197,18 @@ impl<'a> Session<'a> {
                             }
                             self.cursor.differs = true;
                             self.note_former(&record);
+                            is_restored |= former == Some(&self.source);
                             self.foreign.extend(record.key);
                         }
                     }
                 }
                 Reading::End => {
                     // The missing records may have been this store's.
-                    self.cursor.differs |= has_gap;
+                    self.cursor.differs |= has_gap || is_restored;
+                    if is_restored && self.task.url.history() {
+                        self.note(TopicFinding::Gap(GapCause::RestoredSource))
+                            .await?;
+                    }
                     return Ok(());
                 }
                 _ => has_gap = true,
@@ -233,9 +244,15 @@ impl<'a> Session<'a> {
                         self.has_upto(number);
                     }
                 }
-                _ => {
+                source => {
                     self.note_former(record);
-                    self.skips_backlog = is_new && self.is_replicated;
+                    // Another replica of this store has published the same data.
+                    let store = source.and_then(|source| source.rsplit('/').next());
+                    self.skips_backlog =
+                        is_new && self.is_replicated && store == Some(self.task.store.as_str());
+                    if is_new && !self.skips_backlog {
+                        self.note(TopicFinding::OtherPublisher).await?;
+                    }
                 }
             }
         }
@@ -257,15 +274,16 @@ impl<'a> Session<'a> {
     async fn note_loss(&self) -> Result<(), End> {
         self.task.warn_of_loss(REPAIR);
         if self.task.url.history() {
-            self.note_gap(GapCause::RestoredTarget).await?;
+            self.note(TopicFinding::Gap(GapCause::RestoredTarget))
+                .await?;
         }
         Ok(())
     }
 
-    async fn note_gap(&self, cause: GapCause) -> Result<(), End> {
+    pub(super) async fn note(&self, finding: TopicFinding) -> Result<(), End> {
         let publication = self.publication;
         let noted = self.task.with_store(move |store| {
-            store.note_topic_gap(publication, cause);
+            store.note_topic(publication, finding);
             Some(())
         });
         noted.await.map(drop)
@@ -322,6 +340,7 @@ impl<'a> Session<'a> {
             return self.wait(Duration::from_millis(WAIT_MS)).await;
         };
         self.cursor = lacking.cursor;
+        self.spares_keys = lacking.spares_keys;
         let differs = self.cursor.differs;
         // From here on, any other producer on the topic is a conflict.
         progress.has_topic |= !differs;
@@ -366,7 +385,8 @@ impl<'a> Session<'a> {
         self.task.warn_once(
             "the broker refuses changes as duplicates: the topic gets the current values instead",
         );
-        self.note_gap(GapCause::RestoredSource).await?;
+        self.note(TopicFinding::Gap(GapCause::RestoredSource))
+            .await?;
         self.last = self.topic.newest().await?;
         self.cursor.revision = last;
         self.cursor.records_of_next = 0;

@@ -34,6 +34,7 @@ mod searches;
 mod starting;
 mod structs;
 mod sync;
+mod topic_histories;
 mod topic_strangers;
 mod topics;
 mod typed;

@@ -13,8 +13,8 @@ use dhlrs_transport::{
 use crate::memory;
 use crate::mesh::{Mesh, assert_echoes_end, start, start_again, store, value};
 
-const SHOP: &str = "memory://hub/shop";
-const ORDERS: &str = "memory://hub/orders";
+pub(crate) const SHOP: &str = "memory://hub/shop";
+pub(crate) const ORDERS: &str = "memory://hub/orders";
 
 fn publishing(mesh: &Mesh, name: &str, disk: &MemoryVfs) -> NodeBuilder {
     with(mesh, name, disk, |store| store.publish("orders.**", SHOP))
@@ -24,7 +24,7 @@ fn consuming(mesh: &Mesh, name: &str, disk: &MemoryVfs) -> NodeBuilder {
     with(mesh, name, disk, |store| store.consume("orders.**", ORDERS))
 }
 
-fn with(
+pub(crate) fn with(
     mesh: &Mesh,
     name: &str,
     disk: &MemoryVfs,
@@ -212,20 +212,20 @@ async fn a_backlog_arrives_once_although_its_backup_is_restored() {
 }
 
 #[tokio::test]
-async fn an_empty_store_leaves_a_full_topic_as_it_is() {
+async fn a_blank_store_publishes_at_once_and_removes_nothing_before_a_repair() {
     let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
     let program = Program::at(&mesh, SHOP).await;
     let headers = [("id", "x"), ("source", "coast/main/main")];
     program.send("orders.o1", &headers, Some("1")).await;
     let node = start(publishing(&mesh, "hill", &disk)).await;
-    until_state(&node, |state| state.starts_with("stopped: nothing in")).await;
-    assert_eq!(program.folded().await.0, dictionary(&[("orders.o1", "1")]));
-    node.shutdown().await;
-    // Once there is something to publish, the store is right.
-    let node = start(publishing(&mesh, "hill", &disk)).await;
     store(&node, "hill").set("orders.o2", 2).await.unwrap();
+    until_gap(&node, "hill").await;
     node.shutdown().await;
-    let _node = start(publishing(&mesh, "hill", &disk)).await;
+    let node = start(publishing(&mesh, "hill", &disk).restored(true)).await;
+    until_state(&node, |state| state == "running").await;
+    let both = dictionary(&[("orders.o1", "1"), ("orders.o2", "2")]);
+    until_async("both values", || async { program.folded().await.0 == both }).await;
+    store(&node, "hill").repair_gaps().await.unwrap();
     until_async("the store's own", || async {
         program.folded().await.0 == dictionary(&[("orders.o2", "2")])
     })
@@ -285,7 +285,9 @@ async fn of_two_publishers_the_first_one_stops() {
         let second = start(mesh.durable("second", &disks[1])).await;
         store(&second, "second").set("orders.o2", 2).await.unwrap();
         second.shutdown().await;
-        let _second = start(publishing(&mesh, "second", &disks[1])).await;
+        let second = start(publishing(&mesh, "second", &disks[1])).await;
+        until_gap(&second, "second").await;
+        store(&second, "second").repair_gaps().await.unwrap();
         let of_second = dictionary(&[("orders.o2", "2")]);
         until_async("the second to take over", || async {
             program.folded().await.0 == of_second
@@ -581,4 +583,11 @@ async fn with_lists_a_list_of_records_is_published_as_one() {
         })
         .await;
     }
+}
+
+pub(crate) async fn until_gap(node: &Node, name: &str) {
+    until_async("a gap", || async {
+        store(node, name).backlogs().await.unwrap()[0].has_gap
+    })
+    .await;
 }

@@ -14,9 +14,9 @@ pub enum ForwardMode {
     #[default]
     Plain,
     /// Like `Plain`, but the forward also makes the target equal to the source, when the forward begins and after a
-    /// gap. An empty source clears the target only when a repair is requested.
+    /// gap. An empty source clears the target only when a repair is requested, or the target was restored.
     Exact,
-    /// The forward sends no removals, and therefore no expiries.
+    /// The forward sends no removals, and therefore no expiries. An item of a replaced list replaces its namesake whole.
     Keep,
 }
 
@@ -28,6 +28,8 @@ pub struct OutletOptions {
     pub backlog_bytes_max: u64,
     /// The mode of each forward.
     pub modes: Vec<ForwardMode>,
+    /// For each forward that keeps removed data, the pattern of its records.
+    pub records: Vec<Option<dhlrs_path::Pattern>>,
     /// The topic options of each publication.
     pub topics: Vec<TopicOptions>,
     /// On-disk storage for backlogs. `None`: the backlogs stay in memory.
@@ -46,6 +48,8 @@ pub struct TopicOptions {
     pub shown: String,
     /// Whether the topic's records encode lists as JSON arrays.
     pub has_lists: bool,
+    /// Whether the topic keeps all records of a key.
+    pub keeps_history: bool,
 }
 
 /// A directory of immutable files. The store calls these methods only inside a [`Work`](crate::Work), one call at a

@@ -3,11 +3,12 @@
 //! Gaps are stored as the cursor of a non-existent topic, so that members of earlier releases can replay the record.
 
 use dhlrs_wire::Incarnation;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::durable::cursor::TopicCursor;
 
-const ENCODED_BYTES_MAX: usize = 256;
+const ENCODED_BYTES_MAX: usize = 1_024;
 
 /// The gaps of one outlet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,7 +18,7 @@ pub(crate) struct Gaps {
     /// The cause of the gap that is neither repaired nor dismissed. `None`: there is no such gap.
     pub(crate) open: Option<GapCause>,
     pub(crate) foreign: Foreign,
-    /// The purpose of the forward's pending comparison with its target. `None`: no comparison is pending.
+    /// The purpose of the pending comparison with the target. `None`: no comparison is pending.
     pub(crate) goal: Option<Goal>,
     /// Whether the forward was in exact mode when it last ran.
     pub(crate) is_exact: bool,
@@ -40,6 +41,8 @@ pub enum GapCause {
     Refused,
     /// The store has run without the forward.
     Interrupted,
+    /// The store had values before the forward began.
+    EarlierValues,
 }
 
 /// Whether the target has bag nodes that a new or empty source lacks. Those bag nodes may be the only copy of a former
@@ -74,17 +77,23 @@ pub(crate) enum Goal {
 }
 
 impl Gaps {
-    pub(crate) fn to_cursor(self) -> TopicCursor {
-        let bytes = dhlrs_codec::encode(&self, ENCODED_BYTES_MAX).unwrap_or_default();
-        TopicCursor {
-            position: Some(bytes.into_iter().map(char::from).collect()),
-            ..TopicCursor::default()
-        }
+    /// Whether a topic keeps the keys that its store lacks.
+    pub(crate) fn spares_keys(&self) -> bool {
+        self.goal
+            .map_or(self.foreign != Foreign::Absent, |goal| goal == Goal::Check)
     }
+}
 
-    pub(crate) fn of_cursor(cursor: &TopicCursor) -> Option<Self> {
-        let characters = cursor.position.as_ref()?.chars();
-        let bytes: Result<Vec<u8>, _> = characters.map(u8::try_from).collect();
-        dhlrs_codec::decode(&bytes.ok()?, ENCODED_BYTES_MAX).ok()
+pub(crate) fn to_cursor(gaps: &impl Serialize) -> TopicCursor {
+    let bytes = dhlrs_codec::encode(gaps, ENCODED_BYTES_MAX).unwrap_or_default();
+    TopicCursor {
+        position: Some(bytes.into_iter().map(char::from).collect()),
+        ..TopicCursor::default()
     }
+}
+
+pub(crate) fn from_cursor<T: DeserializeOwned>(cursor: &TopicCursor) -> Option<T> {
+    let characters = cursor.position.as_ref()?.chars();
+    let bytes: Result<Vec<u8>, _> = characters.map(u8::try_from).collect();
+    dhlrs_codec::decode(&bytes.ok()?, ENCODED_BYTES_MAX).ok()
 }

@@ -1,12 +1,13 @@
 //! The calls that configure, show and repair the backlogs of forwards and publications.
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{AnyReply, BacklogAction, BacklogReport};
+use dhlrs_wire::{AnyReply, BacklogAction, BacklogReport, GapNotice};
 
 use crate::config::outlets::OutletOptions;
 use crate::machine::Store;
 use crate::port::{Output, Outputs};
 use crate::request::RequestId;
+use crate::serving::forward::incoming;
 
 impl Store {
     /// Sets the backlogs' size limit and spool, and lets the store report gaps instead of stopping. Call it once, after
@@ -21,6 +22,14 @@ impl Store {
     #[must_use]
     pub fn backlogs(&self, now: Time) -> Vec<BacklogReport> {
         self.serving.forwards.backlogs(now, &self.state.head)
+    }
+
+    pub(super) fn take_gap_notice(&mut self, id: RequestId, notice: &GapNotice, out: &mut Outputs) {
+        if self.judges(id, out) && self.state.takes_more(id, out) {
+            let result =
+                incoming::take_notice(&mut self.state, &self.serving.forwards.sender, notice);
+            self.state.tickets.answer(id, result.map(AnyReply::Gap));
+        }
     }
 
     pub(super) fn ask_backlogs(

@@ -116,6 +116,7 @@ impl Store {
             self.emit(now, changes.meta.revision, emission, out);
         }
         self.resolving().resolvers_see(now, &changes, out);
+        self.warn_of_omissions(&changes, out);
         self.serving
             .forwards
             .take(&self.state.head, &changes, trees.as_ref());

@@ -3,11 +3,10 @@
 use dhlrs_bag::SubscriberId;
 
 use crate::durable::cursor::TopicCursor;
-use crate::durable::gap::GapCause;
 use crate::error::StoreError;
 use crate::machine::Store;
 use crate::serving::forward::echo::EchoFilter;
-use crate::serving::forward::lacking::{Lacking, Unpublished};
+use crate::serving::forward::lacking::{Lacking, TopicFinding, Unpublished};
 use crate::serving::forward::publishing::Publication;
 
 impl Store {
@@ -84,9 +83,9 @@ impl Store {
         self.forwarding().lacking(publication, cursor, lacks_events)
     }
 
-    /// Reports a gap that the driver has found in the topic of a publication.
+    /// Records a finding of the driver about the topic of a publication.
     #[doc(hidden)]
-    pub fn note_topic_gap(&mut self, publication: usize, cause: GapCause) {
-        self.forwarding().note_topic_gap(publication, cause);
+    pub fn note_topic(&mut self, publication: usize, finding: TopicFinding) {
+        self.forwarding().note_topic(publication, finding);
     }
 }

@@ -36,6 +36,7 @@ impl Store {
                 format!("the store has reached its limit of {watches_max} watches and mirrors");
             return out.push(refuse(RefusalKind::Overloaded, message));
         }
+        self.warn_of_derived(Some(&path), out);
         let mut question = Question {
             caller,
             path,

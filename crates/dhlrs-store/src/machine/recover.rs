@@ -210,6 +210,7 @@ impl Store {
         }
         self.with_kind(|kind, cx| kind.opened(cx, now, out));
         self.forwarding().begin_forwards(now, first_time, out);
+        self.warn_of_derived(None, out);
         self.show(Vec::new(), out);
         self.remove_overdue(now, out);
         Ok(())

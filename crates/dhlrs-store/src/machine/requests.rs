@@ -131,6 +131,7 @@ impl Store {
             AnyRequest::Backlogs { action, target } => {
                 self.ask_backlogs(now, id, action, target.as_deref(), out)
             }
+            AnyRequest::Gap(notice) => self.take_gap_notice(id, &notice, out),
             AnyRequest::Attributions(events) => {
                 ask_kind(self, KindRequest::Attributions(events), out)
             }

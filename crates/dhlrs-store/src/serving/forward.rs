@@ -6,6 +6,7 @@
 //! counters in the same session, and the target ignores duplicates. The cursor is logged periodically, only to reduce
 //! the number of duplicates.
 
+mod archive;
 mod backlog;
 mod bulk;
 pub(crate) mod cause;
@@ -13,8 +14,10 @@ mod comparison;
 mod content;
 pub(crate) mod echo;
 pub(crate) mod forwarding;
+pub(crate) mod incoming;
 pub(crate) mod lacking;
 mod mending;
+mod notices;
 mod outlet;
 pub(crate) mod publishing;
 pub(crate) mod recent;
@@ -34,7 +37,7 @@ use std::sync::Arc;
 use dhlrs_bag::Changes;
 use dhlrs_clock::Time;
 use dhlrs_feed::StoreId;
-use dhlrs_path::{NodeName, StoreAddress};
+use dhlrs_path::{NodeName, Pattern, StoreAddress};
 use dhlrs_wire::Revision;
 
 use crate::config::outlets::{ForwardMode, OutletOptions};
@@ -81,7 +84,7 @@ pub(crate) struct Forwards {
     /// Whether the forwards need a tick at once.
     is_due: bool,
     /// The address under which the store sends.
-    sender: StoreAddress,
+    pub(crate) sender: StoreAddress,
     /// The id of the store. `None`: it is not configured as replicated.
     replica: Option<StoreId>,
     has_warned_of_replica: bool,
@@ -127,6 +130,7 @@ pub(crate) enum Errand {
         seen: Option<Revision>,
     },
     Comparison,
+    Notice,
 }
 
 impl Forwards {
@@ -162,6 +166,11 @@ impl Forwards {
         }
     }
 
+    /// The patterns of all forwards.
+    pub(crate) fn patterns(&self) -> impl Iterator<Item = &Pattern> {
+        self.list.iter().map(|running| &running.forward.pattern)
+    }
+
     pub(crate) fn wants_comparison(&self) -> bool {
         self.list
             .iter()
@@ -182,6 +191,9 @@ impl Forwards {
         for outlet in self.outlets_mut() {
             outlet.backlog.configured_bytes_max = bytes_max;
         }
+        for (running, records) in self.list.iter_mut().zip(options.records) {
+            running.outlet.records = records;
+        }
         for (running, mode) in self.list.iter_mut().zip(options.modes) {
             running.outlet.mode = mode;
             // A store without a log has begun its forwards already.
@@ -192,9 +204,13 @@ impl Forwards {
             }
         }
         for (publishing, topic) in self.publishing.iter_mut().zip(options.topics) {
-            publishing.recorded =
-                Some(Recorded::new(&publishing.pattern).with_lists(topic.has_lists));
+            publishing.recorded = Some(
+                Recorded::new(&publishing.pattern)
+                    .with_lists(topic.has_lists)
+                    .with_stamps(topic.keeps_history),
+            );
             publishing.outlet.target = topic.shown;
+            publishing.keeps_history = topic.keeps_history;
         }
         if let Some(spool) = options.spool {
             self.open_spool(spool, &options.spooled, options.room_bytes);
@@ -337,14 +353,16 @@ impl Forwards {
     /// Records a new link. If the link leads to a forward's target, the target may have been restored while it was
     /// disconnected.
     pub(crate) fn note_neighbour(&mut self, node: &NodeName) {
-        for running in self
-            .list
-            .iter_mut()
-            .filter(|running| running.forward.to.store().node() == node)
-        {
-            running
-                .mending
-                .probe_by(self.now.monotonic_ms + ANNOUNCE_MS);
+        let at_ms = self.now.monotonic_ms + ANNOUNCE_MS;
+        for running in &mut self.list {
+            let target = running.forward.to.store().node();
+            // Any neighbour may be a member of the cluster `NAME/any`.
+            if target == node || target.process() == "any" {
+                running.mending.probe_by(at_ms);
+                if running.notices.again_at_ms.is_some() {
+                    running.notices.repeat_at(at_ms);
+                }
+            }
         }
     }
 
@@ -354,6 +372,7 @@ impl Forwards {
             [
                 running.retry_at_ms,
                 running.log_at_ms,
+                running.notices.again_at_ms,
                 running.mending.next_wake_ms(),
             ]
         });

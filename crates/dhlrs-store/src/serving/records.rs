@@ -8,11 +8,14 @@ pub use content::{content_from_json, typed_value};
 use std::collections::BTreeSet;
 
 use dhlrs_bag::formats::{text_to_json, value_to_json};
-use dhlrs_bag::{BagNode, ChangeKind, Snapshot, Visited, marks};
+use dhlrs_bag::{BagNode, ChangeKind, Snapshot, Value, Visited, marks};
 use dhlrs_path::{Path, Pattern, PatternStep};
 
 use crate::port::Revised;
 use crate::serving::forward::translate::{Way, regions};
+
+/// The attribute with the time at which a reading arrived.
+pub const STAMP: &str = "at";
 
 /// The change of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +33,7 @@ pub struct Recorded {
     /// The depth of all matching nodes. `None`: the pattern has a `**`, and selects scalars of any depth.
     depth: Option<usize>,
     has_lists: bool,
+    counts_stamps: bool,
 }
 
 impl Recorded {
@@ -41,6 +45,7 @@ impl Recorded {
             pattern: pattern.without_query(),
             depth: (!is_deep).then(|| pattern.steps().count()),
             has_lists: false,
+            counts_stamps: false,
         }
     }
 
@@ -52,6 +57,30 @@ impl Recorded {
         self
     }
 
+    /// Gives a matching node a record when it, or a node in it, gets a new timestamp in the attribute `at`.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_stamps(mut self, counts_stamps: bool) -> Self {
+        self.counts_stamps = counts_stamps;
+        self
+    }
+
+    /// Whether a record would show this bag as an object, although it is a list.
+    pub(crate) fn flattens(&self, bag: BagNode<'_>) -> bool {
+        !self.has_lists
+            && self.depth.is_some()
+            && bag.stored_len() > 0
+            && (marks::is_marked_list(bag) || bag.child("0").is_some_and(|item| item.is_bag()))
+    }
+
+    /// Whether a path is at or below a node that gets records.
+    pub(crate) fn covers(&self, path: &Path<'_>) -> bool {
+        match self.depth {
+            Some(depth) if path.depth() > depth => self.pattern.matches_path(&path.head(depth)),
+            _ => self.pattern.matches_path(path),
+        }
+    }
+
     /// Returns one record for each matching node that a revision has changed, in the order in which the nodes were
     /// touched.
     pub fn records<'a>(&'a self, revised: &'a Revised) -> impl Iterator<Item = NodeRecord> + 'a {
@@ -61,8 +90,17 @@ impl Recorded {
             after,
         } = revised;
         let mut paths = Paths::default();
+        let mut stamped = Paths::default();
+
         for region in regions(&changes.list) {
+            let stamp = |tree: &'a Snapshot| tree.stored_node(region.path)?.attribute(STAMP);
+            let is_reading = self.counts_stamps
+                && matches!(stamp(after), Some(Value::Timestamp(_)))
+                && stamp(before) != stamp(after);
             self.find(region.path, region.whole, [before, after], &mut paths);
+            if is_reading {
+                self.find(region.path, false, [before, after], &mut stamped);
+            }
         }
         // The order of children is visible in an object.
         let sorted = changes.list.iter();
@@ -78,7 +116,8 @@ impl Recorded {
                 (Some(was), Some(is)) => was != is,
                 _ => self.body(before, &path) != is,
             };
-            differs.then_some(NodeRecord { path, body: is })
+            (differs || is.is_some() && stamped.contains(&path))
+                .then_some(NodeRecord { path, body: is })
         })
     }
 
@@ -173,12 +212,16 @@ pub(crate) struct Paths {
 }
 
 impl Paths {
-    fn add(&mut self, path: &Path<'_>) {
+    fn contains(&self, path: &Path<'_>) -> bool {
         let path = path.borrowed();
-        if self.list.first() == Some(&path) || self.others.contains(&path) {
+        self.list.first() == Some(&path) || self.others.contains(&path)
+    }
+
+    fn add(&mut self, path: &Path<'_>) {
+        if self.contains(path) {
             return;
         }
-        let path = path.into_owned();
+        let path = path.borrowed().into_owned();
         if !self.list.is_empty() {
             self.others.insert(path.clone());
         }

@@ -7,6 +7,7 @@ use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind, RevisionFrom}
 use crate::serving::watches::Watches;
 use crate::state::State;
 use crate::write::apply::is_of_overlays;
+use crate::write::intent::CONSUMED_PREFIX;
 
 /// The parts of a store that know which revisions have changed a bag node.
 #[derive(Debug)]
@@ -31,6 +32,7 @@ impl Guards<'_> {
             Extra::Lead(lead) if self.lead != Some(*lead) => {
                 Err(failed("the store has a new leader".to_owned()))
             }
+            Extra::Consumed { topic, position } => self.check_position(topic, position),
             Extra::Locked(holder)
                 if holder.is_root() || self.state.head.bag.stored_node(holder).is_none() =>
             {
@@ -50,6 +52,19 @@ impl Guards<'_> {
                 "this store does not support an option of the write",
             )),
         })
+    }
+
+    fn check_position(&self, topic: &str, position: &str) -> Result<(), Refusal> {
+        let found = self
+            .state
+            .head
+            .bag
+            .root()
+            .attribute(&format!("{CONSUMED_PREFIX}{topic}"));
+        if found.and_then(|found| found.as_text()) == Some(position) {
+            return Ok(());
+        }
+        Err(failed("the previous command was not executed".to_owned()))
     }
 
     fn check_revision(&self, incarnation: Option<Incarnation>, number: u64) -> Result<(), Refusal> {

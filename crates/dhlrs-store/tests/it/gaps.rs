@@ -2,7 +2,7 @@
 
 use dhlrs_bag::Edit;
 use dhlrs_store::ForwardMode;
-use dhlrs_wire::BacklogAction;
+use dhlrs_wire::{AnyRequest, BacklogAction};
 
 use crate::bench::{config, path, resolvers, set};
 use crate::gateway::{Gateway, Log, Options};
@@ -219,4 +219,132 @@ fn a_start_with_a_mistyped_target_spares_the_spool_until_a_checkpoint() {
         assert_eq!(has_gap(&mut gateway), is_lost);
         assert_eq!(gateway.arrived.len(), if is_lost { 0 } else { 211 });
     }
+}
+
+#[test]
+fn the_centre_lists_a_gap_and_its_mark_outlasts_restarts_of_both() {
+    for (action, labels) in [
+        (BacklogAction::Repair, &["count"][..]),
+        (BacklogAction::Dismiss, &["a", "b", "count"]),
+    ] {
+        let mut gateway = with_tanks(ForwardMode::Exact);
+        gateway.centre.set("other.site", 1);
+        gateway.log = Log::default();
+        gateway.restart();
+        gateway.measure_offline(1);
+        assert!(has_gap(&mut gateway));
+        gateway.centre.restart();
+        assert_eq!(gateway.centre.problems(), ["forward_gap"]);
+        gateway
+            .ask_centre(AnyRequest::Backlogs {
+                action,
+                target: None,
+            })
+            .unwrap();
+        assert_eq!(gateway.labels_at_centre(), ["a", "b", "count"]);
+        gateway.centre.restart();
+        gateway.restart();
+        assert!(!has_gap(&mut gateway));
+        assert_eq!(gateway.centre.problems(), [""; 0]);
+        assert_eq!(gateway.labels_at_centre(), labels);
+        assert!(gateway.centre.shown("other.site").is_some());
+    }
+}
+
+#[test]
+fn an_emptied_source_clears_a_restored_target_unless_it_is_restored_too() {
+    for is_restored in [false, true] {
+        let mut gateway = with_tanks(ForwardMode::Exact);
+        let backup = gateway.centre.disk.clone();
+        gateway.remove("now");
+        gateway.catch_up();
+        gateway.centre.disk = backup;
+        let mut config = config(true);
+        config.restored = true;
+        config.entropy = [99; 32];
+        gateway.centre.restart_as(config, resolvers());
+        gateway.options.is_restored = is_restored;
+        gateway.restart();
+        assert_eq!(has_gap(&mut gateway), is_restored);
+        assert_eq!(gateway.labels_at_centre().is_empty(), !is_restored);
+    }
+}
+
+#[test]
+fn a_new_forward_over_existing_values_has_a_gap() {
+    let mut gateway = with_tanks(ForwardMode::Plain);
+    gateway.options.target = "base/main/orders/second";
+    gateway.restart();
+    assert!(has_gap(&mut gateway));
+    gateway.ask(BacklogAction::Repair);
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(gateway.centre.shown("second.b.level").as_deref(), Some("2"));
+}
+
+/// Writes these versions of a document through a forward with `keep`, removes it, and returns the archived one.
+fn archived(records: Option<&'static str>, versions: &[&str]) -> String {
+    let mut gateway = Gateway::new(Options {
+        mode: ForwardMode::Keep,
+        records,
+        ..Options::default()
+    });
+    for json in versions {
+        gateway.edit(set(
+            "now.doc",
+            dhlrs_store::content_from_json(json.as_bytes()).unwrap(),
+        ));
+    }
+    gateway.edit(set("now.doc?seen", true));
+    gateway.remove("now.doc.note");
+    gateway.remove("now.doc");
+    assert!(!has_gap(&mut gateway));
+    let recorded = dhlrs_store::Recorded::new(&"site.*".parse().unwrap()).with_lists(true);
+    recorded
+        .body(gateway.centre.store.published(), &path("site.doc"))
+        .unwrap()
+}
+
+#[test]
+fn keep_replaces_the_items_of_a_list_whole_and_merges_other_bags() {
+    let old = r#"[{"a":1,"b":2},{"a":3}]"#;
+    assert_eq!(
+        archived(None, &[old, r#"[{"a":4}]"#]),
+        r#"[{"a":4},{"a":3}]"#
+    );
+    assert_eq!(
+        archived(None, &[r#"{"7":{"a":1,"b":2}}"#, r#"{"7":{"a":4}}"#]),
+        r#"{"7":{"a":4,"b":2}}"#
+    );
+    assert_eq!(
+        archived(None, &[old, "[]", r#"[{"a":4}]"#]),
+        r#"[{"a":4},{"a":3}]"#
+    );
+}
+
+#[test]
+fn keep_with_a_pattern_archives_each_record_as_it_was_written() {
+    let versions = [
+        r#"{"lines":[{"a":1},{"a":2}],"old":1}"#,
+        r#"{"lines":[{"b":3}],"note":"x"}"#,
+    ];
+    assert_eq!(archived(Some("now.*"), &versions), r#"{"lines":[{"b":3}]}"#);
+}
+
+#[test]
+fn keep_merges_into_numbered_bags_that_are_new() {
+    let mut gateway = with_tanks(ForwardMode::Keep);
+    gateway.edit(set("now.lines.0.early", 1));
+    gateway.remove("now.lines");
+    gateway.edit(set("now.lines.0.late", 2));
+    gateway.catch_up();
+    gateway.log = Log::default();
+    gateway.restart();
+    gateway.edit(set("now.lines.0.next", 3));
+    gateway.catch_up();
+    assert!(["early", "late", "next"].iter().all(|field| {
+        gateway
+            .centre
+            .shown(&format!("site.lines.0.{field}"))
+            .is_some()
+    }));
 }

@@ -91,6 +91,7 @@ impl Log {
 pub(crate) struct Options {
     pub(crate) target: &'static str,
     pub(crate) mode: ForwardMode,
+    pub(crate) records: Option<&'static str>,
     pub(crate) bytes_max: u64,
     pub(crate) released_limit: Option<usize>,
     pub(crate) is_logged: bool,
@@ -103,6 +104,7 @@ impl Default for Options {
         Self {
             target: "base/main/orders/site",
             mode: ForwardMode::Plain,
+            records: None,
             bytes_max: 1 << 30,
             released_limit: None,
             is_logged: true,
@@ -191,9 +193,11 @@ impl Gateway {
         self.store.configure_outlets(OutletOptions {
             backlog_bytes_max: options.bytes_max,
             modes: vec![options.mode],
+            records: vec![options.records.map(|records| records.parse().unwrap())],
             topics: vec![TopicOptions {
                 shown: "history".to_owned(),
                 has_lists: false,
+                keeps_history: true,
             }],
             spool: options.is_logged.then(|| self.spool.clone() as _),
             spooled,
@@ -354,7 +358,7 @@ impl Gateway {
         }
     }
 
-    fn ask_centre(&mut self, request: AnyRequest) -> AnyAnswer {
+    pub(crate) fn ask_centre(&mut self, request: AnyRequest) -> AnyAnswer {
         if let AnyRequest::Writes(intents) = request {
             let outcome = |intent| match self.ask_centre(AnyRequest::write(intent))? {
                 AnyReply::Written(written) => Ok(written),
@@ -364,12 +368,45 @@ impl Gateway {
                 intents.into_iter().map(outcome).collect(),
             ));
         }
+        if matches!(request, AnyRequest::Gap(_) | AnyRequest::Backlogs { .. }) {
+            return self.ask_centre_port(request);
+        }
         let before = number(self.centre.store.published(), "site.count");
         let answer = self.centre.ask(remote(), request.try_into().unwrap());
         self.centre.outputs.clear();
         let after = number(self.centre.store.published(), "site.count");
         self.arrived.extend(after.filter(|_| after != before));
         answer.map(AnyReply::from)
+    }
+
+    fn ask_centre_port(&mut self, request: AnyRequest) -> AnyAnswer {
+        let mut input = Some(Input::Request {
+            id: RequestId(u64::MAX),
+            caller: remote(),
+            principal: None,
+            timeout_ms: 1_000,
+            request,
+        });
+        let mut answer = None;
+        while let Some(next) = input.take() {
+            let mut outputs = Vec::new();
+            self.centre
+                .store
+                .step(self.centre.now, next, Turn::Ends, &mut outputs);
+            for output in outputs {
+                match output {
+                    Output::Persist {
+                        ticket, records, ..
+                    } => {
+                        self.centre.disk.extend(records);
+                        input = Some(Input::Durable { ticket });
+                    }
+                    Output::Answer { result, .. } => answer = Some(result),
+                    _ => {}
+                }
+            }
+        }
+        answer.unwrap()
     }
 
     /// Appends up to so many revisions to the topic, which drops a repetition if it has the same id and value.

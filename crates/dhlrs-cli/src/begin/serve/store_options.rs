@@ -127,6 +127,9 @@ fn ruled(node: &NodeName, name: &StoreName, rules: &RulesOption) -> Result<Store
     if let Some(brake) = rules.brake {
         options = options.brake(brake);
     }
+    if let Some(pace) = rules.pace {
+        options = options.pace(pace);
+    }
     Ok(options)
 }
 
@@ -187,6 +190,9 @@ pub(super) fn with_bindings(
     args: &ServeArgs,
     name: &str,
 ) -> StoreOptions {
+    if args.stamp {
+        options = options.stamp_commands();
+    }
     if let Some(bytes) = args.backlog_max {
         options = options.backlog_bytes_max(bytes);
     }
@@ -210,11 +216,12 @@ pub(super) fn with_bindings(
         .iter()
         .filter(|forward| forward.store.as_str() == name)
     {
-        options = options.forward_with(
-            forward.pattern.as_str(),
-            &forward.address.to_string(),
-            forward.mode,
-        );
+        let pattern = forward.pattern.as_str();
+        let address = forward.address.to_string();
+        options = match &forward.records {
+            Some(records) => options.forward_keeping(pattern, &address, records),
+            None => options.forward_with(pattern, &address, forward.mode),
+        };
     }
     let replicated = args
         .store

@@ -282,6 +282,11 @@ fn transaction(
     if args.confirm {
         write = write.confirm();
     }
+    if args.stamp {
+        write = lines
+            .iter()
+            .fold(write, |write, line| write.stamp(&line.target.path));
+    }
     if let Some(reason) = &args.reason {
         write = write.reason(reason);
     }

@@ -29,7 +29,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 37;
+pub(super) const VARIANTS: usize = 38;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -71,6 +71,7 @@ pub(super) fn variant(request: &R) -> usize {
         R::Lock(_) => 34,
         R::Roster(_) => 35,
         R::IsReplica => 36,
+        R::Gap(_) => 37,
     }
 }
 
@@ -163,6 +164,7 @@ pub(super) fn all() -> Vec<(Need, R)> {
     for (extent, top) in [(Path, "top.mine"), (Store, "top.other"), (Store, "top.mine2"), (Store, "top")] {
         all.extend(reads(top).map(|request| (Reads(extent), request)));
         all.extend(writes(top).map(|request| (Writes(extent), request)));
+        all.push((Writes(extent), R::Gap(Box::new(dhlrs_wire::GapNotice { path: path(top), source: "plant/**".to_owned(), incarnation: dhlrs_wire::Incarnation(1), cause: None, is_repairing: false }))));
     }
     all.push((Writes(Store), write(Edit::Rename { path: mine(), label: "taken".parse().unwrap() })));
     all

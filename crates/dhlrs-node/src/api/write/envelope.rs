@@ -36,6 +36,8 @@ pub(crate) struct Envelope {
     /// The revision since which the bag nodes of all edits must be unchanged.
     pub(super) unchanged_since: Option<RevisionFrom>,
     pub(super) extras: Vec<Extra>,
+    /// The edits that follow all others, and take no part in planning.
+    pub(super) stamps: Vec<GuardedEdit>,
     pub(crate) write: Write,
     /// The subscribers that caused the write.
     pub(super) cause: Vec<SubscriberId>,
@@ -54,6 +56,7 @@ impl Envelope {
             has_revision: false,
             unchanged_since: None,
             extras: Vec::new(),
+            stamps: Vec::new(),
             write: Write {
                 edits: Vec::new(),
                 atomic: true,
@@ -132,10 +135,11 @@ impl Envelope {
     /// The write's turn in the queue ends once the driver has received the write.
     pub(super) async fn send_now(
         self,
-        edits: Vec<GuardedEdit>,
+        mut edits: Vec<GuardedEdit>,
         atomic: bool,
         turn: Option<Turn>,
     ) -> Result<WriteOutcome, Error> {
+        edits.extend(self.stamps);
         let write = Write {
             edits,
             atomic,

@@ -1,6 +1,6 @@
 //! The requests of a mirror, their answers, and their failures.
 
-use dhlrs_bag::Label;
+use dhlrs_bag::{Edit, Label};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{
@@ -306,7 +306,20 @@ impl Mirror {
             }
             difference.take(row).ok_or_else(unfit)?;
         }
-        let intents = packed(difference.edits());
+        let edits = difference.edits();
+        let is_afresh = self
+            .since
+            .is_some_and(|since| !revision.incarnation.continues(since.incarnation));
+        if is_afresh
+            && let Some(lost) = edits
+                .iter()
+                .find(|guarded| matches!(guarded.edit, Edit::Remove { .. }))
+        {
+            out.push(Output::Warning(format!(
+                "the mirror's source has started afresh, was restored, or is another store, and lacks data such as `{}`, \
+                 which the mirror removes too. A forward with `keep` keeps such data", lost.edit.path())));
+        }
+        let intents = packed(edits);
         self.health.answered(is_full, !intents.is_empty());
         if MirrorFault::AgeTooEarly.is_planted() && state.published.standing.is_complete {
             let source = Box::new(state.published_source());

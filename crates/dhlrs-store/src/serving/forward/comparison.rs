@@ -15,9 +15,11 @@ use dhlrs_wire::{
 use crate::config::Forward;
 use crate::config::outlets::ForwardMode;
 use crate::durable::session::SessionId;
+use crate::serving::forward::archive::ArchiveFilter;
 use crate::serving::forward::content::MatchingPaths;
+use crate::serving::forward::outlet::Outlet;
 use crate::serving::forward::sending::is_passing;
-use crate::serving::forward::translate::{drop_removals, node_edit};
+use crate::serving::forward::translate::node_edit;
 use crate::serving::forward::window::Message;
 
 /// The size in bytes at which a message is closed. The last edit may exceed this size.
@@ -106,7 +108,7 @@ impl Comparison {
         &mut self,
         now: Time,
         copy_id: SubscriberId,
-        mode: ForwardMode,
+        outlet: &Outlet,
     ) -> AnyRequest {
         self.has_asked = true;
         match &self.stage {
@@ -119,8 +121,10 @@ impl Comparison {
                 edits,
             } => {
                 let mut edits = edits.clone();
-                if mode == ForwardMode::Keep {
-                    drop_removals(&mut edits);
+                if outlet.mode == ForwardMode::Keep {
+                    ArchiveFilter::new(&self.forward, outlet.records.as_ref())
+                        .with_whole_bags()
+                        .apply(&mut edits);
                 }
                 let message = Message {
                     edits,

@@ -3,11 +3,13 @@
 use dhlrs_clock::Time;
 use dhlrs_wire::AnyAnswer;
 
+use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardId;
 use crate::durable::gap::{GapCause, Gaps, Goal};
 use crate::durable::record::Record;
 use crate::port::{Output, Outputs};
 use crate::request::ErrandId;
+use crate::serving::forward::content::is_empty;
 use crate::serving::forward::sending::Sending;
 use crate::serving::forward::{Duty, Forwards};
 use crate::state::State;
@@ -38,6 +40,14 @@ impl Forwarding<'_> {
                 running.outlet.open_gap(GapCause::RestoredSource);
             }
         }
+        for own in self
+            .forwards
+            .publishing
+            .iter_mut()
+            .filter(|own| is_restored && own.keeps_history)
+        {
+            own.outlet.open_gap(GapCause::RestoredSource);
+        }
         self.begin_new_forwards();
         self.pump_forwards(out);
     }
@@ -60,6 +70,11 @@ impl Forwarding<'_> {
             };
             if has_run {
                 running.outlet.open_gap(GapCause::Interrupted);
+            } else if goal.is_some()
+                && running.outlet.mode != ForwardMode::Exact
+                && !is_empty(&running.forward, &self.state.head.bag.snapshot())
+            {
+                running.outlet.open_gap(GapCause::EarlierValues);
             }
             running.outlet.log_gaps(self.state);
         }
@@ -154,6 +169,7 @@ impl Forwarding<'_> {
                 .retry_at_ms
                 .take_if(|at_ms| *at_ms <= now.monotonic_ms);
             running.mending.tick(now.monotonic_ms);
+            running.notices.tick(now.monotonic_ms);
             if running
                 .log_at_ms
                 .is_some_and(|at_ms| at_ms <= now.monotonic_ms)

@@ -4,7 +4,7 @@
 use dhlrs_bag::Snapshot;
 
 use crate::durable::cursor::TopicCursor;
-use crate::durable::gap::GapCause;
+use crate::durable::gap::{Foreign, GapCause, Goal};
 use crate::port::Revised;
 use crate::serving::forward::Duty;
 use crate::serving::forward::backlog::Next;
@@ -45,6 +45,21 @@ pub struct Lacking {
     pub tree: Option<(Snapshot, u64)>,
     /// Whether further revisions are being read from the spool.
     pub is_loading: bool,
+    /// Whether the keys that only the topic has must stay, because they may be the data of an earlier publisher.
+    pub spares_keys: bool,
+}
+
+/// A fact that the driver has learnt about a topic.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum TopicFinding {
+    Gap(GapCause),
+    /// The topic is new to this store, and has the records of another store.
+    OtherPublisher,
+    /// The topic has all values of the tree, and this many other keys.
+    Compared {
+        spared: usize,
+    },
 }
 
 impl Forwarding<'_> {
@@ -76,12 +91,33 @@ impl Forwarding<'_> {
         Some(lacking)
     }
 
-    /// See [`Store::note_topic_gap`](crate::Store::note_topic_gap).
-    pub(crate) fn note_topic_gap(&mut self, publication: usize, cause: GapCause) {
-        if let Some((own, state)) = self.publishing(publication) {
-            own.outlet.open_gap(cause);
-            own.outlet.log_gaps(state);
+    /// See [`Store::note_topic`](crate::Store::note_topic).
+    pub(crate) fn note_topic(&mut self, publication: usize, finding: TopicFinding) {
+        let Some((Publishing { outlet, .. }, state)) = self.publishing(publication) else {
+            return;
+        };
+        let gaps = &mut outlet.gaps;
+        match finding {
+            TopicFinding::Gap(cause) => outlet.open_gap(cause),
+            TopicFinding::OtherPublisher => _ = gaps.goal.get_or_insert(Goal::Check),
+            TopicFinding::Compared { spared: 0 } => {
+                gaps.goal = None;
+                gaps.foreign = Foreign::Absent;
+            }
+            TopicFinding::Compared { spared } => {
+                // After a dismissal, the keys may include some that this store has removed.
+                if gaps.goal != Some(Goal::Requested) {
+                    gaps.goal = None;
+                    gaps.foreign = Foreign::Reported;
+                    outlet.warnings.push(format!(
+                        "{}: the topic keeps {spared} keys that this store lacks, \
+                         until `dhlrs forward repair`",
+                        outlet.name()
+                    ));
+                }
+            }
         }
+        outlet.log_gaps(state);
     }
 
     /// See [`Store::unpublished`](crate::Store::unpublished).
@@ -146,6 +182,7 @@ impl Publishing {
 
     /// Takes the driver's cursor, and moves it past the revisions that are lost.
     fn note_progress(&mut self, mut cursor: TopicCursor, state: &mut State) {
+        cursor.differs |= self.outlet.gaps.goal.is_some();
         let published = state.published.revision;
         if (cursor.revision, cursor.records_of_next) > (published, 0) {
             // The cursor is ahead of the store. Either the store was restored and reuses revision numbers that the
@@ -220,6 +257,7 @@ impl Publishing {
             revisions,
             tree: self.next_tree.take_if(|_| is_whole && upto == of_tree),
             is_loading: matches!(rest, Next::Loading),
+            spares_keys: self.outlet.gaps.spares_keys(),
         })
     }
 }

@@ -16,7 +16,7 @@ use crate::serving::forward::sending::{Sending, is_passing};
 /// Interval in ms between probes of the target's revision.
 const PROBE_MS: u64 = 600_000;
 /// Delay in ms before a failed probe is retried.
-const PROBE_RETRY_MS: u64 = 30_000;
+const PROBE_RETRY_MS: u64 = 10_000;
 /// The time until a failed comparison begins again, in ms. It doubles after each timeout, up to [`PROBE_MS`].
 const COMPARISON_RETRY_MS: u64 = 2_000;
 /// If a target keeps requesting already answered messages for this many ms, it is assumed to have been restored from a
@@ -71,6 +71,12 @@ impl Mending {
         }
     }
 
+    /// Lets a postponed comparison begin, because the target answers. A late first check could take this store's own data for
+    /// that of an earlier source.
+    pub(super) const fn end_rest(&mut self) {
+        self.rests_until_ms = None;
+    }
+
     pub(super) fn tick(&mut self, now_ms: u64) {
         self.probe_at_ms.take_if(|at_ms| *at_ms <= now_ms);
         self.rests_until_ms.take_if(|at_ms| *at_ms <= now_ms);
@@ -111,7 +117,13 @@ impl Sending<'_> {
         }
         let task = match goal {
             Goal::Check => Task::Check,
-            Goal::Automatic if is_empty(&running.forward, &published.tree) => Task::Check,
+            // A source that has written to the target before its restore has emptied itself.
+            Goal::Automatic
+                if running.outlet.gaps.open != Some(GapCause::RestoredTarget)
+                    && is_empty(&running.forward, &published.tree) =>
+            {
+                Task::Check
+            }
             _ if running.outlet.mode == ForwardMode::Exact => Task::MakeEqual,
             _ => Task::SendValues,
         };
@@ -233,7 +245,7 @@ impl Sending<'_> {
         {
             return false;
         }
-        let request = comparison.request(self.now, running.copy_id, running.outlet.mode);
+        let request = comparison.request(self.now, running.copy_id, &running.outlet);
         let is_free = !comparison.holds_messages();
         self.running.mending.errand = Some(self.ask(Errand::Comparison, request));
         is_free

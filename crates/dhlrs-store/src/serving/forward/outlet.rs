@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 
 use dhlrs_bag::Changes;
+use dhlrs_path::Pattern;
 use dhlrs_trigger::touches;
 use dhlrs_wire::Incarnation;
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardId;
-use crate::durable::gap::{Foreign, GapCause, Gaps, Goal};
+use crate::durable::gap::{Foreign, GapCause, Gaps, Goal, from_cursor, to_cursor};
 use crate::durable::record::Record;
 use crate::serving::forward::backlog::Backlog;
 use crate::serving::forward::echo::Sender;
@@ -17,7 +18,7 @@ use crate::state::State;
 use crate::state::head::Head;
 
 pub(super) const FOREIGN: &str =
-    "the target has bag nodes that this store lacks, from an earlier source or another writer";
+    "the target has bag nodes that the source lacks, from an earlier source or another writer";
 
 #[derive(Debug)]
 pub(crate) struct Outlet {
@@ -30,6 +31,8 @@ pub(crate) struct Outlet {
     /// The address or the topic, as the status shows it.
     pub(super) target: String,
     pub(super) mode: ForwardMode,
+    /// The records of a forward that keeps removed data. `None`: only the items of lists are replaced whole.
+    pub(super) records: Option<Pattern>,
     pub(super) backlog: Backlog,
     /// The newest gaps. They are valid only while this process sends.
     pub(super) gaps: Gaps,
@@ -51,6 +54,7 @@ impl Outlet {
             sender,
             target,
             mode: ForwardMode::Plain,
+            records: None,
             backlog: Backlog::new(id, bytes_max as u64),
             gaps: Gaps::default(),
             logged_gaps: Gaps::default(),
@@ -75,7 +79,7 @@ impl Outlet {
 
     pub(super) fn gaps_in(&self, head: &Head) -> Gaps {
         let cursor = head.topics.get(&self.gaps_id);
-        cursor.and_then(Gaps::of_cursor).unwrap_or_default()
+        cursor.and_then(from_cursor).unwrap_or_default()
     }
 
     /// Continues from a fully durable head. After a failed sync, the gaps in memory are newer, and are kept.
@@ -127,7 +131,7 @@ impl Outlet {
             self.logged_gaps = self.gaps;
             state.log_and_replay(Record::Topic {
                 publication: self.gaps_id,
-                cursor: self.gaps.to_cursor(),
+                cursor: to_cursor(&self.gaps),
             });
         }
     }
@@ -151,6 +155,11 @@ impl Outlet {
     }
 
     pub(super) fn open_gap(&mut self, cause: GapCause) {
+        // A restored source that is empty must not clear a restored target.
+        let cause = match (self.gaps.open, cause) {
+            (Some(source @ GapCause::RestoredSource), GapCause::RestoredTarget) => source,
+            _ => cause,
+        };
         if self.gaps.open.replace(cause) != Some(cause) {
             self.warnings
                 .push(format!("{}: {}", self.name(), describe(cause)));
@@ -215,9 +224,14 @@ pub(super) const fn describe(cause: GapCause) -> &'static str {
             "the target was restored or has started afresh, and may lack changes that it had"
         }
         GapCause::RestoredSource => {
-            "this store was restored, and the target may have later changes"
+            "the source was restored, and the target may have later changes"
         }
-        GapCause::Interrupted => "the store has run without this forward, which has started afresh",
+        GapCause::Interrupted => {
+            "the source has run without this forward, which has started afresh"
+        }
+        GapCause::EarlierValues => {
+            "the source had values before this forward began, which were not sent"
+        }
         GapCause::Refused => "the target has refused changes",
     }
 }

@@ -13,7 +13,7 @@ use dhlrs_path::{Pattern, StoreAddress};
 
 use crate::durable::chunk::{Amount, Entry};
 use crate::durable::cursor::{ForwardId, TopicCursor};
-use crate::durable::gap::{GapCause, Gaps};
+use crate::durable::gap::{GapCause, Gaps, from_cursor};
 use crate::durable::record::Record;
 use crate::durable::ticket::Batch;
 use crate::error::{StoreError, StoreErrorKind};
@@ -22,7 +22,7 @@ use crate::serving::forward::echo::Sender;
 use crate::serving::forward::forwarding::Forwarding;
 use crate::serving::forward::outlet::Outlet;
 use crate::serving::forward::recent::{Recent, Untranslated};
-use crate::serving::forward::{CURSOR_MS, cause, named};
+use crate::serving::forward::{CURSOR_MS, cause, incoming, named};
 use crate::serving::records::Recorded;
 use crate::state::State;
 use crate::state::head::Head;
@@ -46,11 +46,13 @@ pub struct Publication {
 pub(crate) struct Publishing {
     pub(super) outlet: Outlet,
     pub(super) pattern: Pattern,
+    /// Whether the topic keeps all records of a key.
+    pub(crate) keeps_history: bool,
     /// The revisions that are newer than the backlog's entries.
     pub(super) recent: Recent,
     /// Translates revisions to records. `None`: the driver accepts only untranslated revisions, so the backlog has no
     /// entries.
-    pub(super) recorded: Option<Recorded>,
+    pub(crate) recorded: Option<Recorded>,
     /// Whether the driver receives the whole tree next, in which case no revision is kept. Used only for a driver that
     /// accepts only untranslated revisions.
     pub(super) is_given_up: bool,
@@ -89,6 +91,7 @@ impl Publishing {
             pattern: pattern.clone(),
             recent: Recent::default(),
             recorded: None,
+            keeps_history: false,
             is_given_up: false,
             cursor: None,
             checkpointed_upto: 0,
@@ -403,11 +406,12 @@ impl Forwarding<'_> {
         };
         let is_of_forward = |cursor: &TopicCursor| {
             cursor.revision == 0
-                && Gaps::of_cursor(cursor).is_some_and(|gaps| gaps.source.is_some())
+                && from_cursor::<Gaps>(cursor).is_some_and(|gaps| gaps.source.is_some())
         };
         let ended = self.state.head.topics.iter().filter(|(id, cursor)| {
             !is_configured(id)
                 && !is_of_forward(cursor)
+                && !incoming::is_incoming(id)
                 && !self.forwards.spares(id, cursor.revision)
         });
         let ended: Vec<ForwardId> = ended.map(|(id, _)| *id).collect();

@@ -9,7 +9,7 @@ use crate::durable::gap::{Foreign, Gaps, Goal};
 use crate::serving::forward::outlet::{FOREIGN, Outlet, describe};
 use crate::serving::forward::running::Running;
 use crate::serving::forward::spooling::failure_text;
-use crate::serving::forward::{Duty, Forwards};
+use crate::serving::forward::{Duty, Forwards, incoming};
 use crate::state::head::Head;
 
 const NOT_BEGUN: &str = "begins when all members are upgraded, without the changes until then";
@@ -81,6 +81,7 @@ impl Forwards {
         for publishing in &self.publishing {
             problems.extend(self.gap_problem(&publishing.outlet, ProblemKind::TopicGap, head));
         }
+        problems.extend(incoming::open(head).map(|(_, gap)| gap.problem(self.sender.store())));
         let large = self.outlets().filter_map(Outlet::size_problem);
         problems.extend(large.map(|text| Problem::new(ProblemKind::BacklogLarge, text)));
         let failure = self.spooling.failure.as_deref().map(failure_text);
@@ -110,17 +111,16 @@ impl Forwards {
 
     fn gap_problem(&self, outlet: &Outlet, kind: ProblemKind, head: &Head) -> Option<Problem> {
         let gaps = outlet.gaps_in(head);
-        let has_foreign = gaps.foreign == Foreign::Reported;
-        let cause = match gaps.open.map(describe) {
-            Some(cause) if has_foreign => format!("{cause}. Also, {FOREIGN}"),
-            Some(cause) => cause.to_owned(),
-            None => has_foreign.then(|| FOREIGN.to_owned())?,
-        };
+        let cause = gap_cause(&gaps)?;
         let store = self.sender.store();
         let repair = format!("`dhlrs forward repair //{store}`");
         let dismiss = format!("`dhlrs forward dismiss //{store}`");
         let is_exact = outlet.mode == ForwardMode::Exact;
-        let remedy = if kind == ProblemKind::TopicGap {
+        let remedy = if kind == ProblemKind::TopicGap && gaps.foreign != Foreign::Absent {
+            format!(
+                "{repair} removes the keys that this store lacks from the topic, and {dismiss} keeps them"
+            )
+        } else if kind == ProblemKind::TopicGap {
             format!("The topic gets the current values; {dismiss} clears this problem")
         } else if is_repairing(&gaps) {
             "A repair follows the backlog".to_owned()
@@ -150,7 +150,7 @@ impl Forwards {
         let topics = self.publishing.iter().map(|publishing| {
             let mut report = report(now, &publishing.outlet, publishing.waiting(), head);
             report.is_topic = true;
-            report.is_repairing = publishing
+            report.is_repairing |= publishing
                 .cursor()
                 .is_some_and(|cursor| cursor.differs && cursor.position.is_some());
             report
@@ -174,6 +174,16 @@ fn report(now: Time, outlet: &Outlet, waiting: Amount, head: &Head) -> BacklogRe
     report
 }
 
-const fn is_repairing(gaps: &Gaps) -> bool {
+/// Describes a gap. `None`: there is none.
+pub(super) fn gap_cause(gaps: &Gaps) -> Option<String> {
+    let has_foreign = gaps.foreign == Foreign::Reported;
+    match gaps.open.map(describe) {
+        Some(cause) if has_foreign => Some(format!("{cause}. Also, {FOREIGN}")),
+        Some(cause) => Some(cause.to_owned()),
+        None => has_foreign.then(|| FOREIGN.to_owned()),
+    }
+}
+
+pub(super) const fn is_repairing(gaps: &Gaps) -> bool {
     matches!(gaps.goal, Some(Goal::Automatic | Goal::Requested))
 }

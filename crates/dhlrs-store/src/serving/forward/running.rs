@@ -13,11 +13,13 @@ use crate::durable::cursor::{ForwardCursor, NO_SESSION};
 use crate::durable::record::Record;
 use crate::durable::session::SessionId;
 use crate::durable::ticket::Batch;
+use crate::serving::forward::archive::ArchiveFilter;
 use crate::serving::forward::backlog::Next;
 use crate::serving::forward::echo::Sender;
 use crate::serving::forward::mending::Mending;
+use crate::serving::forward::notices::Notices;
 use crate::serving::forward::outlet::Outlet;
-use crate::serving::forward::translate::{drop_removals, messages};
+use crate::serving::forward::translate::messages;
 use crate::serving::forward::window::{Flight, Message, Window};
 use crate::serving::forward::{CURSOR_MS, cause, echo, named};
 use crate::state::State;
@@ -37,6 +39,7 @@ pub(crate) struct Running {
     may_warn_of_bags: bool,
     pub(super) window: Window,
     pub(super) mending: Mending,
+    pub(super) notices: Notices,
     /// The number of messages that were answered since the cursor was last logged.
     pub(super) unlogged: u64,
     /// Monotonic time in ms at which the cursor is to be logged. `None`: the log has the newest cursor.
@@ -87,6 +90,7 @@ impl Running {
             may_warn_of_bags: forward.warning().is_none() && forward.with_content().is_some(),
             window: Window::default(),
             mending: Mending::default(),
+            notices: Notices::default(),
             unlogged: 0,
             log_at_ms: None,
             progress: None,
@@ -125,7 +129,11 @@ impl Running {
             let warning = format!("a loop of subscribers was cut: {}", chain.join(" -> "));
             return self.outlet.warnings.extend(is_new.then_some(warning));
         }
-        let messages = messages(&self.forward, changes, before, after);
+        let mut messages = messages(&self.forward, changes, before, after);
+        let filter = ArchiveFilter::new(&self.forward, self.outlet.records.as_ref());
+        messages
+            .iter_mut()
+            .for_each(|edits| filter.replace_new_records(edits, before));
         if messages.is_empty() {
             return;
         }
@@ -191,7 +199,7 @@ impl Running {
             stamp,
             reason,
             cause,
-            messages,
+            mut messages,
         } = payload;
         let mut all = messages.iter().flatten().map(|edit| &edit.edit);
         let last_subscriber = cause.iter().nth_back(1);
@@ -207,6 +215,10 @@ impl Running {
                 .warnings
                 .extend(self.forward.empty_bags_warning());
         }
+        if self.outlet.mode == ForwardMode::Keep {
+            let mut filter = ArchiveFilter::new(&self.forward, self.outlet.records.as_ref());
+            messages.iter_mut().for_each(|edits| filter.apply(edits));
+        }
         let last = messages.len() - 1;
         // After a restart, the first messages of a revision may have been answered already.
         let answered = match self.window.flights.is_empty() {
@@ -217,8 +229,6 @@ impl Running {
         for (place, mut edits) in messages.into_iter().enumerate().skip(answered) {
             if is_echo {
                 edits.clear();
-            } else if self.outlet.mode == ForwardMode::Keep {
-                drop_removals(&mut edits);
             }
             let span = self.window.next_span(bytes);
             let flights = &mut self.window.flights;

@@ -47,6 +47,11 @@ impl Sending<'_> {
 
     /// Sends all messages that can be sent now.
     pub(super) fn pump(&mut self) {
+        self.pump_messages();
+        self.send_notice();
+    }
+
+    fn pump_messages(&mut self) {
         let Some(next) = self.prepare() else { return };
         // The revision of the first message without an answer.
         let first = match (self.running.window.flights.front(), next) {
@@ -65,7 +70,7 @@ impl Sending<'_> {
             return;
         }
         if self.continue_comparison(first) {
-            return self.pump();
+            return self.pump_messages();
         }
         // Over the size limit, first wait for the messages in flight, so that the dropped changes can be counted.
         if !self.running.window.flights.is_empty() && self.running.outlet.excess(false).is_none() {
@@ -149,6 +154,7 @@ impl Sending<'_> {
             Errand::Messages { session, .. } if self.running.counted_in != Some(session) => {}
             Errand::Messages { first, count, .. } => self.messages_answered(first, count, result),
             Errand::Probe { seen } => self.probe_answered(seen, &result),
+            Errand::Notice => self.notice_answered(&result),
             Errand::Comparison => self.comparison_answered(id, result),
         }
     }
@@ -179,6 +185,7 @@ impl Sending<'_> {
         let Some(cursor) = self.cursor() else { return };
         let running = &mut *self.running;
         running.note_success();
+        running.mending.end_rest();
         if self.state.config.logged {
             running.session_from_ticket = self.state.tickets.number();
             self.state.tickets.require_sync();

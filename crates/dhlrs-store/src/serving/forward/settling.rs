@@ -2,12 +2,15 @@
 
 use dhlrs_wire::{AnyAnswer, AnyReply, BacklogAction, BacklogReport, Refusal, RefusalKind};
 
-use crate::durable::gap::Goal;
+use crate::durable::gap::{Foreign, Goal};
 use crate::port::Outputs;
 use crate::serving::forward::forwarding::Forwarding;
+use crate::serving::forward::incoming;
+use crate::serving::forward::outlet::Outlet;
+use crate::serving::forward::sending::Sending;
 
 impl Forwarding<'_> {
-    /// Repairs or dismisses the gaps of the selected outlets, and returns the reports of those outlets.
+    /// Repairs or dismisses the gaps of the selected outlets, marks the selected gaps of other stores, and returns their reports.
     pub(crate) fn settle_gaps(
         &mut self,
         action: BacklogAction,
@@ -15,27 +18,38 @@ impl Forwarding<'_> {
         out: &mut Outputs,
     ) -> AnyAnswer {
         let now = self.forwards.now;
-        let places = chosen(&self.forwards.backlogs(now, &self.state.head), target)?;
+        let mut reports = self.forwards.backlogs(now, &self.state.head);
+        let outlets = reports.len();
+        let mut incoming = Vec::from_iter(incoming::open(&self.state.head));
+        // Dismissing all other gaps must not cancel a repair that its source has not found yet.
+        incoming.retain(|(_, gap)| {
+            action == BacklogAction::Repair || target.is_some() || !gap.awaits_repair()
+        });
+        reports.extend(incoming.iter().map(|(_, gap)| gap.report()));
+        // The store's own outlets come first, so that their repair marks no other gap.
+        let places = chosen(&reports[..outlets], target).or_else(|_| chosen(&reports, target))?;
         for place in places.iter().copied() {
-            if let Some(mut sending) = self.sending(place, out) {
-                sending.resume();
-                sending.running.mending.cancel();
-                let gaps = &mut sending.running.outlet.gaps;
-                if action == BacklogAction::Repair {
+            if let Some((id, gap)) = place
+                .checked_sub(outlets)
+                .and_then(|place| incoming.get_mut(place))
+            {
+                gap.mark(*id, action, self.state);
+            } else if let Some(mut sending) = self.sending(place, out) {
+                sending.settle(action);
+            } else if let Some(Outlet { gaps, .. }) = self.forwards.outlets_mut().nth(place) {
+                // A topic receives the current values automatically.
+                gaps.open = None;
+                if action == BacklogAction::Repair && gaps.foreign != Foreign::Absent {
                     gaps.goal = Some(Goal::Requested);
                 } else {
-                    gaps.goal.take_if(|goal| *goal != Goal::Check);
-                    gaps.open = None;
                     gaps.foreign.keep();
                 }
-            } else if let Some(outlet) = self.forwards.outlets_mut().nth(place) {
-                // A topic receives the current values automatically.
-                outlet.gaps.open = None;
             }
         }
         self.state.tickets.require_sync();
         self.pump_forwards(out);
-        let reports = self.forwards.backlogs(now, &self.state.head);
+        let mut reports = self.forwards.backlogs(now, &self.state.head);
+        reports.extend(incoming.iter().map(|(_, gap)| gap.report()));
         Ok(AnyReply::Backlogs(
             places
                 .iter()
@@ -43,6 +57,21 @@ impl Forwarding<'_> {
                 .cloned()
                 .collect(),
         ))
+    }
+}
+
+impl Sending<'_> {
+    pub(super) fn settle(&mut self, action: BacklogAction) {
+        self.resume();
+        self.running.mending.cancel();
+        let gaps = &mut self.running.outlet.gaps;
+        if action == BacklogAction::Repair {
+            gaps.goal = Some(Goal::Requested);
+        } else {
+            gaps.goal.take_if(|goal| *goal != Goal::Check);
+            gaps.open = None;
+            gaps.foreign.keep();
+        }
     }
 }
 
@@ -77,8 +106,13 @@ fn chosen(reports: &[BacklogReport], target: Option<&str>) -> Result<Vec<usize>,
         .collect();
     let targets = targets.join(", ");
     let message = match target {
-        _ if reports.is_empty() => "the store has no forward and no publication".to_owned(),
-        Some(target) => format!("the store sends nothing to {target}. Its targets: {targets}"),
+        _ if reports.is_empty() => {
+            "the store has no forward and no publication, and no source has reported a gap"
+                .to_owned()
+        }
+        Some(target) => format!(
+            "the store sends nothing to {target}, and lists no gap there. Its targets: {targets}"
+        ),
         None => format!(
             "no forward or publication has a gap. To choose one, specify its target: {targets}"
         ),

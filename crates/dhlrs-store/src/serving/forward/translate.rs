@@ -51,38 +51,6 @@ pub(super) fn node_edit(
     translation.edits.pop()
 }
 
-/// Drops the removals from a message. Writing a new Null, or replacing a bag with an empty list, counts as a removal
-/// too.
-pub(super) fn drop_removals(edits: &mut Vec<GuardedEdit>) {
-    let mut removed: Option<Path<'static>> = None;
-    edits.retain_mut(|GuardedEdit { edit, .. }| match edit {
-        Edit::Remove { path } | Edit::Clear { path } => {
-            removed = Some(path.clone());
-            false
-        }
-        Edit::Set {
-            path,
-            content: Some(Content::Value(Value::Null)),
-            attributes: Some(attributes),
-            ..
-        } => {
-            *edit = Edit::SetAttributes {
-                path: path.clone(),
-                attributes: std::mem::take(attributes),
-            };
-            true
-        }
-        Edit::Set {
-            path,
-            content: Some(Content::Value(value)),
-            ..
-        } if value.as_list().is_some_and(|list| list.is_empty()) => removed
-            .as_ref()
-            .is_none_or(|removed| path.strip_prefix(removed).is_none()),
-        _ => true,
-    });
-}
-
 /// Packs edits into as few messages as possible, in the same order.
 pub(crate) fn packed(edits: Vec<GuardedEdit>) -> Vec<Vec<GuardedEdit>> {
     let mut messages: Vec<Vec<GuardedEdit>> = Vec::new();

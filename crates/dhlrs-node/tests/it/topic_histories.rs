@@ -1,0 +1,85 @@
+//! A `?history` topic has each reading, and marks the records that are no readings.
+
+use dhlrs_node::StoreOptions;
+use dhlrs_process_testkit::until_async;
+use dhlrs_storage::{MemoryVfs, Survival};
+
+use crate::mesh::{Mesh, start, start_again, store};
+use crate::topics::{ORDERS, Program, SHOP, even, until_gap, with};
+
+#[tokio::test]
+async fn each_stamped_command_is_a_record_of_the_history_even_if_it_is_equal() {
+    let mesh = Mesh::default();
+    let sensor = Program::at(&mesh, ORDERS).await;
+    let levels = Vec::from_iter((0..200).map(|number| (number / 3).to_string()));
+    for level in &levels {
+        sensor.send("tank", &[], Some(level)).await;
+        if level == "7" {
+            sensor.send("tank", &[("if", "missing")], Some("-1")).await;
+        }
+    }
+    let both = |store: StoreOptions| {
+        store
+            .consume("**", ORDERS)
+            .stamp_commands()
+            .publish("**", &format!("{SHOP}?history"))
+    };
+    let _node = start(with(&mesh, "hill", &MemoryVfs::new(), both)).await;
+    let history = Program::at(&mesh, SHOP).await;
+    until_async("all readings", || async {
+        history.records().await.len() >= levels.len()
+    })
+    .await;
+    assert_eq!(
+        Vec::from_iter(
+            history
+                .records()
+                .await
+                .into_iter()
+                .map(|record| record.body.unwrap())
+        ),
+        levels
+    );
+    assert_eq!(
+        Program::at(&mesh, "memory://hub/orders-refused")
+            .await
+            .records()
+            .await
+            .len(),
+        3
+    );
+}
+
+#[tokio::test]
+async fn a_restore_marks_its_records_in_a_history_and_is_a_gap() {
+    let mesh = Mesh::default();
+    let disk = MemoryVfs::new();
+    let options = |disk| {
+        with(&mesh, "hill", disk, |store| {
+            store.publish("**", &format!("{SHOP}?history"))
+        })
+    };
+    let history = Program::at(&mesh, SHOP).await;
+    let node = start(options(&disk)).await;
+    store(&node, "hill").set("tank", 1).await.unwrap();
+    even(&node).await;
+    let backup = disk.duplicate();
+    backup.power_loss(Survival::SyncedOnly);
+    store(&node, "hill").set("tank", 2).await.unwrap();
+    until_async("both readings", || async {
+        history.records().await.len() == 2
+    })
+    .await;
+    node.shutdown().await;
+    let node = start_again(|| options(&backup).restored(true)).await;
+    until_gap(&node, "hill").await;
+    until_async("the repair", || async {
+        history.records().await.len() == 3
+    })
+    .await;
+    let records = history.records().await;
+    assert_eq!(
+        Vec::from_iter(records.iter().map(|record| record.header("reason"))),
+        [None, None, Some("topic repair")]
+    );
+}

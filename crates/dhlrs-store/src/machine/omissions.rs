@@ -1,0 +1,178 @@
+//! Warns once about each kind of data that the store's forwards, mirrors and topics leave out.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Edit, marks};
+use dhlrs_path::Path;
+use dhlrs_wire::{AnyAnswer, AnyReply, Intent};
+
+use crate::machine::Store;
+use crate::port::{Output, Outputs};
+use crate::serving::records::{Recorded, STAMP};
+
+/// The number of changes of a revision that are inspected, and of bag nodes below each change.
+const INSPECTED_MAX: usize = 16;
+
+#[derive(Debug, Default)]
+pub(super) struct Omissions {
+    logged: BTreeSet<Omission>,
+    /// Whether a mirror has polled the store since it opened.
+    is_mirrored: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Omission {
+    Order,
+    Derived,
+    Attributes,
+    List,
+    EqualValue,
+}
+
+impl Omission {
+    const fn text(self) -> &'static str {
+        match self {
+            Self::Order => "was reordered, but forwards and mirrors keep only the order of lists",
+            Self::Derived => {
+                "is derived, so forwards, mirrors and topics leave it out: derive it at the target too"
+            }
+            Self::Attributes => "has attributes, which are not published: store them as fields",
+            Self::List => {
+                "is a list, and is published as an object: the URL option `?lists` publishes an array"
+            }
+            Self::EqualValue => {
+                "was set to an equal value, which adds no record to a `?history` topic: with --stamp, each reading does"
+            }
+        }
+    }
+}
+
+impl Store {
+    pub(super) fn warn_of_omissions(&mut self, changes: &Changes, out: &mut Outputs) {
+        if self.serving.forwards.is_empty() && !self.omissions.is_mirrored {
+            return;
+        }
+        for change in changes.list.iter().take(INSPECTED_MAX) {
+            if let Some((omission, path)) = self.omission_in(change) {
+                self.warn_once(omission, &path, out);
+            }
+        }
+    }
+
+    fn omission_in(&self, change: &Change) -> Option<(Omission, Path<'static>)> {
+        let tree = &self.state.published.tree;
+        let reordered = match change.kind {
+            ChangeKind::Value | ChangeKind::Remove | ChangeKind::Resolve => return None,
+            ChangeKind::Sort => Some(change.path.borrowed()),
+            ChangeKind::Move
+                if change
+                    .old_path
+                    .as_ref()
+                    .is_none_or(|old| *old == change.path) =>
+            {
+                change.path.parent()
+            }
+            _ => None,
+        };
+        if let Some(bag) = reordered {
+            let is_copied = self.omissions.is_mirrored
+                || self
+                    .serving
+                    .forwards
+                    .patterns()
+                    .any(|pattern| pattern.intersects_subtree(&bag));
+            return (is_copied && !marks::is_marked_list(tree.stored_node(&bag)?))
+                .then(|| (Omission::Order, bag.into_owned()));
+        }
+        self.recorded().next()?;
+        let top = tree
+            .stored_node(&change.path)
+            .filter(|_| !change.path.is_root())?;
+        let below = top
+            .stored_walk()
+            .take(INSPECTED_MAX)
+            .map(|visited| visited.node);
+        std::iter::once(top)
+            .chain(below)
+            .find_map(|node| self.unpublished_part(node))
+    }
+
+    fn unpublished_part(&self, node: BagNode<'_>) -> Option<(Omission, Path<'static>)> {
+        let is_new = |omission| !self.omissions.logged.contains(&omission);
+        let has_attributes = node
+            .attributes()
+            .iter()
+            .any(|(name, _)| name.as_str() != STAMP && !marks::ALL.contains(&name.as_str()));
+        self.recorded().find_map(|recorded| {
+            let omission = if has_attributes && is_new(Omission::Attributes) {
+                Omission::Attributes
+            } else if is_new(Omission::List) && recorded.flattens(node) {
+                Omission::List
+            } else {
+                return None;
+            };
+            Some((omission, node.path())).filter(|(_, path)| recorded.covers(path))
+        })
+    }
+
+    /// Checks the derived values against the outlets, and against the path that a mirror copies.
+    pub(super) fn warn_of_derived(&mut self, mirrored: Option<&Path<'_>>, out: &mut Outputs) {
+        self.omissions.is_mirrored |= mirrored.is_some();
+        let copied = self
+            .derived()
+            .find(|path| {
+                mirrored.is_some_and(|top| path.starts_with(top))
+                    || self
+                        .serving
+                        .forwards
+                        .patterns()
+                        .any(|pattern| pattern.matches_path(path))
+                    || self.recorded().any(|recorded| recorded.covers(path))
+            })
+            .cloned();
+        if let Some(path) = copied {
+            self.warn_once(Omission::Derived, &path, out);
+        }
+    }
+
+    pub(super) fn warn_of_equal_value(
+        &mut self,
+        intent: &Intent,
+        result: &AnyAnswer,
+        out: &mut Outputs,
+    ) {
+        let mut histories = self
+            .serving
+            .forwards
+            .publishing
+            .iter()
+            .filter(|own| own.keeps_history)
+            .flat_map(|own| &own.recorded);
+        if let Ok(AnyReply::Written(written)) = result
+            && written.changed == Some(false)
+            && intent.cause.is_empty()
+            && let Some(Edit::Set {
+                path,
+                content: Some(_),
+                ..
+            }) = intent.edits.last().map(|guarded| &guarded.edit)
+            && histories.any(|recorded| recorded.covers(path))
+        {
+            self.warn_once(Omission::EqualValue, path, out);
+        }
+    }
+
+    fn recorded(&self) -> impl Iterator<Item = &Recorded> {
+        self.serving
+            .forwards
+            .publishing
+            .iter()
+            .flat_map(|own| &own.recorded)
+    }
+
+    fn warn_once(&mut self, omission: Omission, path: &Path<'_>, out: &mut Outputs) {
+        if self.omissions.logged.insert(omission) {
+            out.push(Output::Warning(format!("`{path}` {}", omission.text())));
+        }
+    }
+}

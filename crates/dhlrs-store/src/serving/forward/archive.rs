@@ -1,0 +1,166 @@
+//! The edits of a forward that keeps removed data. Records and the items of replaced lists arrive whole.
+//!
+//! The filter runs when a message is sent, so that a change of the mode applies to the backlog too. It adds no edit, so each
+//! message stays within its limits.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::{Attributes, Branch, Content, Edit, GuardedEdit, Row, Snapshot, Value, marks};
+use dhlrs_path::{Path, Pattern};
+
+use crate::config::Forward;
+use crate::serving::forward::echo::written_path;
+
+/// Filters the messages of one revision. All paths are those of the target.
+pub(super) struct ArchiveFilter<'a> {
+    forward: &'a Forward,
+    records: Option<&'a Pattern>,
+    /// Whether each bag is followed by its whole content, as in a repair.
+    has_whole_bags: bool,
+    /// The last bag node whose removal was dropped. If it was replaced, its new content follows in one piece.
+    removed: Option<Path<'static>>,
+    /// The last record or item that was replaced.
+    replaced: Option<Path<'static>>,
+    /// The replaced bags that may be lists.
+    lists: BTreeMap<Path<'static>, List>,
+}
+
+enum List {
+    Marked,
+    /// The bag has no mark, and its labels so far count from 0 to just below this number.
+    Numbered(u64),
+}
+
+impl<'a> ArchiveFilter<'a> {
+    pub(super) const fn new(forward: &'a Forward, records: Option<&'a Pattern>) -> Self {
+        Self {
+            forward,
+            records,
+            has_whole_bags: false,
+            removed: None,
+            replaced: None,
+            lists: BTreeMap::new(),
+        }
+    }
+
+    pub(super) const fn with_whole_bags(mut self) -> Self {
+        self.has_whole_bags = true;
+        self
+    }
+
+    pub(super) fn apply(&mut self, edits: &mut Vec<GuardedEdit>) {
+        edits.retain_mut(|guarded| self.keeps(&mut guarded.edit));
+    }
+
+    /// Lets each record that the tree `before` lacks replace its archived namesake. Call it before the edits join the backlog.
+    pub(super) fn replace_new_records(&self, edits: &mut [GuardedEdit], before: &Snapshot) {
+        for GuardedEdit { edit, .. } in edits.iter_mut().filter(|_| self.records.is_some()) {
+            if let Edit::Merge { branch, .. } = &*edit
+                && let [row] = branch.rows()
+                && let path = written_path(edit).into_owned()
+                && self.depth_in_record(&path) == Some(0)
+                && self
+                    .source_path(&path)
+                    .is_some_and(|here| before.stored_node(&here).is_none())
+            {
+                *edit = empty_bag(path, row.attributes.clone());
+            }
+        }
+    }
+
+    fn source_path(&self, path: &Path<'_>) -> Option<Path<'static>> {
+        self.forward
+            .pattern
+            .literal_prefix()
+            .join(&path.strip_prefix(self.forward.to.path())?)
+            .ok()
+    }
+
+    fn keeps(&mut self, edit: &mut Edit) -> bool {
+        let path = written_path(edit).into_owned();
+        if is_within(&path, &self.replaced) || self.depth_in_record(&path) > Some(0) {
+            return true;
+        }
+        if matches!(edit, Edit::Remove { .. } | Edit::Clear { .. }) {
+            self.removed = Some(path);
+            return false;
+        }
+        let is_item = self.is_next_item(&path);
+        match edit {
+            Edit::Merge { branch, .. } if let [Row { attributes, .. }] = branch.rows() => {
+                // Otherwise the edit may change the attributes of an existing bag.
+                let is_replaced = is_within(&path, &self.removed);
+                let is_whole = is_replaced || self.has_whole_bags;
+                if is_item || is_whole && self.depth_in_record(&path) == Some(0) {
+                    self.replaced = Some(path.clone());
+                    *edit = empty_bag(path, attributes.clone());
+                } else if is_replaced {
+                    match marks::Shape::of(attributes) {
+                        Some(marks::Shape::List) => self.lists.insert(path, List::Marked),
+                        Some(marks::Shape::Object) => None,
+                        None => self.lists.insert(path, List::Numbered(0)),
+                    };
+                }
+                true
+            }
+            // A new Null, or an empty list in place of a bag, would remove data too.
+            Edit::Set {
+                content: Some(Content::Value(Value::Null)),
+                attributes: Some(attributes),
+                ..
+            } => {
+                *edit = Edit::SetAttributes {
+                    path,
+                    attributes: std::mem::take(attributes),
+                };
+                true
+            }
+            Edit::Set {
+                content: Some(Content::Value(value)),
+                ..
+            } if value.as_list().is_some_and(<[Value]>::is_empty) => {
+                !is_within(&path, &self.removed)
+            }
+            _ => true,
+        }
+    }
+
+    fn is_next_item(&mut self, path: &Path<'_>) -> bool {
+        let label = path.step_texts().next_back().unwrap_or_default();
+        match path
+            .parent()
+            .and_then(|bag| self.lists.get_mut(&bag.into_owned()))
+        {
+            Some(List::Marked) => marks::is_item(label),
+            Some(List::Numbered(next)) if label == next.to_string() => {
+                *next += 1;
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the number of steps from a record down to this path. `None`: the path is in no record.
+    fn depth_in_record(&self, path: &Path<'_>) -> Option<usize> {
+        let records = self.records?;
+        let here = self.source_path(path)?;
+        let depth = records.steps().count();
+        here.depth()
+            .checked_sub(depth)
+            .filter(|_| records.matches_path(&here.head(depth)))
+    }
+}
+
+fn is_within(path: &Path<'_>, top: &Option<Path<'static>>) -> bool {
+    top.as_ref().is_some_and(|top| path.starts_with(top))
+}
+
+fn empty_bag(path: Path<'static>, attributes: Attributes) -> Edit {
+    Edit::Set {
+        path,
+        content: Some(Branch::new().into()),
+        attributes: Some(attributes),
+        position: None,
+        overwrite: false,
+    }
+}

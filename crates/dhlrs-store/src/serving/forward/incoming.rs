@@ -1,0 +1,166 @@
+//! The gaps that the sources of forwards have reported to this store. An admin marks a gap here, and its source finds the
+//! mark with its next notice. So the target needs no rights at the source.
+//!
+//! Like [`Gaps`](crate::durable::gap::Gaps), each gap is logged as the cursor of a topic that does not exist.
+
+use dhlrs_path::{StoreAddress, StoreName};
+use dhlrs_wire::{
+    BacklogAction, BacklogReport, GapNotice, Incarnation, Problem, ProblemKind, Refusal,
+    RefusalKind,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::durable::cursor::ForwardId;
+use crate::durable::gap::{from_cursor, to_cursor};
+use crate::durable::record::Record;
+use crate::serving::forward::named;
+use crate::state::State;
+use crate::state::head::Head;
+
+/// The maximum number of gaps that a store lists. With its own outlets, they fit one answer.
+const GAPS_MAX: usize = 800;
+/// The maximum size of each text of a gap.
+const TEXT_BYTES_MAX: usize = 300;
+/// The beginning of the id of each gap.
+const TAG: [u8; 6] = *b"gap-in";
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct IncomingGap {
+    source: String,
+    incarnation: Incarnation,
+    target: String,
+    cause: String,
+    is_repairing: bool,
+    /// The action that the source has not begun yet. `None`: no admin has marked the gap.
+    mark: Option<BacklogAction>,
+}
+
+pub(super) fn is_incoming(id: &ForwardId) -> bool {
+    id.starts_with(&TAG)
+}
+
+fn all(head: &Head) -> impl Iterator<Item = (ForwardId, IncomingGap)> {
+    let cursors = head.topics.iter().filter(|(id, _)| is_incoming(id));
+    cursors.filter_map(|(id, cursor)| Some((*id, from_cursor(cursor)?)))
+}
+
+/// Returns the gaps that are not dismissed.
+pub(super) fn open(head: &Head) -> impl Iterator<Item = (ForwardId, IncomingGap)> {
+    all(head).filter(|(_, gap)| gap.mark != Some(BacklogAction::Dismiss))
+}
+
+/// Lists or removes a gap, and returns its mark.
+pub(crate) fn take_notice(
+    state: &mut State,
+    own: &StoreAddress,
+    notice: &GapNotice,
+) -> Result<Option<BacklogAction>, Refusal> {
+    let mut id = named(
+        "dhlrs incoming gap 1",
+        format!("{}\n{}", notice.source, notice.path),
+    );
+    id[..TAG.len()].copy_from_slice(&TAG);
+    let known: Option<IncomingGap> = state.head.topics.get(&id).and_then(from_cursor);
+    let Some(cause) = notice.cause.as_deref().map(short) else {
+        if known.is_some() {
+            state.log_and_replay(Record::TopicEnded { publication: id });
+        }
+        return Ok(None);
+    };
+    if known.is_none() {
+        make_room(state)?;
+    }
+    let gap = IncomingGap {
+        source: short(&notice.source),
+        incarnation: notice.incarnation,
+        target: short(&own.clone().at(notice.path.clone()).to_string()),
+        // The admin has not seen a gap with another cause, or of another source.
+        mark: known
+            .as_ref()
+            .filter(|known| {
+                known.cause == cause
+                    && notice.incarnation.continues(known.incarnation)
+                    && !notice.is_repairing
+            })
+            .and_then(|known| known.mark),
+        cause,
+        is_repairing: notice.is_repairing,
+    };
+    if known.as_ref() != Some(&gap) {
+        gap.log(id, state);
+    }
+    Ok(gap.mark)
+}
+
+/// A dismissed gap makes room, because its source may be gone for good.
+fn make_room(state: &mut State) -> Result<(), Refusal> {
+    if state
+        .head
+        .topics
+        .keys()
+        .filter(|id| is_incoming(id))
+        .count()
+        < GAPS_MAX
+    {
+        return Ok(());
+    }
+    let dismissed = all(&state.head).find(|(_, gap)| gap.mark == Some(BacklogAction::Dismiss));
+    let (publication, _) = dismissed.ok_or_else(|| {
+        Refusal::new(
+            RefusalKind::Overloaded,
+            format!("the store lists {GAPS_MAX} gaps already"),
+        )
+    })?;
+    state.log_and_replay(Record::TopicEnded { publication });
+    Ok(())
+}
+
+fn short(text: &str) -> String {
+    text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned()
+}
+
+impl IncomingGap {
+    pub(super) fn mark(&mut self, id: ForwardId, action: BacklogAction, state: &mut State) {
+        self.mark = Some(action);
+        self.log(id, state);
+    }
+
+    pub(super) fn awaits_repair(&self) -> bool {
+        self.is_repairing || self.mark == Some(BacklogAction::Repair)
+    }
+
+    fn log(&self, publication: ForwardId, state: &mut State) {
+        state.log_and_replay(Record::Topic {
+            publication,
+            cursor: to_cursor(self),
+        });
+    }
+
+    pub(super) fn report(&self) -> BacklogReport {
+        let mut report = BacklogReport::default();
+        report.pattern.clone_from(&self.source);
+        report.target.clone_from(&self.target);
+        report.has_gap = self.mark != Some(BacklogAction::Dismiss);
+        report
+    }
+
+    pub(super) fn problem(&self, store: &StoreName) -> Problem {
+        let Self {
+            source,
+            target,
+            cause,
+            ..
+        } = self;
+        let remedy = if self.is_repairing {
+            "The source is repairing it".to_owned()
+        } else if self.mark.is_some() {
+            "The source repairs it when it next reports".to_owned()
+        } else {
+            format!("`dhlrs forward repair //{store} --to TARGET` lets the source repair it")
+        };
+        Problem::new(
+            ProblemKind::ForwardGap,
+            format!("{source} -> {target}: {cause}. {remedy}"),
+        )
+    }
+}
