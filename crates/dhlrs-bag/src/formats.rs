@@ -69,8 +69,8 @@ pub use item::{Item, PENDING_ROWS_MAX};
 pub use json::{
     DocumentRules, JSON_DEPTH_MAX, JSON_STRING_BYTES_MAX, JsonDocumentWriter, JsonLines, JsonToken,
     JsonTokens, PlainJsonReader, PlainJsonWriter, TypedJsonReader, TypedJsonWriter,
-    append_document, append_text, attributes_to_json, file_to_json, number_from_json, text_to_json,
-    value_to_json,
+    append_document, append_text, attributes_to_json, content_from_json, file_to_json,
+    number_from_json, text_to_json, typed_value, value_to_json,
 };
 pub use limits::ReadLimits;
 #[cfg(feature = "json")]

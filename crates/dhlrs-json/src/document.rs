@@ -23,6 +23,7 @@ pub use crate::transaction::{parse_step, parse_steps, position_at, position_of};
 pub use base::Base;
 use dhlrs_bag::formats::{
     DocumentRules, FormatError, FormatErrorKind, JsonToken, JsonTokens, number_from_json,
+    typed_value,
 };
 use dhlrs_bag::{BagNode, Label, List, Text, Value, marks};
 use dhlrs_path::DEPTH_MAX;
@@ -37,7 +38,7 @@ pub use typed::Basis;
 /// The rules of [`Document::parse`], for a streaming reader.
 pub const RULES: DocumentRules = DocumentRules {
     label_of,
-    typed_value: dhlrs_store::typed_value,
+    typed_value,
 };
 
 /// A JSON value. It nests at most [`DEPTH_MAX`] deep, which bounds each recursion over it.
@@ -164,9 +165,7 @@ impl Document {
             members.extend(Self::next(tokens, depth + 1)?.map(|member| (key, member)));
         }
         match &members[..] {
-            [(key, Self::Scalar(member))]
-                if let Some(value) = dhlrs_store::typed_value(key, member)? =>
-            {
+            [(key, Self::Scalar(member))] if let Some(value) = typed_value(key, member)? => {
                 Ok(Self::Scalar(value))
             }
             _ => Ok(Self::Object(members)),

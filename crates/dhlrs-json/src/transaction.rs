@@ -3,9 +3,9 @@
 use std::error::Error;
 use std::fmt;
 
+use dhlrs_bag::formats::content_from_json;
 use dhlrs_bag::{Content, Edit, GuardedEdit, Label, Position, Precondition, Value};
 use dhlrs_path::Path;
-use dhlrs_store::content_from_json;
 use dhlrs_wire::RevisionFrom;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;

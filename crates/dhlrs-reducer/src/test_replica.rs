@@ -7,7 +7,7 @@ use dhlrs_bag::{Bag, Edit, GuardedEdit, Value, marks};
 use dhlrs_feed::{Dep, Epoch, Event, EventDot, EventId, FeedId, Payload, TreeOp};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
-use dhlrs_policy::{ShareWriter, added};
+use dhlrs_policy::{Policies, PolicyBindings, ShareWriter, Sibling, added};
 
 use crate::{Attempt, IntentError, IntentErrorKind, Reducer};
 
@@ -42,6 +42,43 @@ impl TestReplica {
             shares: ShareWriter::new(u64::from(number) + 1),
             events: BTreeMap::new(),
         }
+    }
+
+    /// Registers a custom merge policy at this replica, as `StoreOptions::policy` does. Each replica needs it.
+    pub fn add_policy(
+        &mut self,
+        name: &str,
+        function: impl Fn(&[Sibling]) -> Option<Value> + Send + Sync + 'static,
+    ) -> Edited {
+        let mut policies = self.reducer.policies().clone();
+        policies.insert(name, function)?;
+        self.use_policies(policies);
+        Ok(())
+    }
+
+    /// Binds a policy to the paths that match a pattern: `last`, `max`, `min`, `first`, `all`, or a custom one. The binding
+    /// merges like any other write, and applies to later writes.
+    pub fn set_policy(&mut self, pattern: &str, name: &str) -> Edited {
+        if !self.reducer.policies().knows(&name.parse()?) {
+            return Err(format!(
+                "there is no policy `{name}`: take last, max, min, first or all, or add it first"
+            )
+            .into());
+        }
+        let attribute = PolicyBindings::attribute(&pattern.parse()?)?;
+        self.edit(Edit::SetAttributes {
+            path: Path::ROOT,
+            attributes: [(attribute, name.into())].into_iter().collect(),
+        })
+    }
+
+    /// Returns a new replica with the events and the custom policies of this one. It needs a `number` of its own.
+    #[must_use]
+    pub fn fork(&self, number: u8) -> Self {
+        let mut replica = Self::new(number);
+        replica.use_policies(self.reducer.policies().clone());
+        replica.merge(self);
+        replica
     }
 
     /// Writes a value or an attribute.
@@ -145,6 +182,12 @@ impl TestReplica {
     #[must_use]
     pub fn number(&self) -> u8 {
         self.feed.author.as_bytes()[0]
+    }
+
+    fn use_policies(&mut self, policies: Policies) {
+        self.reducer.set_policies(policies);
+        let revision = self.bag.revision();
+        self.reducer.show_shares(&mut self.bag, revision);
     }
 
     fn attempt(&mut self, edits: impl Fn(&mut Attempt<'_>) -> Edited) -> Edited {

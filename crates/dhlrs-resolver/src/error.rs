@@ -5,6 +5,9 @@ use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
 
+use dhlrs_bag::TypedError;
+use dhlrs_path::ParsePathError;
+
 /// The maximum length of a [`ResolveError`] message in bytes. Longer messages are truncated.
 pub const MESSAGE_BYTES_MAX: usize = 512;
 
@@ -82,6 +85,18 @@ impl ResolveError {
     #[must_use]
     pub fn message(&self) -> &str {
         &self.message
+    }
+}
+
+impl From<ParsePathError> for ResolveError {
+    fn from(error: ParsePathError) -> Self {
+        Self::new(ResolveErrorKind::Failed, &error.to_string())
+    }
+}
+
+impl From<TypedError> for ResolveError {
+    fn from(error: TypedError) -> Self {
+        Self::new(ResolveErrorKind::Failed, &error.to_string())
     }
 }
 

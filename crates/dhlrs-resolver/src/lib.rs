@@ -48,15 +48,17 @@
 //! ```
 //!
 //! No IO. The caller runs the resolver code and owns the tree. Resolvers for files and HTTP are in `dhlrs-resolver-io`.
-//! The example `reactive_tree` joins this crate with `dhlrs-bag` and `dhlrs-trigger`.
+//! `dhlrs-tree` joins this crate with a tree and triggers, ready to use.
 
 mod binding;
+mod bound;
 mod cache;
 mod call;
 mod entry;
 mod error;
 mod flight;
 mod flights;
+mod invalidation;
 mod landing;
 mod limits;
 mod options;
@@ -64,6 +66,7 @@ mod output;
 mod registry;
 mod resolvers;
 mod template;
+mod trail;
 
 pub use binding::{BINDINGS_MAX, Binding, Bindings};
 pub use call::{Call, Request, Slot, Source};
@@ -78,3 +81,10 @@ pub use output::{FlightId, Output, Read, Resolution};
 pub use registry::{RESOLVER_NAME_BYTES_MAX, RESOLVERS_MAX, Registry};
 pub use resolvers::Resolvers;
 pub use template::{ParseTemplateError, ParseTemplateErrorKind, TEMPLATE_BYTES_MAX, Template};
+pub use trail::NESTED_RESOLVERS_MAX;
+
+// For `dhlrs-tree` and `dhlrs-store`.
+#[doc(hidden)]
+pub use bound::{Bound, BoundWrite};
+#[doc(hidden)]
+pub use trail::{LazyNode, Trail, TrailError};

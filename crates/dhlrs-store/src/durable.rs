@@ -7,7 +7,6 @@ pub(crate) mod deadline;
 pub(crate) mod entry;
 pub(crate) mod gap;
 pub(crate) mod image;
-pub(crate) mod lost;
 pub(crate) mod mark_checkpoint;
 pub(crate) mod mirror;
 pub(crate) mod record;

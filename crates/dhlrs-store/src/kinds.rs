@@ -24,11 +24,11 @@ use dhlrs_clock::Time;
 use dhlrs_feed::Run;
 use dhlrs_policy::Policies;
 use dhlrs_rules::Outcome;
+use dhlrs_trigger::Lost;
 use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind};
 
 use crate::config::{Authority, Config, Replication};
 use crate::durable::image::KindImage;
-use crate::durable::lost::Lost;
 use crate::durable::mark_checkpoint::NextMark;
 use crate::durable::record::Record;
 use crate::durable::standing::Standing;

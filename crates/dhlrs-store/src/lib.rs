@@ -129,13 +129,12 @@ pub use serving::forward::recent::PendingRevision;
 #[doc(hidden)]
 pub use serving::readers::{CatchUp, StoreCatalog, stores_behind};
 
+pub use dhlrs_bag::formats::content_from_json;
+pub use dhlrs_resolver::NESTED_RESOLVERS_MAX;
 pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
 #[doc(hidden)]
 pub use serving::records::STAMP;
-#[doc(hidden)]
-pub use serving::records::typed_value;
-pub use serving::records::{NodeRecord, Recorded, content_from_json};
-pub use serving::resolve::NESTED_RESOLVERS_MAX;
+pub use serving::records::{NodeRecord, Recorded};
 #[doc(hidden)]
 pub use serving::search::index::IndexedField;
 pub use serving::watches::WATCHES_MAX;

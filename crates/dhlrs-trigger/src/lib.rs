@@ -42,6 +42,7 @@ mod index;
 mod inside;
 mod interests;
 mod kinds;
+mod lost;
 mod reach;
 mod reactions;
 mod target;
@@ -56,6 +57,8 @@ pub use event::{Event, EventChange, EventKind, Level};
 pub use inside::{INSIDE_BYTES_MAX, Inside, NotKept, Told};
 pub use interests::{Interest, Interests};
 pub use kinds::Kinds;
+#[doc(hidden)]
+pub use lost::{Lost, NODE_BYTES, node_bytes};
 pub use reach::{Selector, touches, touches_below};
 pub use reactions::{Destination, EMISSIONS_MAX, Emission, Flow, Reactions};
 pub use target::{Place, Subscription, Target};

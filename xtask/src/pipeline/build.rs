@@ -24,7 +24,12 @@ pub(crate) const FEATURES: &str = "dhlrs-cli/nats,dhlrs-cli/redis,dhlrs-cli/mesh
 pub(crate) const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls";
 const KAFKA_PACKAGE: &str = "dhlrs-transport-kafka";
 /// The packages whose examples end by themselves.
-const WITH_EXAMPLES: [&str; 2] = ["dhlrs", "dhlrs-reducer"];
+const WITH_EXAMPLES: [&str; 4] = [
+    "dhlrs",
+    "dhlrs-merge-testkit",
+    "dhlrs-reducer",
+    "dhlrs-tree",
+];
 
 /// Arguments for a command that selects no tests. Cargo then still adds the features that dev-dependencies ask for, and so
 /// does not compile the dependencies again.

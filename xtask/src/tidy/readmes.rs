@@ -15,6 +15,8 @@ pub(crate) const ALONE: &[&str] = &[
     "dhlrs-bag",
     "dhlrs-resolver",
     "dhlrs-trigger",
+    "dhlrs-tree",
+    "dhlrs-merge-testkit",
     "dhlrs-clock",
     "dhlrs-feed",
     "dhlrs-reducer",
@@ -104,6 +106,7 @@ fn dependencies(package: &Package, example: &str) -> String {
                 features.extend(example.contains("start_paused").then_some("test-util"));
                 format!("tokio = {{ version = \"{version}\", features = {features:?} }}\n")
             }
+            "serde" => format!("serde = {{ version = \"{version}\", features = [\"derive\"] }}\n"),
             _ => format!("{name} = \"{version}\"\n"),
         });
     }

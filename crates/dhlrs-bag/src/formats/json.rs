@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use super::{FormatError, Losses, ReadLimits, assemble::Assembly, item::Steps};
 use crate::{Bag, BagNode};
 
+mod content;
 mod document_writer;
 mod key;
 mod lines;
@@ -16,6 +17,7 @@ mod typed_reader;
 mod typed_writer;
 mod value;
 
+pub use content::{content_from_json, typed_value};
 pub use document_writer::{JsonDocumentWriter, file_to_json};
 pub use lines::JsonLines;
 pub use plain_reader::{DocumentRules, PlainJsonReader};

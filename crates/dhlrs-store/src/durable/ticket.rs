@@ -8,11 +8,10 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Changes, Snapshot};
 use dhlrs_feed::{FeedLinkId, Run};
-use dhlrs_trigger::{Inside, change_bytes};
+use dhlrs_trigger::{Inside, Lost, change_bytes};
 use dhlrs_wire::{AnyAnswer, AnyReply, Draft, Drafts, EventRow, ReadRow, Refusal};
 
 use crate::durable::image::Image;
-use crate::durable::lost::Lost;
 use crate::durable::standing::Standing;
 use crate::durable::syncing::{Durability, Unsynced};
 use crate::request::RequestId;

@@ -1,9 +1,9 @@
 //! The owned store kind: one process validates every write against the tree itself.
 
 use dhlrs_bag::{Bag, Change, Edit, NodeId, Op, Snapshot, marks};
+use dhlrs_trigger::Lost;
 use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalCause, RefusalKind, views};
 
-use crate::durable::lost::Lost;
 use crate::port::{Output, Outputs};
 use crate::request::{KindRequest, RequestId};
 use crate::state::State;

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Bag, BagNode, Change, ChangeKind, Changes, Meta, Shown, Snapshot};
 use dhlrs_path::Path;
-use dhlrs_trigger::{Inside, Triggers};
+use dhlrs_trigger::{Inside, Lost, Triggers};
 
 use crate::config::derived::{DefinitionError, Derived};
-use crate::durable::lost::Lost;
 use crate::durable::ticket::{Batch, Trees};
 use crate::serving::derivations::Derivations;
 use crate::state::State;

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use dhlrs_bag::{BagNode, Snapshot, WalkPosition};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
+use dhlrs_trigger::node_bytes;
 use dhlrs_wire::{
     AnyAnswer, AnyReply, ChangesPage, PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, Refusal,
     RefusalKind, Revision, Selection, View,
 };
 
 use crate::config::Limits;
-use crate::durable::lost::node_bytes;
 use crate::request::Caller;
 use crate::serving::questions::RegionRows;
 use crate::serving::replaced::Replaced;

@@ -1,10 +1,6 @@
 //! Records of a revision: for each node that it changed, the path and the new value as JSON. The records are meant for
 //! external programs that know nothing about stores.
 
-mod content;
-
-pub use content::{content_from_json, typed_value};
-
 use std::collections::BTreeSet;
 
 use dhlrs_bag::formats::{text_to_json, value_to_json};

@@ -1,8 +1,7 @@
 //! The memory that snapshots pin: how much of a tree was replaced since each snapshot was taken.
 
 use dhlrs_bag::{ChangeKind, Changes, Shown, Value};
-
-use crate::durable::lost::NODE_BYTES;
+use dhlrs_trigger::NODE_BYTES;
 
 /// Estimated bytes that one change adds to an earlier snapshot: the pages of the tree that were copied for the change.
 const PINNED_BYTES_PER_CHANGE: u64 = 8 << 10;

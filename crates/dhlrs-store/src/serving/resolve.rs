@@ -3,7 +3,6 @@
 //! A read that waits for a resolver is parked in this module. When the answer comes, the read starts again at the
 //! beginning of its path, with all answers that it has received so far.
 
-pub(crate) mod bound;
 mod following;
 pub(crate) mod notes;
 mod overlays;
@@ -15,8 +14,8 @@ use dhlrs_bag::{Attributes, BagNode, Content};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_resolver::{
-    FlightId, Read as Resolution, Request as ResolverRequest, ResolveError, ResolveErrorKind,
-    Resolvers, Slot, Source as ResolverSource,
+    Bound, FlightId, LazyNode, Read as Resolution, Request as ResolverRequest, ResolveError,
+    ResolveErrorKind, Resolvers, Slot, Trail,
 };
 use dhlrs_trigger::Triggers;
 use dhlrs_wire::{AnyReply, Read, Refusal, RefusalKind, Selection, View};
@@ -25,15 +24,11 @@ use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::derivations::Derivations;
 use crate::serving::reads::{Reads, Source};
-use crate::serving::resolve::bound::Bound;
-use crate::serving::resolve::following::{Followed, Located, Standing, opened};
+use crate::serving::resolve::following::Located;
 use crate::state::State;
 
 /// The maximum number of reads that wait for a resolver.
 const WAITING_READS_MAX: usize = 65_536;
-/// The maximum number of resolvers that one read may run. Each resolver after the first is nested in the previous
-/// resolver's answer.
-pub const NESTED_RESOLVERS_MAX: usize = 16;
 
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
@@ -176,19 +171,8 @@ impl Resolving<'_> {
 
     /// Whether a read of this path runs a resolver.
     pub(crate) fn is_resolved(&self, path: &Path<'_>) -> Result<bool, Refusal> {
-        Ok(!self.derivations.covers(path)
-            && self
-                .next_resolver(&self.start_of(path), path.query().is_some())?
-                .is_some())
-    }
-
-    fn start_of(&self, path: &Path<'_>) -> Followed {
-        Followed {
-            tree: self.state.published.tree.clone(),
-            base: Path::default(),
-            steps: path.step_texts().map(|text| text.to_string()).collect(),
-            top: None,
-        }
+        let trail = Trail::new(self.state.published.tree.clone(), path);
+        Ok(!self.derivations.covers(path) && self.next_resolver(&trail)?.is_some())
     }
 
     /// Follows a path. If the read requests resolution, resolves every node along the path, including the last node.
@@ -203,50 +187,33 @@ impl Resolving<'_> {
         had: &mut BTreeMap<Slot, Arc<Content>>,
         out: &mut Outputs,
     ) -> Result<Located, Refusal> {
-        let mut at = self.start_of(path);
-        if read.view != View::Resolve {
-            return self.found(at, read.view);
-        }
+        let mut trail = Trail::new(self.state.published.tree.clone(), path);
+        let mut root = None;
         // A derived value takes precedence over a resolver.
-        let is_derived = self.derivations.covers(path);
-        let mut asked = 0;
-        while !is_derived && let Some(standing) = self.next_resolver(&at, path.query().is_some())? {
-            let Standing {
-                taken, place, slot, ..
-            } = &standing;
-            if asked == NESTED_RESOLVERS_MAX {
-                let message = format!(
-                    "{place} cannot be resolved: its resolver is nested in the results of {NESTED_RESOLVERS_MAX} \
-                     others, the limit for one read"
-                );
-                return Err(Refusal::new(RefusalKind::Resolver, message));
-            }
-            asked += 1;
-            let content = match had.get(slot) {
+        let resolves = read.view == View::Resolve && !self.derivations.covers(path);
+        while resolves && let Some(lazy) = self.next_resolver(&trail)? {
+            let content = match had.get(&lazy.slot) {
                 Some(content) => content.clone(),
                 None => {
                     let none = Attributes::new();
-                    let arguments = match *taken == at.steps.len() {
-                        true => &read.arguments,
-                        false => &none,
+                    let arguments = if trail.ends_at(&lazy) {
+                        &read.arguments
+                    } else {
+                        &none
                     };
-                    match self.ask_resolver(now, reader, &standing, arguments, deadline_ms, out) {
+                    match self.ask_resolver(now, reader, &lazy, arguments, deadline_ms, out) {
                         Resolution::Ready(Ok(content)) => content,
-                        Resolution::Ready(Err(error)) => return Err(refusal(place, &error)),
-                        Resolution::Pending => return Ok(Located::Waits(slot.clone())),
+                        Resolution::Ready(Err(error)) => return Err(refusal(&lazy.place, &error)),
+                        Resolution::Pending => return Ok(Located::Waits(lazy.slot)),
                     }
                 }
             };
-            had.insert(slot.clone(), content.clone());
-            let (tree, top) = opened(&content, &standing, self.state.revision())?;
-            at = Followed {
-                tree,
-                base: standing.place,
-                steps: at.steps.split_off(standing.taken),
-                top: Some(top),
-            };
+            had.insert(lazy.slot.clone(), content.clone());
+            let (inside, row) = self.enter(&trail, &lazy, &content)?;
+            trail = inside;
+            root = Some(row);
         }
-        self.found(at, read.view)
+        self.found(trail, root, read.view)
     }
 
     /// Returns the cache slot of the resolver that provides the value at a path. A local binding takes precedence over
@@ -256,16 +223,7 @@ impl Resolving<'_> {
         if self.derivations.covers(place.as_ref().unwrap_or(path)) {
             return None;
         }
-        match node {
-            Some(node) if !node.is_overlay() && node.depth() > 0 => {
-                let has_one = self.bound().of(node).is_some() || node.resolver().is_some();
-                has_one.then(|| Slot::Node(node.id()))
-            }
-            _ => {
-                self.bound().of_missing(&self.state.published.tree, path)?;
-                Some(Slot::Missing(path.clone().into_owned()))
-            }
-        }
+        self.bound().slot_of(&self.state.published.tree, path, node)
     }
 
     /// Returns the bindings of the configuration, without the nodes that were materialised.
@@ -280,36 +238,25 @@ impl Resolving<'_> {
         &mut self,
         now: Time,
         reader: RequestId,
-        standing: &Standing<'_>,
+        lazy: &LazyNode<'_>,
         arguments: &Attributes,
         deadline_ms: u64,
         out: &mut Outputs,
     ) -> Resolution {
-        let Standing {
-            place,
-            node,
-            slot,
-            named,
-            ..
-        } = standing;
         let bound = Bound {
             bindings: &self.state.config.bindings,
             own: &self.state.head.materialised,
         };
-        let source = match named {
-            Some(resolver) => Some(ResolverSource::Node(resolver)),
-            None => bound.source_of(&self.state.published.tree, slot, node.as_ref()),
-        };
-        let Some(source) = source else {
+        let Some(source) = lazy.source(bound, &self.state.published.tree) else {
             let error = ResolveError::new(ResolveErrorKind::Gone, "the resolver no longer exists");
             return Resolution::Ready(Err(error));
         };
         let none = Attributes::new();
         let request = ResolverRequest {
-            slot,
-            path: place,
+            slot: &lazy.slot,
+            path: &lazy.place,
             source,
-            attributes: node.as_ref().map_or(&none, |node| node.attributes()),
+            attributes: lazy.node.as_ref().map_or(&none, |node| node.attributes()),
             arguments,
         };
         let mut outputs = Vec::new();
@@ -375,7 +322,7 @@ impl Resolving<'_> {
         self.resolvers.invalidate(&slot, &mut outputs);
         self.resolver_outputs(outputs, out);
         let deadline_ms = now.monotonic_ms.saturating_add(timeout_ms);
-        let standing = Standing {
+        let lazy = LazyNode {
             taken: target.depth(),
             place: node
                 .as_ref()
@@ -385,7 +332,7 @@ impl Resolving<'_> {
             named: None,
         };
         let none = Attributes::new();
-        let read = self.ask_resolver(now, id, &standing, &none, deadline_ms, out);
+        let read = self.ask_resolver(now, id, &lazy, &none, deadline_ms, out);
         let result = match read {
             Resolution::Ready(Ok(_)) => Ok(AnyReply::Done),
             Resolution::Ready(Err(error)) => Err(refusal(&target, &error)),
@@ -395,7 +342,7 @@ impl Resolving<'_> {
                     purpose: Purpose::Refresh,
                     deadline_ms,
                     had: BTreeMap::new(),
-                    waits_for: standing.slot,
+                    waits_for: lazy.slot,
                 };
                 self.waiting.reads.insert(id, waiting);
                 return;

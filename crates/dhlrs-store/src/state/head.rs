@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Bag, Changes, NodeId};
+use dhlrs_trigger::Lost;
 use dhlrs_wire::Incarnation;
 
 use crate::durable::cursor::{Cursors, ForwardCursor, ForwardId, NO_SESSION, TopicCursor};
 use crate::durable::image::{Image, KindImage};
-use crate::durable::lost::Lost;
 use crate::durable::record::{Record, SessionAnswer};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::state::deadlines::Deadlines;

@@ -6,12 +6,12 @@
 use dhlrs_bag::{Change, ChangeKind, Changes, Meta, MsgId, NodeId, Op, Shown};
 use dhlrs_feed::{Epoch, Run};
 use dhlrs_path::Path;
+use dhlrs_trigger::Lost;
 use dhlrs_wire::{
     AnyAnswer, AnyReply, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, ReplacedBag, Revision,
     WriteOrigin, WriteOutcome,
 };
 
-use crate::durable::lost::Lost;
 use crate::durable::record::{OwnChange, OwnWritten, Record, SessionAnswer};
 use crate::durable::session::StoredKey;
 use crate::request::Caller;

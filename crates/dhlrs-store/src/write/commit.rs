@@ -7,10 +7,9 @@
 use std::sync::Arc;
 
 use dhlrs_bag::{Changes, Snapshot};
-use dhlrs_trigger::Triggers;
+use dhlrs_trigger::{Lost, Triggers};
 
 use crate::config::Config;
-use crate::durable::lost::Lost;
 use crate::durable::record::Record;
 use crate::durable::ticket::{Batch, Trees};
 use crate::error::StoreError;

@@ -11,14 +11,13 @@ use dhlrs_bag::{
     Value, marks,
 };
 use dhlrs_path::Path;
-use dhlrs_resolver::Bindings;
+use dhlrs_resolver::{Bindings, Bound, BoundWrite};
+use dhlrs_trigger::Lost;
 use dhlrs_wire::{
     Extra, FIRST_SKIPPED_MAX, Intent, Note, Refusal, RefusalCause, RefusalKind, WriteOrigin,
 };
 
 use crate::durable::deadline::Deadline;
-use crate::durable::lost::{Lost, join};
-use crate::serving::resolve::bound::Bound;
 use crate::write::notes::EditReview;
 use crate::write::room::Room;
 
@@ -148,7 +147,7 @@ impl Ordered {
                 Ok((Vec::new(), false))
             }
             other => {
-                bound.check(bag, other)?;
+                bound.check(bag, other).map_err(bound_refusal)?;
                 let ops = bag.order(edit).map_err(|error| refusal(edit, &error))?;
                 // A partly applied sort leaves the children partly ordered, and does no other harm. A sort that is
                 // combined with other edits is never split.
@@ -193,7 +192,7 @@ impl Ordered {
         path: &Path<'static>,
         branch: &Branch,
     ) -> Result<Vec<Op>, Refusal> {
-        bound.check_bag(bag, path)?;
+        bound.check_bag(bag, path).map_err(bound_refusal)?;
         let free = bound.free_rows(bag, path, branch);
         let kept = free.as_ref().map_or(branch, |(kept, _)| kept);
         let merged = bag.order_merge(path, kept);
@@ -201,7 +200,8 @@ impl Ordered {
         let refusals = merged.first_skipped.iter();
         let refusals = refusals.map(|error| refusal(edit, error)).collect();
         self.skip(merged.skipped, refusals);
-        if let Some((kept, refusals)) = free {
+        if let Some((kept, hidden)) = free {
+            let refusals = hidden.into_iter().map(bound_refusal).collect();
             self.skip((branch.len() - kept.len()) as u64, refusals);
         }
         Ok(merged.ops)
@@ -212,6 +212,23 @@ impl Ordered {
         let room = FIRST_SKIPPED_MAX.saturating_sub(self.first_skipped.len());
         self.first_skipped.extend(refusals.into_iter().take(room));
     }
+}
+
+/// Appends `more`. The first list is reused without reserving extra capacity, because most writes have one edit.
+fn join<T>(list: &mut Vec<T>, more: Vec<T>) {
+    if list.is_empty() {
+        *list = more;
+    } else {
+        list.extend(more);
+    }
+}
+
+fn bound_refusal(error: BoundWrite) -> Refusal {
+    let kind = match error {
+        BoundWrite::Hidden(_) => RefusalKind::UnderOverlay,
+        BoundWrite::Unresolved(_) => RefusalKind::PreconditionFailed,
+    };
+    Refusal::new(kind, error)
 }
 
 /// The position of an edit in its intent.

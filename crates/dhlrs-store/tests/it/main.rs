@@ -56,6 +56,7 @@ mod processes;
 mod promises;
 mod publications;
 mod queries;
+mod reactive_tree;
 mod read_again;
 mod reads;
 mod records;

@@ -2,9 +2,9 @@
 
 use dhlrs_bag::{Bag, Change};
 use dhlrs_feed::{Accepted, ControlRecord, FeedClosed, FeedCut, NewRun, SignedRecord};
+use dhlrs_trigger::Lost;
 use dhlrs_wire::DraftCause;
 
-use crate::durable::lost::Lost;
 use crate::durable::record::Left;
 use crate::kinds::replicated::replica::Replica;
 

@@ -4,6 +4,7 @@
 use dhlrs_bag::{Changes, Edit, Meta};
 use dhlrs_clock::Time;
 use dhlrs_feed::{Payload, Run, RunError};
+use dhlrs_resolver::Bound;
 use dhlrs_wire::{Extra, Intent, Refusal, RefusalKind};
 
 use crate::durable::record::{OwnChange, Record};
@@ -16,7 +17,6 @@ use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::planted::WriteFault;
 use crate::request::Caller;
 use crate::serving::forward::cause;
-use crate::serving::resolve::bound::Bound;
 use crate::state::State;
 use crate::state::head::Head;
 use crate::write::apply::{Decided, Wrote};

@@ -6,9 +6,9 @@ use dhlrs_bag::{Bag, Change, Edit, Op};
 use dhlrs_feed::{FeedId, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_policy::{PolicyError, PolicyErrorKind, ShareWriter};
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
+use dhlrs_trigger::Lost;
 use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalCause, RefusalKind};
 
-use crate::durable::lost::Lost;
 use crate::kinds::replicated::control::callers::CallerGrant;
 use crate::kinds::replicated::control::membership::{below, not_allowed};
 use crate::kinds::replicated::forwarded::Joined;

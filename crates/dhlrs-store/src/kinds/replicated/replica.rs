@@ -15,10 +15,10 @@ use dhlrs_feed::{
 use dhlrs_identity::PublicKey;
 use dhlrs_policy::ShareWriter;
 use dhlrs_reducer::{Reducer, ViewChanges};
+use dhlrs_trigger::Lost;
 use dhlrs_wire::{DraftCause, HistoryCursor};
 
 use crate::config::Replication;
-use crate::durable::lost::Lost;
 use crate::durable::mark_checkpoint;
 use crate::durable::record::{Merged, OwnChange, Record};
 use crate::durable::replica::{Draft, DraftId, StoredRun};

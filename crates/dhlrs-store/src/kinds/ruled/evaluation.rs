@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use dhlrs_bag::formats::content_from_json;
 use dhlrs_bag::{Attributes, Bag, BagNode, Content, Timestamp, Value};
 use dhlrs_clock::Time;
 use dhlrs_rules::{Changes, FactField, FactType, Reasoner, Rules, Step};
@@ -15,7 +16,6 @@ use dhlrs_wire::{Refusal, RefusalKind};
 
 use crate::kinds::ruled::nodes::branch;
 use crate::kinds::shown::Shown;
-use crate::serving::records::content_from_json;
 
 /// The maximum size in bytes of the JSON facts for one evaluation.
 #[doc(hidden)]

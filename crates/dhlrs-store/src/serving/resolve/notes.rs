@@ -49,13 +49,7 @@ impl Resolving<'_> {
     }
 
     fn unresolved_note<'t>(&self, mut shown: impl Iterator<Item = BagNode<'t>>) -> Option<Note> {
-        let is_unresolved = |node: &BagNode<'_>| {
-            node.value() == Some(&Value::Null)
-                && !node.has_overlay()
-                && !node.is_overlay()
-                && (node.resolver().is_some() || self.bound().of(node).is_some())
-        };
-        let path = shown.find(is_unresolved)?.path();
+        let path = shown.find(|node| self.bound().is_unresolved(node))?.path();
         let message = format!("values that are not resolved yet show as null, such as `{path}`");
         Some(Note::new(NoteKind::Unresolved, &path, message))
     }

@@ -1,16 +1,14 @@
 //! Resolved values as overlays in the tree. They are visible but never logged, and are removed together with their node
 //! or resolver.
 
-use dhlrs_bag::{Attributes, ChangeKind, Changes, Content};
+use dhlrs_bag::{Attributes, Changes, Content};
 use dhlrs_clock::Time;
-use dhlrs_path::Path;
-use dhlrs_resolver::{Output as ResolverOutput, Request as ResolverRequest, Slot};
+use dhlrs_resolver::{Bound, Output as ResolverOutput, Request as ResolverRequest, Slot};
 use dhlrs_wire::{Refusal, RefusalKind};
 
 use crate::port::{Output, Outputs};
 use crate::request::RequestId;
 use crate::serving::deriving::Deriving;
-use crate::serving::resolve::bound::Bound;
 use crate::serving::resolve::{Resolving, WaitingRead};
 
 impl Resolving<'_> {
@@ -93,65 +91,12 @@ impl Resolving<'_> {
     /// Forgets the cached values that changes of the tree make invalid.
     pub(crate) fn resolvers_see(&mut self, now: Time, changes: &Changes, out: &mut Outputs) {
         let mut outputs = Vec::new();
-        let mut gone = false;
-        let mut moved = Vec::new();
-        // Paths that nodes have left, each with the new path of the node. `None`: the node was removed.
-        let mut emptied: Vec<(Path<'static>, Option<Path<'static>>)> = Vec::new();
-        for change in &changes.list {
-            let slot = Slot::Node(change.id);
-            match change.kind {
-                _ if change.invalidated => {
-                    self.resolvers.invalidate(&slot, &mut outputs);
-                    // Values of nodes that are not stored are cached by path.
-                    let is_inside = |slot: &Slot| match slot {
-                        Slot::Missing(path) => path.starts_with(&change.path),
-                        Slot::Node(_) => false,
-                    };
-                    self.resolvers.invalidate_where(is_inside, &mut outputs);
-                }
-                ChangeKind::Resolve => {}
-                // A value may have been cached for this path before the node existed. The node inherits the cached
-                // value, unless the node was materialised.
-                ChangeKind::Insert
-                    if self.state.config.bindings.of(&change.path, false).is_some() =>
-                {
-                    match self.state.head.materialised.contains(&change.id) {
-                        true => {
-                            let missing = Slot::Missing(change.path.clone());
-                            self.resolvers.forget(&missing, &mut outputs);
-                        }
-                        false => self.resolvers.adopt(&change.path, change.id, &mut outputs),
-                    }
-                }
-                ChangeKind::Move | ChangeKind::Rename => {
-                    moved.push(change.id);
-                    if let Some(old_path) = &change.old_path {
-                        emptied.push((old_path.clone(), Some(change.path.clone())));
-                    }
-                }
-                ChangeKind::Value | ChangeKind::ValueAndAttributes => {
-                    self.resolvers.forget(&slot, &mut outputs);
-                }
-                ChangeKind::Remove | ChangeKind::Replace => {
-                    gone = true;
-                    emptied.push((change.path.clone(), None));
-                }
-                _ => {}
-            }
-        }
-        if gone || !moved.is_empty() {
-            // A node's path decides which binding covers it, and the arguments of the resolver.
-            let bag = &self.state.head.bag;
-            let is_over = |slot: &Slot| match slot {
-                Slot::Node(id) => bag.node_by_id(*id).is_none_or(|node| {
-                    let mut chain = std::iter::once(node).chain(node.ancestors());
-                    !moved.is_empty() && chain.any(|node| moved.contains(&node.id()))
-                }),
-                Slot::Missing(path) => emptied.iter().any(|(left, _)| path.starts_with(left)),
-            };
-            self.resolvers.forget_where(is_over, &mut outputs);
-            follow_overlays(&mut outputs, &emptied);
-        }
+        let bound = Bound {
+            bindings: &self.state.config.bindings,
+            own: &self.state.head.materialised,
+        };
+        self.resolvers
+            .see(&changes.list, &self.state.head.bag, bound, &mut outputs);
         self.resolver_outputs(outputs, out);
         self.answer_readers(now, out);
     }
@@ -234,29 +179,5 @@ impl Resolving<'_> {
         self.resolvers.forget_where(|_| true, &mut outputs);
         self.resolver_outputs(outputs, out);
         self.answer_readers(now, out);
-    }
-}
-
-/// Updates the recorded paths of overlays on unstored nodes after their enclosing bag has moved. The paths are needed
-/// to remove the overlays later.
-fn follow_overlays(
-    outputs: &mut [ResolverOutput],
-    emptied: &[(Path<'static>, Option<Path<'static>>)],
-) {
-    for output in outputs {
-        let ResolverOutput::Unstore {
-            slot: Slot::Missing(path),
-        } = output
-        else {
-            continue;
-        };
-        for (left, to) in emptied {
-            let rest = path.strip_prefix(left);
-            if let (Some(rest), Some(to)) = (rest, to)
-                && let Ok(now_at) = to.join(&rest)
-            {
-                *path = now_at;
-            }
-        }
     }
 }

@@ -4,18 +4,20 @@
 //! `materialise` permanently removes a node's binding, and is recorded in the log.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use dhlrs_bag::{BagNode, Branch, BranchBuilder, Content, Edit, NodeId, Op, Row, Tree, Value};
 use dhlrs_path::Path;
-use dhlrs_resolver::{BINDINGS_MAX, Binding, Bindings, Slot, Source};
-use dhlrs_wire::{Refusal, RefusalKind};
+
+use crate::{BINDINGS_MAX, Binding, Bindings, Slot, Source};
 
 /// The bindings of a store, and the nodes that they no longer cover.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Bound<'a> {
-    pub(crate) bindings: &'a Bindings,
+pub struct Bound<'a> {
+    /// The bindings of the configuration.
+    pub bindings: &'a Bindings,
     /// Materialised nodes. No binding covers them or their descendants.
-    pub(crate) own: &'a BTreeSet<NodeId>,
+    pub own: &'a BTreeSet<NodeId>,
 }
 
 /// The target of an edit: its path, using only labels, and the last stored node along that path.
@@ -25,9 +27,10 @@ struct Place<'t> {
     exists: bool,
 }
 
+#[expect(clippy::missing_errors_doc, reason = "each check says what it refuses")]
 impl<'a> Bound<'a> {
     /// Returns the binding that provides the value of a stored node. `None`: no binding covers the node.
-    pub(crate) fn of(self, node: &BagNode<'_>) -> Option<&'a Binding> {
+    pub fn of(self, node: &BagNode<'_>) -> Option<&'a Binding> {
         // Every read calls this function, and most stores have no bindings.
         if self.bindings.is_empty() {
             return None;
@@ -39,19 +42,41 @@ impl<'a> Bound<'a> {
 
     /// Returns the binding that provides the value at a path where no node is stored. `None`: no binding covers the
     /// path.
-    pub(crate) fn of_missing(self, tree: &Tree, path: &Path<'_>) -> Option<&'a Binding> {
+    pub fn of_missing(self, tree: &Tree, path: &Path<'_>) -> Option<&'a Binding> {
         let binding = self.bindings.of(path, false)?;
         let is_own = place(tree, path).is_some_and(|at| self.own_depth(&at.nearest).is_some());
         (!is_own).then_some(binding)
     }
 
     /// Whether a binding covers a path that has neither a stored node nor an overlay.
-    pub(crate) fn of_missing_alone(self, tree: &Tree, path: &Path<'_>) -> bool {
+    pub fn of_missing_alone(self, tree: &Tree, path: &Path<'_>) -> bool {
         tree.node(path).is_none() && self.of_missing(tree, path).is_some()
     }
 
+    /// Returns the cache slot of the resolver that provides the value at a path. `None`: no resolver provides the value.
+    pub fn slot_of(self, tree: &Tree, path: &Path<'_>, node: Option<&BagNode<'_>>) -> Option<Slot> {
+        match node {
+            Some(node) if !node.is_overlay() && node.depth() > 0 => {
+                let has_one = self.of(node).is_some() || node.resolver().is_some();
+                has_one.then(|| Slot::Node(node.id()))
+            }
+            _ => {
+                self.of_missing(tree, path)?;
+                Some(Slot::Missing(path.clone().into_owned()))
+            }
+        }
+    }
+
+    /// Whether a bag node shows Null only because its resolver has not run.
+    pub fn is_unresolved(self, node: &BagNode<'_>) -> bool {
+        node.value() == Some(&Value::Null)
+            && !node.has_overlay()
+            && !node.is_overlay()
+            && (node.resolver().is_some() || self.of(node).is_some())
+    }
+
     /// Returns the resolver for a cache entry (`Slot`). A local binding takes precedence over the node's own resolver.
-    pub(crate) fn source_of(
+    pub fn source_of(
         self,
         tree: &Tree,
         slot: &Slot,
@@ -81,7 +106,7 @@ impl<'a> Bound<'a> {
     }
 
     /// Refuses an edit that writes to a path whose value a binding provides.
-    pub(crate) fn check(self, tree: &Tree, edit: &Edit) -> Result<(), Refusal> {
+    pub fn check(self, tree: &Tree, edit: &Edit) -> Result<(), BoundWrite> {
         if self.bindings.is_empty() {
             return Ok(());
         }
@@ -122,7 +147,7 @@ impl<'a> Bound<'a> {
     }
 
     /// Refuses to add rows to a bag that is bound to a resolver, or inside a bound node.
-    pub(crate) fn check_bag(self, tree: &Tree, path: &Path<'_>) -> Result<(), Refusal> {
+    pub fn check_bag(self, tree: &Tree, path: &Path<'_>) -> Result<(), BoundWrite> {
         match place(tree, path).filter(|_| !self.bindings.is_empty()) {
             Some(at) => self.check_above(&at).and_then(|()| self.check_itself(&at)),
             None => Ok(()),
@@ -131,7 +156,7 @@ impl<'a> Bound<'a> {
 
     /// Returns the bound nodes that ops have created or filled, without their descendants. If there are too many for a
     /// record, their common ancestor is used instead.
-    pub(crate) fn materialised(self, tree: &Tree, ops: &[Op]) -> Vec<NodeId> {
+    pub fn materialised(self, tree: &Tree, ops: &[Op]) -> Vec<NodeId> {
         let ids = ops.iter().filter_map(|op| match op {
             Op::Write { id, .. } | Op::Insert { id, .. } => Some(*id),
             _ => None,
@@ -140,7 +165,7 @@ impl<'a> Bound<'a> {
     }
 
     /// Returns the bound nodes at a path and below it, after that path was materialised.
-    pub(crate) fn materialised_at(self, tree: &Tree, path: &Path<'_>) -> Vec<NodeId> {
+    pub fn materialised_at(self, tree: &Tree, path: &Path<'_>) -> Vec<NodeId> {
         self.bound_in(tree.node(path).into_iter())
     }
 
@@ -175,7 +200,7 @@ impl<'a> Bound<'a> {
         self.bindings.of(path, true).is_some() && !is_own()
     }
 
-    fn check_above(self, at: &Place<'_>) -> Result<(), Refusal> {
+    fn check_above(self, at: &Place<'_>) -> Result<(), BoundWrite> {
         let mut above = at.path.parent();
         while let Some(path) = above.filter(|path| !path.is_root()) {
             if self.covers(&path, &at.nearest) {
@@ -186,14 +211,14 @@ impl<'a> Bound<'a> {
         Ok(())
     }
 
-    fn check_itself(self, at: &Place<'_>) -> Result<(), Refusal> {
+    fn check_itself(self, at: &Place<'_>) -> Result<(), BoundWrite> {
         match self.covers(&at.path, &at.nearest) {
             true => Err(refusal(&at.path)),
             false => Ok(()),
         }
     }
 
-    fn check_content(self, at: &Place<'_>, content: &Content) -> Result<(), Refusal> {
+    fn check_content(self, at: &Place<'_>, content: &Content) -> Result<(), BoundWrite> {
         match content {
             // This creates the node that the binding is for.
             Content::Value(Value::Null) if !at.exists => Ok(()),
@@ -205,7 +230,7 @@ impl<'a> Bound<'a> {
         }
     }
 
-    fn check_rows(self, at: &Place<'_>, branch: &Branch) -> Result<(), Refusal> {
+    fn check_rows(self, at: &Place<'_>, branch: &Branch) -> Result<(), BoundWrite> {
         match self.bound_rows(at, branch.rows()).next() {
             Some((_, path)) => Err(refusal(&path)),
             None => Ok(()),
@@ -234,12 +259,12 @@ impl<'a> Bound<'a> {
 
     /// Returns the branch without the rows that a binding covers, and a refusal for each removed row. `None`: no row is
     /// covered.
-    pub(crate) fn free_rows(
+    pub fn free_rows(
         self,
         tree: &Tree,
         path: &Path<'_>,
         branch: &Branch,
-    ) -> Option<(Branch, Vec<Refusal>)> {
+    ) -> Option<(Branch, Vec<BoundWrite>)> {
         if self.bindings.is_empty() {
             return None;
         }
@@ -265,7 +290,7 @@ impl<'a> Bound<'a> {
     }
 
     /// Refuses to move content to a path where a binding would hide it.
-    fn check_move(self, tree: &Tree, from: &Place<'_>, to: &Place<'_>) -> Result<(), Refusal> {
+    fn check_move(self, tree: &Tree, from: &Place<'_>, to: &Place<'_>) -> Result<(), BoundWrite> {
         self.check_above(to)?;
         let Some(node) = tree.stored_node(&from.path).filter(|_| from.exists) else {
             return Ok(());
@@ -298,7 +323,7 @@ impl<'a> Bound<'a> {
         tree: &Tree,
         path: &Path<'_>,
         at: &Place<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), BoundWrite> {
         let shows = tree.node(path).is_some_and(|node| {
             let mut chain = std::iter::once(node).chain(node.ancestors());
             chain.any(|node| node.has_overlay())
@@ -306,13 +331,7 @@ impl<'a> Bound<'a> {
         if shows || !self.covers(&at.path, &at.nearest) {
             return Ok(());
         }
-        Err(Refusal::new(
-            RefusalKind::PreconditionFailed,
-            format!(
-                "{} has not been resolved yet: read it, then materialise the result",
-                at.path
-            ),
-        ))
+        Err(BoundWrite::Unresolved(at.path.clone()))
     }
 }
 
@@ -345,9 +364,32 @@ fn place<'t>(tree: &'t Tree, path: &Path<'_>) -> Option<Place<'t>> {
     })
 }
 
-fn refusal(path: &Path<'_>) -> Refusal {
-    Refusal::new(
-        RefusalKind::UnderOverlay,
-        format!("{path} is bound to a resolver; materialise it before writing there"),
-    )
+fn refusal(path: &Path<'_>) -> BoundWrite {
+    BoundWrite::Hidden(path.clone().into_owned())
 }
+
+/// A write that a binding forbids, with the bound path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BoundWrite {
+    /// The resolver's value would hide the written content.
+    Hidden(Path<'static>),
+    /// The write materialises a value that no read has resolved.
+    Unresolved(Path<'static>),
+}
+
+impl fmt::Display for BoundWrite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Hidden(path) => write!(
+                f,
+                "{path} is bound to a resolver; materialise it before writing there"
+            ),
+            Self::Unresolved(path) => write!(
+                f,
+                "{path} has not been resolved yet: read it, then materialise the result"
+            ),
+        }
+    }
+}
+
+impl std::error::Error for BoundWrite {}

@@ -1,9 +1,9 @@
-//! The conversion of a record's JSON to the content of a node.
+//! The conversion of JSON to the content of a node.
 
-use dhlrs_bag::formats::{
+use crate::formats::{
     FormatError, FormatErrorKind, Item, PlainJsonReader, ReadLimits, bytes_of_base64,
 };
-use dhlrs_bag::{BRANCH_NODES_MAX, Branch, Content, Row, Value};
+use crate::{BRANCH_NODES_MAX, Branch, Content, Row, Value};
 
 /// The keys that mark values for which JSON has no type. Each such value is an object with one of these keys.
 const TYPES: [&str; 4] = ["$dt", "$dec", "$b64", "$f"];
@@ -13,7 +13,7 @@ const GROWN_ROWS_MAX: usize = 1 << 16;
 
 /// Converts a JSON text to a scalar, a flat list, or a branch.
 ///
-/// Typed scalars are written as in [`NodeRecord`](crate::NodeRecord)s: `{"$dt":"2026-11-21T10:15:30Z"}`.
+/// A typed scalar is an object with one tag: `{"$dt":"2026-11-21T10:15:30Z"}`.
 ///
 /// # Errors
 ///
@@ -108,11 +108,11 @@ pub fn typed_value(label: &str, member: &Value) -> Result<Option<Value>, FormatE
     let value = match label {
         "$dt" => Value::Timestamp(
             text.parse()
-                .map_err(|why: dhlrs_bag::ValueError| wrong(why.to_string()))?,
+                .map_err(|why: crate::ValueError| wrong(why.to_string()))?,
         ),
         "$dec" => Value::Decimal(
             text.parse()
-                .map_err(|why: dhlrs_bag::ValueError| wrong(why.to_string()))?,
+                .map_err(|why: crate::ValueError| wrong(why.to_string()))?,
         ),
         "$b64" => Value::Bytes(bytes_of_base64(text).map_err(|why| wrong(why.to_string()))?),
         _ => match text {

@@ -3,21 +3,22 @@
 use dhlrs_bag::{
     Attributes, Bag, BagNode, Change, ChangeKind, Changes, Content, NodeId, Op, Snapshot, Value,
 };
-use dhlrs_trigger::{Departed, Inside};
+
+use crate::{Departed, Inside};
 
 /// Estimated memory overhead of one node in bytes, excluding its value and attributes.
-pub(crate) const NODE_BYTES: u64 = 256;
+pub const NODE_BYTES: u64 = 256;
 
 /// The descendants that the ops of one revision removed from bags.
 #[derive(Debug, Default)]
-pub(crate) struct Lost {
+pub struct Lost {
     /// The removed nodes, kept for resumed watches that follow one of these nodes.
-    pub(crate) departed: Departed,
+    pub departed: Departed,
     /// Estimated bytes of memory that the removed nodes used.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
     /// The tree before the first change of a whole branch, and the number of changes that precede that change. `None`:
     /// no branch has changed.
-    pub(crate) before: Option<(usize, Snapshot)>,
+    pub before: Option<(usize, Snapshot)>,
     /// The number of changes so far.
     told: usize,
 }
@@ -25,7 +26,7 @@ pub(crate) struct Lost {
 impl Lost {
     /// Applies ops like [`Bag::apply`], and records the removed descendants. This walks each removed bag once more than
     /// [`Bag::apply`] does.
-    pub(crate) fn apply(&mut self, bag: &mut Bag, ops: &[Op], revision: u64) -> Vec<Change> {
+    pub fn apply(&mut self, bag: &mut Bag, ops: &[Op], revision: u64) -> Vec<Change> {
         let mut changes = Vec::new();
         let mut from = 0;
         for (at, op) in ops.iter().enumerate() {
@@ -46,19 +47,24 @@ impl Lost {
             }
         }
         let last = bag.apply(ops.get(from..).unwrap_or_default(), revision);
-        join(&mut changes, last);
+        // Most writes have one op, and keep its list.
+        if changes.is_empty() {
+            changes = last;
+        } else {
+            changes.extend(last);
+        }
         self.told += changes.len();
         changes
     }
 
     /// Records the tree as it is before a replica applies a batch of events.
-    pub(crate) fn note_before(&mut self, bag: &Bag) {
+    pub fn note_before(&mut self, bag: &Bag) {
         let told = self.told;
         self.before.get_or_insert_with(|| (told, bag.snapshot()));
     }
 
     /// Counts the changes from applying one batch of events, and the bytes that these changes removed from the tree.
-    pub(crate) fn note_told(&mut self, changes: &[Change]) {
+    pub fn note_told(&mut self, changes: &[Change]) {
         self.told += changes.len();
         let Some((_, before)) = &self.before else {
             return;
@@ -79,7 +85,7 @@ impl Lost {
 
     /// Returns the nodes that were added or removed inside branches in this revision. `changes` are all changes of the
     /// revision.
-    pub(crate) fn inside(&self, changes: &Changes, bag: &Bag) -> Inside {
+    pub fn inside(&self, changes: &Changes, bag: &Bag) -> Inside {
         let (from, before) = match &self.before {
             Some((from, before)) => (*from, Some(before.clone())),
             None => (0, None),
@@ -143,7 +149,7 @@ fn is_branch(content: &Content) -> bool {
 }
 
 /// Estimates the memory that a node uses in bytes, excluding its descendants.
-pub(crate) fn node_bytes(node: &BagNode<'_>) -> u64 {
+pub fn node_bytes(node: &BagNode<'_>) -> u64 {
     let value = |value: Option<&Value>| value.map_or(0, Value::encoded_bytes) as u64;
     let stored = match node.has_overlay() && !node.is_overlay() {
         true => value(node.stored_value()),
@@ -151,12 +157,4 @@ pub(crate) fn node_bytes(node: &BagNode<'_>) -> u64 {
     };
     let attributes: &Attributes = node.attributes();
     NODE_BYTES + value(node.value()) + stored + attributes.encoded_bytes() as u64
-}
-
-/// Appends `more`. The first list is reused without reserving extra capacity, because most writes have one edit.
-pub(crate) fn join<T>(list: &mut Vec<T>, more: Vec<T>) {
-    match list.is_empty() {
-        true => *list = more,
-        false => list.extend(more),
-    }
 }

@@ -1,0 +1,3 @@
+//! The kit finds the faults of a data model, and accepts a sound one.
+
+mod models;

@@ -1,0 +1,357 @@
+//! The tree: its calls, and the order in which changes reach triggers and resolvers.
+
+use std::collections::VecDeque;
+use std::error::Error;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use dhlrs_bag::{
+    Bag, BagNode, Changes, Content, Edit, GuardedEdit, Meta, Snapshot, SubscriberId, Value, marks,
+};
+use dhlrs_path::{Path, Pattern, Query};
+use dhlrs_resolver::{Call, LazyNode, Output, ResolveError, Slot, Trail};
+use dhlrs_trigger::{Destination, Event, Flow, Inside, Lost, Reactions, Triggers};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::error::{TreeError, TreeErrorKind};
+use crate::lazy_values::LazyValues;
+
+/// A tree with triggers and resolvers. When a call returns, all triggers have run, and their edits are applied.
+pub struct ReactiveTree {
+    bag: Bag,
+    triggers: Triggers,
+    lazy: LazyValues,
+    /// The revisions that triggers and resolvers have not seen yet. Empty between calls.
+    unseen: VecDeque<(Changes, Inside)>,
+    has_warned_of_unresolved: bool,
+}
+
+/// The end of a path.
+enum Found {
+    Missing,
+    /// A scalar that a resolver has returned, or an attribute.
+    Value(Value),
+    /// A bag node of this tree, or of a resolver's result.
+    Node(Snapshot, Path<'static>),
+}
+
+#[expect(clippy::missing_errors_doc, reason = "`TreeErrorKind` lists the cases")]
+impl ReactiveTree {
+    /// Creates an empty tree. `clock` returns the time since any fixed moment, and must not go back. It ages cached values.
+    pub fn new(clock: impl Fn() -> Duration + Send + 'static) -> Self {
+        Self {
+            bag: Bag::new(),
+            triggers: Triggers::new(0),
+            lazy: LazyValues::new(Box::new(clock)),
+            unseen: VecDeque::new(),
+            has_warned_of_unresolved: false,
+        }
+    }
+
+    /// Reads a value, or an attribute with `path?a`. The resolvers along the path run first. `None`: the target is missing.
+    /// A bag has no value: read it with [`get_into`](Self::get_into).
+    pub fn get(&mut self, path: &str) -> Result<Option<Value>, TreeError> {
+        let (tree, rest) = match self.find(&path.parse()?)? {
+            Found::Missing => return Ok(None),
+            Found::Value(value) => return Ok(Some(value)),
+            Found::Node(tree, rest) => (tree, rest),
+        };
+        let is_bag = || {
+            TreeError::new(
+                TreeErrorKind::WrongType,
+                format!("`{path}` is a bag: read it with `get_into`"),
+            )
+        };
+        tree.node(&rest)
+            .map(|node| node.value().cloned().ok_or_else(is_bag))
+            .transpose()
+    }
+
+    /// Reads a bag node and everything below it as a serde type. `None`: the target is missing or Null.
+    ///
+    /// The resolvers along the path run first. A resolver further below does not run, and shows its cached value.
+    pub fn get_into<T: DeserializeOwned>(&mut self, path: &str) -> Result<Option<T>, TreeError> {
+        let path = path.parse()?;
+        let (tree, rest) = match self.find(&path)? {
+            Found::Missing | Found::Value(Value::Null) => return Ok(None),
+            Found::Value(value) => {
+                return Ok(Some(value.to_type().map_err(|error| error.below(&path))?));
+            }
+            Found::Node(tree, rest) => (tree, rest),
+        };
+        self.warn_of_unresolved(&path);
+        let base = path.head(path.depth() - rest.depth());
+        let node = tree
+            .node(&rest)
+            .filter(|node| node.value() != Some(&Value::Null));
+        Ok(node
+            .map(|node| node.to_type())
+            .transpose()
+            .map_err(|error| error.below(&base))?)
+    }
+
+    /// Writes a value, or an attribute with `path?a`. Missing bags are created.
+    pub fn set(&mut self, path: &str, content: impl Into<Content>) -> Result<(), TreeError> {
+        let path: Path<'static> = path.parse()?;
+        self.edit(match content.into() {
+            Content::Branch(branch) if path.as_str().is_empty() => Edit::Replace { path, branch },
+            content => Edit::set(path, content),
+        })
+    }
+
+    /// Replaces the content of a bag node with a value of a serde type. The empty path is the root.
+    pub fn set_from<T: Serialize + ?Sized>(
+        &mut self,
+        path: &str,
+        value: &T,
+    ) -> Result<(), TreeError> {
+        let base: Path<'_> = path.parse()?;
+        self.set(
+            path,
+            Content::from_type(value).map_err(|error| error.below(&base))?,
+        )
+    }
+
+    /// Removes a bag node and its descendants, or an attribute with `path?a`. A missing target is no error.
+    pub fn remove(&mut self, path: &str) -> Result<(), TreeError> {
+        self.edit(Edit::Remove {
+            path: path.parse()?,
+        })
+    }
+
+    /// Drops the cached values at and below a path, so that the next read calls their resolvers.
+    pub fn invalidate(&mut self, path: &str) -> Result<(), TreeError> {
+        self.edit(Edit::Invalidate {
+            path: path.parse()?,
+        })
+    }
+
+    /// Applies any other edit, such as a move.
+    pub fn edit(&mut self, edit: impl Into<GuardedEdit>) -> Result<(), TreeError> {
+        self.apply(&edit.into(), Meta::default())?;
+        self.notify();
+        Ok(())
+    }
+
+    /// Calls `trigger` for each change of a path that matches a pattern, such as `window.width` or `orders.*.status`. The
+    /// trigger requests edits with [`Reactions::emit_here`]. Its failure is logged, and affects no other call.
+    pub fn on(
+        &mut self,
+        pattern: &str,
+        trigger: impl FnMut(&Event<'_>, &mut Reactions) -> Flow + Send + 'static,
+    ) -> Result<SubscriberId, TreeError> {
+        self.triggers
+            .on(pattern.parse::<Pattern>()?, trigger)
+            .map_err(TreeError::refused)
+    }
+
+    /// Removes a trigger. Returns whether it existed.
+    pub fn off(&mut self, trigger: SubscriberId) -> bool {
+        self.triggers.off(trigger)
+    }
+
+    /// Lets `resolver` provide the value or the branch at a path, where writes are then refused. A result is cached for
+    /// `cache_time`; [`Duration::MAX`] keeps it until it is [invalidated](Self::invalidate). Triggers see each changed result.
+    ///
+    /// A pattern with wildcards covers only existing bag nodes. Create one by setting it to [`Value::Null`]. The resolver gets
+    /// its path, and its attributes as parameters.
+    pub fn resolve<T: Serialize>(
+        &mut self,
+        pattern: &str,
+        cache_time: Duration,
+        mut resolver: impl FnMut(&Call) -> Result<T, Box<dyn Error + Send + Sync>> + Send + 'static,
+    ) -> Result<(), TreeError> {
+        let code = move |call: &Call| Ok(Content::from_type(&resolver(call)?)?);
+        self.lazy.bind(pattern.parse()?, cache_time, Box::new(code))
+    }
+
+    /// The stored tree, with the cached results of resolvers as overlays. Use it to list, query or export.
+    #[must_use]
+    pub const fn bag(&self) -> &Bag {
+        &self.bag
+    }
+
+    fn find(&mut self, path: &Path<'_>) -> Result<Found, TreeError> {
+        let placed = marks::by_numbers(&self.bag, path);
+        let path = placed.as_ref().unwrap_or(path);
+        let failed = |error| TreeError::new(TreeErrorKind::Resolver, error);
+        let mut trail = Trail::new(self.bag.snapshot(), path);
+        while let Some(lazy) = trail
+            .next_resolver(self.lazy.bound(), |_| false)
+            .map_err(failed)?
+        {
+            let result = self.read(&lazy).map_err(|error| {
+                TreeError::new(
+                    TreeErrorKind::Resolver,
+                    format!("{} cannot be resolved: {error}", lazy.place),
+                )
+            })?;
+            if let Content::Value(value) = &*result
+                && trail.ends_at(&lazy)
+            {
+                return Ok(Found::Value(value.clone()));
+            }
+            trail = trail.enter(&lazy, &result).map_err(failed)?;
+        }
+        let rest = trail.rest().map_err(failed)?;
+        match path.query() {
+            None => Ok(Found::Node(trail.tree, rest)),
+            Some(query) => attribute(trail.tree.node(&rest), query),
+        }
+    }
+
+    fn read(&mut self, lazy: &LazyNode<'_>) -> Result<Arc<Content>, ResolveError> {
+        let mut outputs = Vec::new();
+        let begun = self.lazy.begin(&self.bag, lazy, &mut outputs);
+        // Triggers see an outdated value go before its resolver runs.
+        self.show(std::mem::take(&mut outputs));
+        self.notify();
+        let result = self.lazy.finish(begun?, &mut outputs);
+        self.show(outputs);
+        self.notify();
+        result
+    }
+
+    fn warn_of_unresolved(&mut self, read: &Path<'_>) {
+        let bound = self.lazy.bound();
+        if self.has_warned_of_unresolved || bound.bindings.is_empty() {
+            return;
+        }
+        let stored = self.bag.node(read).into_iter().flat_map(|top| top.walk());
+        let stored = stored
+            .filter(|visited| bound.is_unresolved(&visited.node))
+            .map(|visited| visited.node.path());
+        let missing = bound
+            .bindings
+            .iter()
+            .filter_map(|binding| Some(binding.pattern().as_path()?.into_owned()));
+        let missing = missing.filter(|path| {
+            path != read && path.starts_with(read) && bound.of_missing_alone(&self.bag, path)
+        });
+        if let Some(path) = stored.chain(missing).next() {
+            self.has_warned_of_unresolved = true;
+            tracing::warn!(
+                "`{read}` was read without values that are not resolved yet, such as `{path}`: read that path first"
+            );
+        }
+    }
+
+    fn apply(&mut self, guarded: &GuardedEdit, meta: Meta) -> Result<(), TreeError> {
+        let placed = marks::edit_by_numbers(&self.bag, guarded);
+        let guarded = placed.as_ref().unwrap_or(guarded);
+        let bound = self.lazy.bound();
+        if let Edit::Invalidate { path } = &guarded.edit
+            && bound.of_missing_alone(&self.bag, path)
+        {
+            let mut outputs = Vec::new();
+            self.lazy.invalidate_missing(path, &mut outputs);
+            self.show(outputs);
+            return Ok(());
+        }
+        bound
+            .check(&self.bag, &guarded.edit)
+            .map_err(TreeError::refused)?;
+        let mut ops = self.bag.order(guarded).map_err(TreeError::refused)?;
+        marks::keep_numbers(&self.bag, &mut ops, |_| false);
+        let revision = self.bag.revision() + 1;
+        let mut lost = Lost::default();
+        let list = lost.apply(&mut self.bag, &ops, revision);
+        if let Edit::Materialise { .. } = guarded.edit {
+            self.lazy.note_materialised(&self.bag, &ops);
+        }
+        let changes = Changes {
+            meta: Meta { revision, ..meta },
+            list,
+            transaction: false,
+        };
+        let inside = lost.inside(&changes, &self.bag);
+        self.unseen.push_back((changes, inside));
+        Ok(())
+    }
+
+    /// Shows the results of resolvers as overlays.
+    fn show(&mut self, outputs: Vec<Output>) {
+        for output in outputs {
+            let (slot, content) = match output {
+                Output::Store { slot, content } => (slot, Some(content.as_ref().clone())),
+                Output::Unstore { slot } => (slot, None),
+                _ => continue,
+            };
+            let path = match slot {
+                Slot::Missing(path) => Some(path),
+                Slot::Node(id) => self.bag.node_by_id(id).map(|node| node.path()),
+            };
+            let Some(path) = path else { continue };
+            match self.bag.set_overlay(&path, content) {
+                Ok(list) => {
+                    let meta = Meta {
+                        revision: self.bag.revision(),
+                        ..Meta::default()
+                    };
+                    self.unseen.push_back((
+                        Changes {
+                            meta,
+                            list,
+                            transaction: false,
+                        },
+                        Inside::default(),
+                    ));
+                }
+                Err(error) => tracing::warn!("a resolved value cannot be shown: {error}"),
+            }
+        }
+    }
+
+    /// The cause of each change ends cycles of triggers, and so this loop.
+    fn notify(&mut self) {
+        while let Some((changes, inside)) = self.unseen.pop_front() {
+            let dispatched = self.triggers.dispatch_inside(&changes, None, &inside);
+            for failure in dispatched.failures {
+                tracing::warn!("{failure}");
+            }
+            for emission in dispatched.emissions {
+                let meta = Meta {
+                    reason: emission.reason,
+                    cause: emission.cause,
+                    ..Meta::default()
+                };
+                let applied = match emission.to {
+                    Destination::Store(store) => Err(TreeError::refused(format!(
+                        "a tree cannot reach the store {store}"
+                    ))),
+                    Destination::Here | Destination::HereForAll => self.apply(&emission.edit, meta),
+                };
+                if let Err(error) = applied {
+                    tracing::warn!("a trigger's write was refused: {error}");
+                }
+            }
+            let mut outputs = Vec::new();
+            self.lazy.see(&changes.list, &self.bag, &mut outputs);
+            self.show(outputs);
+        }
+    }
+}
+
+fn attribute(node: Option<BagNode<'_>>, query: Query<'_>) -> Result<Found, TreeError> {
+    let mut names = query.names();
+    let (Some(name), None) = (names.next(), names.next()) else {
+        return Err(TreeError::new(
+            TreeErrorKind::BadPath,
+            "a read must name exactly one attribute",
+        ));
+    };
+    Ok(node
+        .and_then(|node| node.attribute(&name).cloned())
+        .map_or(Found::Missing, Found::Value))
+}
+
+impl fmt::Debug for ReactiveTree {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ReactiveTree")
+            .field("bag", &self.bag)
+            .field("triggers", &self.triggers)
+            .finish_non_exhaustive()
+    }
+}

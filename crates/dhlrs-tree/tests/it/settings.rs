@@ -1,0 +1,97 @@
+//! A tree of settings.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc;
+use std::time::Duration;
+
+use dhlrs_tree::{Flow, ReactiveTree, TreeErrorKind};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Window {
+    width: u32,
+    tabs: Vec<Tab>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Tab {
+    title: String,
+}
+
+fn window(width: u32) -> Window {
+    Window {
+        width,
+        tabs: vec![Tab { title: "a".into() }],
+    }
+}
+
+fn tree() -> ReactiveTree {
+    let mut tree = ReactiveTree::new(|| Duration::ZERO);
+    tree.resolve("screen", Duration::MAX, |_| Ok(window(1920)))
+        .unwrap();
+    tree
+}
+
+#[test]
+fn a_trigger_sees_only_its_field_of_a_saved_root() {
+    let (mut tree, (sender, seen)) = (tree(), mpsc::channel());
+    tree.on("main.width", move |event, _| {
+        sender.send(event.new().clone()).unwrap();
+        Flow::Continue
+    })
+    .unwrap();
+    for width in [800, 800, 640] {
+        tree.set_from("", &BTreeMap::from([("main", window(width))]))
+            .unwrap();
+    }
+    assert_eq!(
+        Vec::from_iter(seen.try_iter()),
+        [800, 640].map(|width| dhlrs_tree::Shown::Scalar(width.into()))
+    );
+    assert_eq!(tree.get_into("main").unwrap(), Some(window(640)));
+}
+
+#[test]
+fn a_path_below_a_resolver_reads_its_result() {
+    let mut tree = tree();
+    assert_eq!(tree.get("screen.tabs.0.title").unwrap(), Some("a".into()));
+    assert_eq!(tree.get_into("screen").unwrap(), Some(window(1920)));
+    assert_eq!(tree.get("screen.depth").unwrap(), None);
+    let error = tree.get_into::<Vec<u8>>("screen.tabs").unwrap_err();
+    assert!(error.to_string().contains("screen.tabs.0"), "{error}");
+}
+
+#[test]
+fn each_mistake_has_its_kind() {
+    let mut tree = tree();
+    assert_eq!(tree.get("a..b").unwrap_err().kind(), TreeErrorKind::BadPath);
+    assert_eq!(
+        tree.get("screen").unwrap_err().kind(),
+        TreeErrorKind::WrongType
+    );
+    assert_eq!(
+        tree.set("screen.width", 1).unwrap_err().kind(),
+        TreeErrorKind::Refused
+    );
+    assert_eq!(
+        tree.resolve("screen", Duration::ZERO, |_| Ok(1))
+            .unwrap_err()
+            .kind(),
+        TreeErrorKind::Refused
+    );
+}
+
+#[test]
+fn a_resolver_runs_again_after_a_panic() {
+    let (mut tree, mut calls) = (tree(), 0);
+    let resolver = move |_: &_| {
+        calls += 1;
+        assert_ne!(calls, 1);
+        Ok(calls)
+    };
+    tree.resolve("n", Duration::MAX, resolver).unwrap();
+    assert_eq!(tree.get("n").unwrap_err().kind(), TreeErrorKind::Resolver);
+    assert_eq!(tree.get("n").unwrap(), Some(2.into()));
+    tree.invalidate("n").unwrap();
+    assert_eq!(tree.get("n").unwrap(), Some(3.into()));
+}
