@@ -138,8 +138,9 @@ pub(crate) struct Manner {
     pub(crate) after: Option<Expression>,
     /// Whether the rule's oldest match reacts first, and not its newest.
     pub(crate) is_oldest_first: bool,
-    /// Whether the rule creates a missing own fact. Its matches are never skipped, because other rules need the fact.
-    pub(crate) initialises: bool,
+    /// Whether the rule creates a missing own fact, or removes one. If its match were skipped, other rules would lack the fact,
+    /// or an alarm would stay open for ever.
+    pub(crate) is_never_skipped: bool,
     pub(crate) again: bool,
     pub(crate) target: Target,
     /// Whether the store persists the rule's reaction state.

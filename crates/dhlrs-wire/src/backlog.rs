@@ -60,3 +60,8 @@ pub struct GapNotice {
     pub cause: Option<String>,
     pub is_repairing: bool,
 }
+
+/// The reason of the writes with which a forward repairs its target.
+pub const FORWARD_REPAIR: &str = "forward repair";
+/// The reason of the records that only reconcile a `?history` topic with its store.
+pub const TOPIC_REPAIR: &str = "topic repair";

@@ -112,7 +112,7 @@ pub use any::{AnyAnswer, AnyReply, AnyRequest};
 #[doc(hidden)]
 pub use attribution::Attribution;
 #[doc(hidden)]
-pub use backlog::{BacklogAction, GapNotice};
+pub use backlog::{BacklogAction, FORWARD_REPAIR, GapNotice, TOPIC_REPAIR};
 #[doc(hidden)]
 pub use cluster_report::{
     ClusterReport, DrainState, MemberReport, MemberRole, MemberState, RosterRow, Timing,

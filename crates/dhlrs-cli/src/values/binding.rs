@@ -306,7 +306,14 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
                     brake = Some(number);
                 }
             }
-            _ => break,
+            _ if std::path::Path::new(file).exists() => break,
+            _ => {
+                return Err(usage(
+                    text,
+                    format!("`{name}` is not an option of a rule store"),
+                    HINT,
+                ));
+            }
         }
         file = rest;
     }

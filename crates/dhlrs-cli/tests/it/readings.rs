@@ -119,6 +119,27 @@ fn revisions_beyond_the_replay_limit_are_a_problem_until_it_is_removed() {
 }
 
 #[test]
+fn own_facts_that_are_ahead_of_a_restored_source_are_a_problem() {
+    let world = World::new();
+    world.file("r.rules", [BUTTON, COUNT].concat());
+    let node = serve(&world, "d");
+    for (count, backup) in [("1", "early"), ("2", "late")] {
+        press(&world, &node, 1, &[]);
+        until_count(&world, &node, count);
+        world.dhlrs(&["backup", "d", backup]).ok();
+    }
+    node.kill();
+    fs::remove_dir_all(world.path("early/stores/r")).unwrap();
+    fs::rename(world.path("late/stores/r"), world.path("early/stores/r")).unwrap();
+    let node = serve(&world, "early");
+    until("the problem", || {
+        node.dhlrs(&world, &["status"])
+            .out
+            .contains("have missed the restore to revision 1")
+    });
+}
+
+#[test]
 fn old_matches_stay_listed_across_a_restart_without_options() {
     let world = World::new();
     world.file("r.rules", BUTTON);

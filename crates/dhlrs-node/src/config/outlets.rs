@@ -41,12 +41,13 @@ impl StoreOptions {
                     forward
                         .pattern
                         .intersects_subtree(&records.literal_prefix())
+                        && reaches_records(&forward.pattern, records)
                 })
         };
         let parsed = Pattern::parse(records).ok().filter(is_valid);
         if parsed.is_none() {
             let message = format!(
-                "cannot keep the records {records:?}: write a pattern without a store and without `**`, such as `orders.*`, that overlaps {pattern:?}"
+                "cannot keep the records {records:?}: write a pattern without a store and without `**`, such as `orders.*`; the forward's pattern {pattern:?} must match those records, as `orders.**` does"
             );
             options
                 .mistake
@@ -111,6 +112,19 @@ impl StoreOptions {
     }
 }
 
+/// Whether a forward sends the records themselves. If it sent only their fields, the removal of a record would arrive as removals
+/// inside it, and empty the archived record.
+fn reaches_records(forwarded: &Pattern, records: &Pattern) -> bool {
+    let mut below = forwarded
+        .steps()
+        .skip_while(|step| *step != PatternStep::AnyDepth);
+    let depth = forwarded
+        .steps()
+        .take_while(|step| *step != PatternStep::AnyDepth)
+        .count();
+    depth <= records.steps().count() && below.all(|step| step == PatternStep::AnyDepth)
+}
+
 /// Returns the options that a store needs to publish to a topic. The node has checked the URL.
 pub(crate) fn topic_options(url: &str) -> TopicOptions {
     let url = url.parse::<TransportUrl>().ok();
@@ -139,7 +153,27 @@ pub(crate) fn topic_name(url: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::topic_name;
+    use super::{StoreOptions, topic_name};
+
+    #[test]
+    fn an_archive_of_records_needs_a_forward_that_matches_them() {
+        let is_accepted = |pattern| {
+            StoreOptions::owned("s")
+                .forward_keeping(pattern, "a/b/c", "orders.*")
+                .mistake
+                .is_none()
+        };
+        assert!(
+            ["**", "orders.**", "orders.*.**", "orders.o1.**"]
+                .into_iter()
+                .all(is_accepted)
+        );
+        assert!(
+            !["orders.*.*", "orders.*.lines.**", "**.total", "users.**"]
+                .into_iter()
+                .any(is_accepted)
+        );
+    }
 
     #[test]
     fn a_topic_keeps_its_cursor_when_it_becomes_a_history() {

@@ -8,15 +8,13 @@ use dhlrs_bag::Snapshot;
 use dhlrs_path::Path;
 use dhlrs_store::{TopicCursor, TopicFinding};
 use dhlrs_transport::{Look, Reading};
+use dhlrs_wire::TOPIC_REPAIR;
 
 use crate::entropy::random_bytes;
 use crate::topics::event::{Event, body_within};
 use crate::topics::making::Batch;
 use crate::topics::publishing::Session;
 use crate::topics::{End, Progress};
-
-/// Marks the records of a history that are no changes. Earlier consumers would refuse a removal with a new header.
-const REASON: &str = "topic repair";
 
 /// The result of comparing a topic's keys with a tree.
 struct Keys {
@@ -75,7 +73,7 @@ impl Session<'_> {
             &self.source,
             self.revision(number),
             0,
-            self.task.url.history().then(|| REASON.to_owned()),
+            self.task.url.history().then(|| TOPIC_REPAIR.to_owned()),
             &[self.subscriber],
         );
         let random = random_bytes().unwrap_or_default();

@@ -8,7 +8,9 @@ use dhlrs_transport::{
     Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic, TransportError,
     TransportErrorKind,
 };
-use dhlrs_wire::{Extra, PartPhase, REASON_BYTES_MAX, RefusalKind, WritePurpose};
+use dhlrs_wire::{
+    Extra, FORWARD_REPAIR, PartPhase, REASON_BYTES_MAX, RefusalKind, TOPIC_REPAIR, WritePurpose,
+};
 use futures_util::future::join_all;
 use tokio::time::{Duration, Instant, timeout_at};
 use tracing::warn;
@@ -275,10 +277,17 @@ impl<'a> Session<'a> {
         let stamps = matches!(self.task.used_for, TopicUse::Commands { stamps: true });
         let writes = batch.iter().map_while(|taken| {
             let command = taken.command.as_ref().ok()?;
+            // The record of a repair is no new reading.
+            let repair = taken
+                .record
+                .header("reason")
+                .filter(|reason| [TOPIC_REPAIR, FORWARD_REPAIR].contains(reason));
             let mut edits = Vec::new();
             if !taken.is_echo {
                 edits.push(command.edit.clone());
-                if let (Edit::Set { path, .. }, true) = (&command.edit.edit, stamps) {
+                if let (Edit::Set { path, .. }, true) =
+                    (&command.edit.edit, stamps && repair.is_none())
+                {
                     edits.push(stamp(path));
                 }
             }
@@ -286,7 +295,7 @@ impl<'a> Session<'a> {
                 .transaction(edits, &taken.position)
                 .cause(command.cause.clone())
                 .incarnation(command.incarnation);
-            let write = match command.id.as_deref() {
+            let write = match repair.or(command.id.as_deref()) {
                 None | Some("") => write,
                 // The sender of a command must not be able to suppress the reactions of rules.
                 id if WritePurpose::of(id) == WritePurpose::QuietRestore => {

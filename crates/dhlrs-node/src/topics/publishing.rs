@@ -190,7 +190,7 @@ impl<'a> Session<'a> {
                         // The record comes from the previous publisher, or from a program that is
                         // not a publisher.
                         former => {
-                            if let Some(former) = former {
+                            if let Some(former) = former.filter(|former| *former != self.source) {
                                 self.task.warn_once(&format!(
                                     "{former} has published to the topic, which from now on reflects only this store"
                                 ));
@@ -221,7 +221,10 @@ impl<'a> Session<'a> {
         self.cursor.differs = true;
         self.last = self.topic.newest().await?;
         let is_new = self.cursor.position.is_none();
-        if !is_new {
+        if is_new {
+            // The topic may have the values of an earlier publisher, even if its last record is gone or is this store's.
+            self.note(TopicFinding::OtherPublisher).await?;
+        } else {
             self.note_loss().await?;
         }
         let Look::Stands(records) = self.topic.look(&self.last).await? else {
@@ -250,9 +253,6 @@ impl<'a> Session<'a> {
                     let store = source.and_then(|source| source.rsplit('/').next());
                     self.skips_backlog =
                         is_new && self.is_replicated && store == Some(self.task.store.as_str());
-                    if is_new && !self.skips_backlog {
-                        self.note(TopicFinding::OtherPublisher).await?;
-                    }
                 }
             }
         }

@@ -51,6 +51,31 @@ async fn each_stamped_command_is_a_record_of_the_history_even_if_it_is_equal() {
 }
 
 #[tokio::test]
+async fn a_consumed_repair_gets_no_stamp_and_stays_marked() {
+    let mesh = Mesh::default();
+    let upstream = Program::at(&mesh, ORDERS).await;
+    let repair = [("reason", "topic repair")];
+    for (headers, level) in [(&[][..], "2"), (&repair, "2"), (&repair, "1")] {
+        upstream.send("tank", headers, Some(level)).await;
+    }
+    let both = |store: StoreOptions| {
+        store
+            .consume("**", ORDERS)
+            .stamp_commands()
+            .publish("**", &format!("{SHOP}?history"))
+    };
+    let _node = start(with(&mesh, "hill", &MemoryVfs::new(), both)).await;
+    let history = Program::at(&mesh, SHOP).await;
+    until_async("two records", || async {
+        history.records().await.len() >= 2
+    })
+    .await;
+    let last = history.records().await.remove(1);
+    assert_eq!(last.header("reason"), Some("topic repair"));
+    assert_eq!(last.body.unwrap(), "1");
+}
+
+#[tokio::test]
 async fn a_restore_marks_its_records_in_a_history_and_is_a_gap() {
     let mesh = Mesh::default();
     let disk = MemoryVfs::new();

@@ -233,6 +233,18 @@ async fn a_blank_store_publishes_at_once_and_removes_nothing_before_a_repair() {
 }
 
 #[tokio::test]
+async fn a_blank_replica_keeps_the_keys_of_its_predecessor_too() {
+    let mesh = Mesh::default();
+    let program = Program::at(&mesh, SHOP).await;
+    let headers = [("id", "x"), ("source", "coast/main/main")];
+    program.send("orders.o1", &headers, Some("1")).await;
+    let replica = |_| StoreOptions::replicated("main").publish("**", SHOP);
+    let node = start(with(&mesh, "hill", &MemoryVfs::new(), replica)).await;
+    until_gap(&node, "hill").await;
+    assert_eq!(program.folded().await.0, dictionary(&[("orders.o1", "1")]));
+}
+
+#[tokio::test]
 async fn what_programs_have_written_is_not_published_over() {
     let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
     let program = Program::at(&mesh, SHOP).await;

@@ -369,7 +369,7 @@ impl Agenda {
                     }
                 }
             }
-        } else if beginning.is_loop || self.is_restore && !manner.initialises {
+        } else if beginning.is_loop || self.is_restore && !manner.is_never_skipped {
             (group.state, group.is_cut) = (State::Fired, !self.is_restore);
             reacting.status.loops_cut += u64::from(group.is_cut);
             if group.is_cut && reacting.status.loops_cut == 1 {

@@ -260,7 +260,7 @@ impl Agenda {
         }
         let open = self.groups.iter().filter(|(_, group)| {
             matches!(group.state, State::Waiting | State::Due | State::Old)
-                && !self.rules[group.rule].manner.initialises
+                && !self.rules[group.rule].manner.is_never_skipped
         });
         let open: BTreeSet<Key> = open.map(|(key, _)| *key).collect();
         for key in open {

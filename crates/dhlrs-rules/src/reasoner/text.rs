@@ -11,7 +11,7 @@ use crate::{
     changes::Change,
     label::{label, path},
     network::{NodeId, Planned, placed, placed_actions},
-    rules::{Rule, Then},
+    rules::{Action, Rule, Then},
 };
 
 impl Reasoner {
@@ -73,7 +73,12 @@ impl Reasoner {
                 .as_ref()
                 .map(|after| placed(after, &self.planned.rules[order].tables, None)),
             is_oldest_first: !self.rules.is_alone,
-            initialises: target == Target::Own && rule.fills_absence(),
+            is_never_skipped: target == Target::Own
+                && (rule.fills_absence()
+                    || actions
+                        .writes
+                        .iter()
+                        .any(|action| matches!(action, Action::Remove { .. }))),
             again: rule.again,
             has_records: target != Target::Log && !self.rules.is_alone,
             target,

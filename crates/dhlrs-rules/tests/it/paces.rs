@@ -182,3 +182,16 @@ fn own_writes_have_no_rate_limit_but_an_endless_rule_is_halted() {
         [("spin", HaltReason::Runaway)]
     );
 }
+
+#[test]
+fn an_undo_does_not_keep_an_alarm_open() {
+    let mut reasoner = reasoner(
+        r#"fact Alarm(id) key id
+        rule "raise" when p: Pump(bar > 5) not Alarm(id == p.id) then put Alarm(id: p.id)
+        rule "clear" when a: Alarm() Pump(id == a.id, bar < 3) then remove a"#,
+    );
+    reasoner.step(at(0), pumps(0..1, 9));
+    assert_eq!(reasoner.facts("Alarm").len(), 1);
+    reasoner.step(at(1), pumps(0..1, 1).restoring());
+    assert_eq!(reasoner.facts("Alarm").len(), 0);
+}

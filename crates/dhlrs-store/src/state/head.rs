@@ -33,6 +33,12 @@ pub(crate) struct Head {
 }
 
 impl Head {
+    /// Whether this owned store has ever been restored from a backup. A restore raises the revision to the time in microseconds,
+    /// and no store counts that far.
+    pub(crate) const fn was_restored(&self) -> bool {
+        self.revision >= 1 << 44
+    }
+
     pub(crate) fn incarnation(&self) -> Incarnation {
         self.incarnation.unwrap_or(Incarnation(0))
     }

@@ -271,6 +271,27 @@ fn an_emptied_source_clears_a_restored_target_unless_it_is_restored_too() {
 }
 
 #[test]
+fn a_source_that_was_restored_empty_does_not_clear_a_target_that_is_restored_later() {
+    let mut gateway = with_tanks(ForwardMode::Exact);
+    let backup = gateway.centre.disk.clone();
+    gateway.remove("now");
+    gateway.catch_up();
+    gateway.options.is_restored = true;
+    gateway.now.wall_ms = 1_800_000_000_000;
+    gateway.restart();
+    assert!(!has_gap(&mut gateway));
+    gateway.centre.disk = backup;
+    let mut config = config(true);
+    config.restored = true;
+    config.entropy = [99; 32];
+    gateway.centre.restart_as(config, resolvers());
+    gateway.options.is_restored = false;
+    gateway.restart();
+    assert!(has_gap(&mut gateway));
+    assert_eq!(gateway.labels_at_centre(), ["a", "b"]);
+}
+
+#[test]
 fn a_new_forward_over_existing_values_has_a_gap() {
     let mut gateway = with_tanks(ForwardMode::Plain);
     gateway.options.target = "base/main/orders/second";
@@ -322,12 +343,47 @@ fn keep_replaces_the_items_of_a_list_whole_and_merges_other_bags() {
 }
 
 #[test]
+fn a_repair_under_keep_replaces_the_items_of_a_list_whole() {
+    let mut gateway = with_tanks(ForwardMode::Keep);
+    gateway.centre.set("site.faults.0.text", "dry run");
+    gateway.edit(set("now.faults.0.code", 9));
+    gateway.edit(set("now.faults?_json", "list"));
+    overflow(&mut gateway);
+    gateway.ask(BacklogAction::Repair);
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(
+        gateway.centre.shown("site.faults.0.code").as_deref(),
+        Some("9")
+    );
+    assert_eq!(gateway.centre.shown("site.faults.0.text"), None);
+}
+
+#[test]
 fn keep_with_a_pattern_archives_each_record_as_it_was_written() {
     let versions = [
         r#"{"lines":[{"a":1},{"a":2}],"old":1}"#,
         r#"{"lines":[{"b":3}],"note":"x"}"#,
     ];
     assert_eq!(archived(Some("now.*"), &versions), r#"{"lines":[{"b":3}]}"#);
+}
+
+#[test]
+fn keep_with_a_pattern_lets_no_scalar_replace_the_bag_of_its_records() {
+    let mut gateway = Gateway::new(Options {
+        mode: ForwardMode::Keep,
+        records: Some("now.days.*"),
+        ..Options::default()
+    });
+    gateway.edit(set("now.days.d1.high", 7));
+    gateway.edit(set("now.days", 0));
+    gateway.edit(set("now.days", 1));
+    gateway.edit(set("now.unit", "cm"));
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(
+        gateway.centre.shown("site.days.d1.high").as_deref(),
+        Some("7")
+    );
+    assert!(gateway.centre.shown("site.unit").is_some());
 }
 
 #[test]

@@ -128,7 +128,7 @@ pub(crate) struct Gateway {
     pub(crate) errands: VecDeque<(ErrandId, AnyRequest)>,
     work: Option<Work>,
     ticket: Option<(u64, Vec<Vec<u8>>, bool)>,
-    now: Time,
+    pub(crate) now: Time,
     starts: u8,
     requests: u64,
 }

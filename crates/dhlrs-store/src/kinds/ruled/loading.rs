@@ -302,7 +302,7 @@ impl Ruled {
             .map(|rule| (self.cause_of(rule), Text::new(rule)))
             .collect();
         if let Some(leading) = &mut self.leading {
-            leading.has_answers = rules.concludes_from_answers() || self.own.are_written;
+            leading.has_answers = rules.concludes_from_answers() || !self.own.types.is_empty();
         }
     }
 

@@ -10,9 +10,13 @@ use crate::kinds::ruled::nodes::{KEPT_BY_LEADER, MISSED};
 
 /// The number of changed facts and records at which a step takes no further write, so that it fits one log record.
 pub(super) const STEP_CHANGES_MAX: usize = 16;
+/// The number of steps that continue one revision before the store serves other requests.
+const STEPS_IN_A_ROW_MAX: u32 = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct OwnFacts {
+    /// The number of steps that have continued a revision since the last pause.
+    steps_in_a_row: u32,
     /// The names of the own types of the active rules.
     pub(super) types: BTreeSet<Text>,
     /// Whether a rule writes one of the types.
@@ -23,6 +27,12 @@ pub(super) struct OwnFacts {
 }
 
 impl OwnFacts {
+    /// Counts a step that continues a revision. Returns whether the store must pause before it.
+    pub(super) const fn pauses(&mut self) -> bool {
+        self.steps_in_a_row = (self.steps_in_a_row + 1) % (STEPS_IN_A_ROW_MAX + 1);
+        self.steps_in_a_row == 0
+    }
+
     /// Whether an edit changes records or own facts.
     pub(super) fn is_state(&self, edit: &Edit) -> bool {
         edit.path()
@@ -153,11 +163,14 @@ pub(super) fn former_conclusions(old: &Rules, new: &Rules) -> Vec<GuardedEdit> {
 
 /// Records that the own facts may lack revisions of a source. The status has a problem until a client removes the record.
 pub(super) fn missed(store: &str, last: u64) -> Option<GuardedEdit> {
-    Some(
-        Edit::set(
-            Path::from_labels([MISSED, store]).ok()?,
-            format!("revisions up to {last}"),
-        )
-        .into(),
-    )
+    doubt(store, format!("revisions up to {last}"))
+}
+
+/// Like [`missed`], if the own facts cover revisions that a restored source lacks. A backup copies one store after the other.
+pub(super) fn ahead(store: &str, restored: u64) -> Option<GuardedEdit> {
+    doubt(store, format!("the restore to revision {restored}"))
+}
+
+fn doubt(store: &str, what: String) -> Option<GuardedEdit> {
+    Some(Edit::set(Path::from_labels([MISSED, store]).ok()?, what).into())
 }

@@ -139,6 +139,18 @@ impl Ruled {
             let first = last.saturating_add(1);
             // The revisions that a restored store skips have no changes.
             let end = seen.revision.min(seen.tree.image_counters().revision);
+            if end < *last && *last < seen.revision {
+                gaps.edits.extend(
+                    own::ahead(name, end).filter(|_| self.own.are_written && self.reacts()),
+                );
+            }
+            if seen.revision < *last && self.own.are_written {
+                gaps.warnings.push(format!(
+                    "{name} has lost its revisions after {}, which the own facts cover: a counter or a sum may take its older values \
+                     as new. A source without `sync=` loses none in a power cut",
+                    seen.revision
+                ));
+            }
             if first <= end {
                 gaps.edits.extend(
                     own::missed(name, end).filter(|_| self.own.are_written && self.reacts()),

@@ -28,7 +28,7 @@ impl Ruled {
     }
 
     /// Processes the next input, and logs the progress. Returns the resulting edits, which the caller executes. `None`:
-    /// there is nothing left to do, or the open commit group is full.
+    /// there is nothing left to do, the open commit group is full, or a long revision pauses.
     pub(crate) fn conclude(
         &mut self,
         cx: &mut RuleContext<'_>,
@@ -100,7 +100,8 @@ impl Ruled {
             .as_ref()
             .is_some_and(|reasoner| reasoner.has_own_writes())
         {
-            return Some(self.write_own_facts(cx.state));
+            self.is_woken = self.own.pauses();
+            return (!self.is_woken).then(|| self.write_own_facts(cx.state));
         }
         if let Some(happened) = self.inbox.pop_front() {
             return Some(self.take_up(cx.state, now, happened, out));

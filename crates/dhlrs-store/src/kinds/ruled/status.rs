@@ -172,7 +172,7 @@ impl Ruled {
             .flat_map(BagNode::children)
         {
             problems.push(format!(
-                "the rules have missed {} of {}, so their own facts may lack changes: \
+                "the rules have missed {} of {}, so their own facts may be wrong: \
                  check them, and run `dhlrs rm //{store}/missed`",
                 source.stored_value().cloned().unwrap_or_default(),
                 source.label()

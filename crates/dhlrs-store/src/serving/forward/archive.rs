@@ -94,7 +94,9 @@ impl<'a> ArchiveFilter<'a> {
                 if is_item || is_whole && self.depth_in_record(&path) == Some(0) {
                     self.replaced = Some(path.clone());
                     *edit = empty_bag(path, attributes.clone());
-                } else if is_replaced {
+                } else if is_replaced
+                    || is_whole && marks::Shape::of(attributes) == Some(marks::Shape::List)
+                {
                     match marks::Shape::of(attributes) {
                         Some(marks::Shape::List) => self.lists.insert(path, List::Marked),
                         Some(marks::Shape::Object) => None,
@@ -116,6 +118,10 @@ impl<'a> ArchiveFilter<'a> {
                 true
             }
             Edit::Set {
+                content: Some(Content::Value(_)),
+                ..
+            } if self.holds_records(&path) => false,
+            Edit::Set {
                 content: Some(Content::Value(value)),
                 ..
             } if value.as_list().is_some_and(<[Value]>::is_empty) => {
@@ -123,6 +129,16 @@ impl<'a> ArchiveFilter<'a> {
             }
             _ => true,
         }
+    }
+
+    /// Whether the archive may have records below this path, which a scalar would replace.
+    fn holds_records(&self, path: &Path<'_>) -> bool {
+        let (Some(records), Some(here)) = (self.records, self.source_path(path)) else {
+            return false;
+        };
+        here.query().is_none()
+            && here.depth() < records.steps().count()
+            && records.intersects_subtree(&here)
     }
 
     fn is_next_item(&mut self, path: &Path<'_>) -> bool {

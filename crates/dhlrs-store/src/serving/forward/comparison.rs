@@ -8,8 +8,8 @@ use dhlrs_bag::{Attributes, Edit, GuardedEdit, Snapshot, SubscriberId, Value};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_path::{Path, Pattern};
 use dhlrs_wire::{
-    AnyAnswer, AnyReply, AnyRequest, EDITS_MAX, Page, PageCursor, Read, ReadRow, ReadTree, Refusal,
-    RefusalKind, Selection, View,
+    AnyAnswer, AnyReply, AnyRequest, EDITS_MAX, FORWARD_REPAIR, Page, PageCursor, Read, ReadRow,
+    ReadTree, Refusal, RefusalKind, Selection, View,
 };
 
 use crate::config::Forward;
@@ -24,7 +24,6 @@ use crate::serving::forward::window::Message;
 
 /// The size in bytes at which a message is closed. The last edit may exceed this size.
 const MESSAGE_BYTES: usize = 64 << 10;
-const REASON: &str = "forward repair";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Task {
@@ -128,7 +127,7 @@ impl Comparison {
                 }
                 let message = Message {
                     edits,
-                    reason: Some(REASON.to_owned()),
+                    reason: Some(FORWARD_REPAIR.to_owned()),
                     stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
                     cause: vec![copy_id],
                 };

@@ -117,9 +117,10 @@ impl Sending<'_> {
         }
         let task = match goal {
             Goal::Check => Task::Check,
-            // A source that has written to the target before its restore has emptied itself.
+            // A source that has written to the target before its restore has emptied itself, unless it comes from a backup.
             Goal::Automatic
-                if running.outlet.gaps.open != Some(GapCause::RestoredTarget)
+                if (running.outlet.gaps.open != Some(GapCause::RestoredTarget)
+                    || self.state.head.was_restored())
                     && is_empty(&running.forward, &published.tree) =>
             {
                 Task::Check
