@@ -43,6 +43,7 @@ const SHIPPED: &[&str] = &[
     "crates/dhlrs-merge-testkit/examples",
     "crates/dhlrs-reducer/examples",
     "crates/dhlrs-tree/examples",
+    "crates/dhlrs/examples",
     "docs",
     "examples",
     "packaging",

@@ -14,7 +14,10 @@
 
 mod ca_file;
 mod certificate;
+mod provider;
 
 pub use ca_file::ca_file;
 pub use certificate::{defect, distrust, explained};
 pub use dhlrs_connect::{ADDRESSES_MAX, NEXT_ADDRESS_MS, Unreached, connect};
+#[doc(hidden)]
+pub use provider::ensure_tls_provider;

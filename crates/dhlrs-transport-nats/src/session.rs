@@ -74,6 +74,9 @@ impl Session {
             std::future::ready(auth)
         });
         let tls = url.scheme() == "nats+tls";
+        if tls {
+            dhlrs_dial::ensure_tls_provider();
+        }
         if let Some(ca) = options.tls_ca.as_ref().filter(|_| tls) {
             connect = connect.add_root_certificates(ca.clone());
         }

@@ -52,8 +52,9 @@ impl Registry {
     /// # Errors
     ///
     /// Returns `UnknownScheme` if no transport is registered for the URL. The message lists the registered schemes.
+    /// Returns `BadUrl` if the URL has an option that the transport does not declare, or lacks a host that it needs.
     pub fn transport(&self, url: &TransportUrl) -> Result<&Arc<dyn Transport>, TransportError> {
-        self.transports.get(url.scheme()).ok_or_else(|| {
+        let transport = self.transports.get(url.scheme()).ok_or_else(|| {
             let known = match self.schemes().collect::<Vec<_>>().join("://, ") {
                 known if known.is_empty() => "no transport is registered".to_owned(),
                 known => format!("the registered schemes are {known}://"),
@@ -71,7 +72,9 @@ impl Registry {
                 TransportErrorKind::UnknownScheme,
                 format!("{url}: {known}; {advice}"),
             )
-        })
+        })?;
+        url.check_for(transport.as_ref())?;
+        Ok(transport)
     }
 
     /// Calls [`Transport::connect`] on the transport registered for `url`.

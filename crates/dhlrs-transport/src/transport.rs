@@ -47,6 +47,17 @@ pub trait Transport: Send + Sync {
         ))
     }
 
+    /// The names of the [options](TransportUrl::option) that the URLs of a custom scheme may have, such as `baud` for
+    /// `?baud=9600`. A node refuses any other option when it starts. `key`, `lists` and `history` belong to the node.
+    fn url_options(&self) -> &[&str] {
+        &[]
+    }
+
+    /// Whether a URL must have a host. Return `false` to accept URLs like `unix:///run/shop.sock`.
+    fn needs_host(&self) -> bool {
+        true
+    }
+
     /// Returns the transport's radio interface; `None` if this is not a radio transport.
     #[doc(hidden)]
     fn radio(&self) -> Option<&dyn RadioTransport> {

@@ -8,13 +8,17 @@ use std::str::FromStr;
 
 use dhlrs_identity::PublicKey;
 
-use crate::{TransportError, TransportErrorKind};
+use crate::{Transport, TransportError, TransportErrorKind};
 use query::Query;
 
 /// The maximum length of a URL in bytes.
 pub const URL_BYTES_MAX: usize = 2_048;
 
 const SCHEME_BYTES_MAX: usize = 32;
+/// The schemes whose paths and options this crate checks, without `+tls`.
+const BUILT_IN: [&str; 10] = [
+    "ws", "wss", "tcp", "nats", "redis", "kafka", "rns", "http", "https", "memory",
+];
 
 /// Where a transport connects or listens: `scheme://HOST[:PORT][/PATH][?OPTION[&OPTION]]`.
 ///
@@ -29,6 +33,9 @@ const SCHEME_BYTES_MAX: usize = 32;
 /// transports ignore it. Brokers also have the options [`also`](Self::also), [`db`](Self::db), [`lists`](Self::lists)
 /// and [`history`](Self::history). A URL cannot contain `@` or a fragment. Credentials are options of the transport,
 /// because in a URL they would reach logs. A URL is limited to [`URL_BYTES_MAX`] bytes.
+///
+/// A scheme that dhlrs does not define belongs to its [`Transport`](crate::Transport). That transport interprets the path,
+/// declares its [options](Self::option), and may do without a host, as in `unix:///run/shop.sock`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransportUrl {
     scheme: Box<str>,
@@ -46,7 +53,7 @@ impl TransportUrl {
         &self.scheme
     }
 
-    /// Returns the host. An IPv6 address is returned without brackets.
+    /// Returns the host, or an empty string if there is none. An IPv6 address is returned without brackets.
     pub fn host(&self) -> &str {
         &self.host
     }
@@ -65,10 +72,13 @@ impl TransportUrl {
     ///
     /// # Errors
     ///
-    /// `BadUrl` if the path is missing or has several segments, or if the URL has a key.
+    /// `BadUrl` if the path is missing, or if the URL has a key. With a built-in scheme, also if the path has several segments.
     pub fn topic(&self) -> Result<&str, TransportError> {
         let name = self.path.strip_prefix('/').unwrap_or_default();
-        if name.is_empty() || name.contains('/') || self.query.key.is_some() {
+        if name.is_empty()
+            || name.contains('/') && is_built_in(&self.scheme)
+            || self.query.key.is_some()
+        {
             return Err(bad(format!(
                 "{self}: write {}://{}/TOPIC; a topic must be one word, and the URL must not have a key",
                 self.scheme,
@@ -111,6 +121,40 @@ impl TransportUrl {
     /// Returns the radio budget in bytes per hour, from an option such as `budget=5kB/h`.
     pub fn budget_bytes_per_h(&self) -> Option<u64> {
         self.query.budget_bytes_per_h
+    }
+
+    /// Returns the value of an option that the transport [declares](crate::Transport::url_options), as it is written. An option
+    /// without `=` has an empty value.
+    ///
+    /// ```
+    /// let url: dhlrs_transport::TransportUrl = "serial:///dev/ttyUSB0?baud=9600".parse()?;
+    /// assert_eq!((url.path(), url.option("baud")), ("/dev/ttyUSB0", Some("9600")));
+    /// # Ok::<(), dhlrs_transport::TransportError>(())
+    /// ```
+    pub fn option(&self, name: &str) -> Option<&str> {
+        self.query
+            .own_options()
+            .find_map(|(own, value)| (own == name).then_some(value))
+    }
+
+    /// Refuses the parts of a custom URL that its transport does not take.
+    pub(crate) fn check_for(&self, transport: &dyn Transport) -> Result<(), TransportError> {
+        if self.host.is_empty() && transport.needs_host() {
+            return Err(bad(format!("{self}: the host is missing")));
+        }
+        let declared = transport.url_options();
+        let Some((name, _)) = self
+            .query
+            .own_options()
+            .find(|(name, _)| !declared.contains(name))
+        else {
+            return Ok(());
+        };
+        let known = declared.iter().map(|name| format!(", ?{name}"));
+        Err(bad(format!(
+            "{self}: unknown ?{name}: the supported options are ?key=KEY{}",
+            String::from_iter(known)
+        )))
     }
 
     /// Returns this URL with its server replaced by `server` (`HOST[:PORT]`), and without `also=` options.
@@ -204,8 +248,11 @@ impl FromStr for TransportUrl {
             None => (rest, None),
         };
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let (host, port) =
-            parse_authority(authority).map_err(|why| bad(format!("{text}: {why}")))?;
+        let (host, port) = if authority.is_empty() && !path.is_empty() && !is_built_in(scheme) {
+            ("", None)
+        } else {
+            parse_authority(authority).map_err(|why| bad(format!("{text}: {why}")))?
+        };
         let query = query
             .map(|query| Query::parse(query, scheme, path))
             .transpose()?;
@@ -217,6 +264,10 @@ impl FromStr for TransportUrl {
             query: query.unwrap_or_default(),
         })
     }
+}
+
+fn is_built_in(scheme: &str) -> bool {
+    BUILT_IN.contains(&scheme.trim_end_matches("+tls"))
 }
 
 pub(crate) fn check_scheme(scheme: &str) -> Result<(), TransportError> {

@@ -202,13 +202,9 @@ fn is_rust(file: &Path) -> bool {
     file.extension().is_some_and(|extension| extension == "rs")
 }
 
-// Examples may lie outside of the package's directory, and Cargo names them by the way there: `…/../../examples/a.rs`.
 fn is_target(workspace: &Workspace, package: &Package, file: &Path) -> bool {
-    let Ok(path) = workspace.root().join(file).canonicalize() else {
-        return false;
-    };
-    let mut sources = package.targets.iter().map(|target| &target.src_path);
-    sources.any(|source| source.canonicalize().is_ok_and(|source| source == path))
+    let path = workspace.root().join(file);
+    package.targets.iter().any(|target| target.src_path == path)
 }
 
 fn parse(workspace: &Workspace, file: &Path) -> Result<toml::Table, XtaskError> {

@@ -5,7 +5,7 @@
 //!
 //! - `sh`: the shell runs it.
 //! - `text`: the last command before it prints this.
-//! - `rust`: a program in `examples/` has these lines. The blocks of the README and of `rust.md` are documentation
+//! - `rust`: an example of `dhlrs` has these lines. The blocks of the README and of `rust.md` are documentation
 //!   tests.
 //! - `python`: `cargo xtask topics` runs these lines.
 //! - any language with a file's name, such as `toml shop.toml`: the block is written to this file.
@@ -106,7 +106,7 @@ fn uses(text: &str, program: &str) -> bool {
 /// Runs the sections whose programs are installed, and fails with the first wrong command of each. It leaves out those
 /// that still have [`KAFKA_URL`].
 fn run(pages: &BTreeMap<String, String>, redis: Option<&Broker>) {
-    let examples = without_space(&texts("../../examples").into_values().collect::<String>());
+    let examples = without_space(&texts("../dhlrs/examples").into_values().collect::<String>());
     let sections = pages.iter();
     let sections =
         sections.flat_map(|(page, text)| text.split("\n## ").map(move |text| (page, text)));
@@ -164,7 +164,7 @@ fn run_section(
             ("rust", "no_run") if ["README.md", "docs/guides/primitives.md"].contains(&page) => {}
             ("python", "") if page == BROKERS => {}
             ("rust", "") if examples.contains(&without_space(block)) => {}
-            ("rust", "") => return Err(format!("not in examples/:\n{block}")),
+            ("rust", "") => return Err(format!("not in an example:\n{block}")),
             (_, "") => return Err(format!("nothing runs a block of {kind:?}")),
             (_, file) => drop(site.world.file(file, site.with_ports(block))),
         }

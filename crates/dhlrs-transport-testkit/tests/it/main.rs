@@ -7,3 +7,4 @@ mod lossy;
 mod memory;
 mod memory_pubsub;
 mod memory_topic;
+mod unix_sockets;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use dhlrs_identity::PublicKey;
 
-use super::{bad, parse_authority};
+use super::{bad, is_built_in, parse_authority};
 use crate::{TransportError, TransportErrorKind};
 
 /// The schemes of brokers, without `+tls`.
@@ -19,12 +19,16 @@ pub(super) struct Query {
     pub(super) history: bool,
     pub(super) mesh: Option<Box<str>>,
     pub(super) budget_bytes_per_h: Option<u64>,
+    /// The options of a custom transport, as they are written. No name appears twice.
+    pub(super) own: Vec<Box<str>>,
 }
 
 impl Query {
     pub(super) fn parse(text: &str, scheme: &str, path: &str) -> Result<Self, TransportError> {
         let kind = scheme.trim_end_matches("+tls");
-        let (is_broker, is_topic) = (BROKERS.contains(&kind), path.rfind('/') == Some(0));
+        let is_broker = BROKERS.contains(&kind);
+        let is_custom = !is_built_in(scheme);
+        let is_topic = path.rfind('/').is_some_and(|last| last == 0 || is_custom);
         let mut query = Self::default();
         for option in text.split('&') {
             match option.split_once('=') {
@@ -50,6 +54,7 @@ impl Query {
                 }
                 None if option == "lists" && is_topic => query.lists = true,
                 None if option == "history" && is_topic => query.history = true,
+                _ if is_custom => query.add_own(option)?,
                 _ => {
                     let known = match is_broker {
                         true => {
@@ -66,6 +71,25 @@ impl Query {
         }
         Ok(query)
     }
+
+    pub(super) fn own_options(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.own.iter().map(|option| name_and_value(option))
+    }
+
+    fn add_own(&mut self, option: &str) -> Result<(), TransportError> {
+        let (name, _) = name_and_value(option);
+        if name.is_empty() || name == "key" || self.own_options().any(|(own, _)| own == name) {
+            return Err(bad(format!(
+                "?{option}: write each option once, as NAME=VALUE, and join options by &"
+            )));
+        }
+        self.own.push(option.into());
+        Ok(())
+    }
+}
+
+fn name_and_value(option: &str) -> (&str, &str) {
+    option.split_once('=').unwrap_or((option, ""))
 }
 
 fn parse_mesh(name: &str) -> Result<Box<str>, TransportError> {
@@ -118,6 +142,7 @@ impl fmt::Display for Query {
                 self.budget_bytes_per_h
                     .map(|bytes| format!("budget={bytes}B/h")),
             )
+            .chain(self.own.iter().map(ToString::to_string))
             .chain(self.key.map(|key| format!("key={key}")));
         for (at, option) in options.enumerate() {
             write!(f, "{}{option}", if at == 0 { '?' } else { '&' })?;

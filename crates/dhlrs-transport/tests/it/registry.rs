@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use dhlrs_transport::{
     Channel, Keeps, Listener, MemoryBus, Registry, Transport, TransportError, TransportErrorKind,
     TransportUrl,
@@ -86,4 +87,67 @@ async fn a_transport_without_topics_says_so() {
         let err = err.err().unwrap().to_string();
         assert!(err.contains("write memory://h/TOPIC"), "{err}");
     }
+}
+
+struct Serial;
+
+#[async_trait]
+impl Transport for Serial {
+    async fn connect(&self, url: &TransportUrl) -> Result<Box<dyn Channel>, TransportError> {
+        let seen = format!("{} at {:?}", url.path(), url.option("baud"));
+        Err(TransportError::new(TransportErrorKind::Unavailable, seen))
+    }
+
+    async fn listen(&self, _: &TransportUrl) -> Result<Box<dyn Listener>, TransportError> {
+        unreachable!()
+    }
+
+    fn url_options(&self) -> &[&str] {
+        &["baud", "echo"]
+    }
+
+    fn needs_host(&self) -> bool {
+        false
+    }
+}
+
+#[tokio::test]
+async fn a_custom_transport_gets_its_path_and_only_the_options_that_it_declares() {
+    let mut registry = Registry::new();
+    registry.register("serial", Arc::new(Serial)).unwrap();
+    registry
+        .register("bus", Arc::new(MemoryBus::new().endpoint("a").unwrap()))
+        .unwrap();
+    for (text, words) in [
+        (
+            "serial:///dev/ttyS0?echo&baud=9600",
+            "/dev/ttyS0 at Some(\"9600\")",
+        ),
+        (
+            "serial:///dev/ttyS0?buad=9600",
+            "unknown ?buad: the supported options are ?key=KEY, ?baud, ?echo",
+        ),
+        ("bus://b?baud=9600", "unknown ?baud"),
+        ("bus:///b", "the host is missing"),
+    ] {
+        let url: TransportUrl = text.parse().unwrap();
+        assert_eq!(url.to_string(), text);
+        let error = registry.connect(&url).await.err().unwrap().to_string();
+        assert!(error.contains(words), "{error}");
+    }
+    for text in [
+        "serial://",
+        "serial:///a?",
+        "serial:///a?baud=1&baud=2",
+        "serial:///a?key",
+        "tcp:///a",
+    ] {
+        assert!(text.parse::<TransportUrl>().is_err(), "{text}");
+    }
+    let url: TransportUrl = "mqtt://h/plant/hub?history&qos=1".parse().unwrap();
+    assert_eq!((url.topic().unwrap(), url.history()), ("plant/hub", true));
+    assert_eq!(
+        url.with_topic("x/y").unwrap().to_string(),
+        "mqtt://h/x/y?qos=1"
+    );
 }

@@ -10,7 +10,7 @@ use dhlrs::bag::Timestamp;
 use dhlrs::prelude::*;
 use dhlrs::rules::{Functions, Reasoner, Rules, RunEnd};
 
-const MANNERS: &str = include_str!("../crates/dhlrs-rules/tests/programs/manners.rules");
+const MANNERS: &str = include_str!("manners.rules");
 const GUESTS: [(&str, &str, &[&str]); 8] = [
     ("Amara", "f", &["chess", "tea"]),
     ("Bilal", "m", &["chess", "rowing"]),
