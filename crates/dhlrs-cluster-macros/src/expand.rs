@@ -2,19 +2,40 @@
 
 use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, format_ident, quote};
+use syn::ext::IdentExt;
 use syn::parse::{ParseStream, Parser};
-use syn::{Error, Ident, ImplItem, ItemImpl, Path, Token, Type};
+use syn::{Error, Ident, ImplItem, ItemImpl, LitStr, Path, Token, Type};
 
-use crate::method::Method;
+use crate::method::{Method, is_read_only};
+
+/// The maximum size of a stored name.
+const NAME_BYTES_MAX: usize = 200;
 
 /// The item stays also after an error, so that its uses cause no further ones.
 pub(crate) fn actor(options: TokenStream, item: TokenStream) -> TokenStream {
     let generated = generate(options, item.clone()).unwrap_or_else(Error::into_compile_error);
+    let item = without_markers(item);
     quote!(#item #generated)
 }
 
+/// Removes `#[read_only]`, which the compiler does not know.
+fn without_markers(item: TokenStream) -> TokenStream {
+    let Ok(mut block) = syn::parse2::<ItemImpl>(item.clone()) else {
+        return item;
+    };
+    for item in &mut block.items {
+        if let ImplItem::Fn(function) = item {
+            function.attrs.retain(|attribute| !is_read_only(attribute));
+        }
+    }
+    block.into_token_stream()
+}
+
 fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Error> {
-    let cluster = crate_path.parse2(options)?;
+    let Options {
+        cluster,
+        name: stored_name,
+    } = Options::parse.parse2(options)?;
     let block: ItemImpl = syn::parse2(item).map_err(|_| {
         let message = "`#[actor]` belongs on the `impl` block with the methods; give the type \
                        `#[derive(Default, Serialize, Deserialize)]`";
@@ -38,6 +59,14 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
     });
     let methods = functions.collect::<Result<Vec<_>, _>>()?;
     let (name, proxy) = (last.ident.to_string(), format_ident!("{}Proxy", last.ident));
+    let stored_name = stored_name.unwrap_or_else(|| name.clone());
+    let reads = methods
+        .iter()
+        .filter(|method| method.is_read_only)
+        .map(|method| {
+            let (conditions, text) = (&method.conditions, method.name.to_string());
+            quote!(#(#conditions)* #text => true,)
+        });
     let docs = format!("Calls the methods of a `{name}` at its host.");
     let calls = methods.iter().map(|method| call(method, &cluster));
     let json = Ident::new("json", Span::mixed_site());
@@ -64,7 +93,7 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
 
         #[allow(unused_variables, clippy::all, reason = "generated")]
         impl #cluster::Actor for #own {
-            const NAME: &'static str = #name;
+            const NAME: &'static str = #stored_name;
             type Proxy = #proxy;
 
             fn proxy(actor: #cluster::ActorRef) -> #proxy {
@@ -74,6 +103,13 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
             fn check(options: &#cluster::HostOptions) -> ::core::result::Result<(), #cluster::ClusterError> {
                 #(#checks)*
                 ::core::result::Result::Ok(())
+            }
+
+            fn is_read_only(method: &str) -> bool {
+                match method {
+                    #(#reads)*
+                    _ => false,
+                }
             }
 
             fn dispatch<'a>(&'a mut self, method: &str, #json: &'a str) -> ::core::option::Option<#cluster::Dispatched<'a>> {
@@ -86,13 +122,55 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
     })
 }
 
-fn crate_path(input: ParseStream<'_>) -> Result<TokenStream, Error> {
-    if input.is_empty() {
-        return Ok(quote!(::dhlrs::cluster));
+/// The options in `#[actor(…)]`.
+struct Options {
+    cluster: TokenStream,
+    /// The name in the store. `None`: the name of the type.
+    name: Option<String>,
+}
+
+impl Options {
+    fn parse(input: ParseStream<'_>) -> Result<Self, Error> {
+        let mut options = Self {
+            cluster: quote!(::dhlrs::cluster),
+            name: None,
+        };
+        while !input.is_empty() {
+            let option = input.call(Ident::parse_any)?;
+            if option != "crate" && option != "name" {
+                return Err(Error::new_spanned(
+                    option,
+                    "`#[actor]` takes only `name = \"…\"` and `crate = PATH`",
+                ));
+            }
+            input.parse::<Token![=]>()?;
+            if option == "crate" {
+                options.cluster = input.parse::<Path>()?.into_token_stream();
+            } else {
+                options.name = Some(stored_name(&input.parse()?)?);
+            }
+            if !input.is_empty() {
+                input.parse::<Token![,]>()?;
+            }
+        }
+        Ok(options)
     }
-    input.parse::<Token![crate]>()?;
-    input.parse::<Token![=]>()?;
-    Ok(input.parse::<Path>()?.into_token_stream())
+}
+
+/// The name is one label, and stands before a colon in the name of each actor's lock.
+fn stored_name(literal: &LitStr) -> Result<String, Error> {
+    let name = literal.value();
+    if (1..=NAME_BYTES_MAX).contains(&name.len())
+        && name
+            .chars()
+            .all(|own| own.is_alphanumeric() || "_-".contains(own))
+    {
+        return Ok(name);
+    }
+    let message = format!(
+        "the name must have 1 to {NAME_BYTES_MAX} bytes, and only letters, digits, `_` and `-`"
+    );
+    Err(Error::new_spanned(literal, message))
 }
 
 /// The method of the proxy.
@@ -128,6 +206,7 @@ fn arm(method: &Method, cluster: &TokenStream, json: &Ident) -> TokenStream {
         ..
     } = method;
     let (text, awaited) = (name.to_string(), method.is_async.then(|| quote!(.await)));
+    let count = names.len();
     let context = method
         .context
         .as_ref()
@@ -135,7 +214,7 @@ fn arm(method: &Method, cluster: &TokenStream, json: &Ident) -> TokenStream {
     quote! {
         #(#conditions)*
         #text => ::core::option::Option::Some(::std::boxed::Box::pin(async move {
-            let (#(#names,)*): (#(#types,)*) = #cluster::arguments_from(#json)?;
+            let (#(#names,)*): (#(#types,)*) = #cluster::arguments_from(#json, #count)?;
             #cluster::result_to(&Self::#name(self, #context #(#names),*) #awaited)
         })),
     }
@@ -180,6 +259,24 @@ mod tests {
             "the context must be the first argument",
         );
         refuses("impl A { fn call(&self) {} }", "choose another name");
+        refuses(
+            "impl A { #[read_only] fn f(&mut self) {} }",
+            "must take `&self`",
+        );
+        refuses("impl A { #[read_only] fn f() {} }", "must take `&self`");
+    }
+
+    #[test]
+    fn invalid_options_are_refused() {
+        for (options, reason) in [
+            ("nme = \"a\"", "takes only"),
+            ("name = \"a:b\"", "only letters"),
+            ("name = \"\"", "1 to 200"),
+        ] {
+            let error =
+                generate(options.parse().unwrap(), "impl A {}".parse().unwrap()).unwrap_err();
+            assert!(error.to_string().contains(reason), "{error}");
+        }
     }
 
     #[test]

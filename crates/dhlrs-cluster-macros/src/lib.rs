@@ -16,6 +16,11 @@ use proc_macro::TokenStream;
 /// The first argument may be an `&ActorContext`, with the type written under that name. The host supplies it, so the proxy's
 /// method omits it.
 ///
+/// Mark a method that only reads with `#[read_only]`. The host then does not serialise the state after it, so the call's cost
+/// does not grow with the state.
+///
+/// The state is stored under the name of the type. `#[actor(name = "Counter")]` fixes that name, so that you can rename the type.
+///
 /// The generated code refers to `::dhlrs::cluster`. If you do not depend on the crate `dhlrs`, write
 /// `#[actor(crate = dhlrs_cluster)]`.
 #[proc_macro_attribute]

@@ -12,6 +12,7 @@ pub(crate) struct Method {
     /// The attributes `cfg`.
     pub(crate) conditions: Vec<Attribute>,
     pub(crate) is_async: bool,
+    pub(crate) is_read_only: bool,
     /// The type of its context. `None`: it takes none.
     pub(crate) context: Option<TokenStream>,
     pub(crate) names: Vec<Ident>,
@@ -23,6 +24,22 @@ impl Method {
     /// `None`: the function has no `self`. `own` is the type that `Self` stands for.
     pub(crate) fn of(function: &ImplItemFn, own: &TokenStream) -> Result<Option<Self>, Error> {
         let signature = &function.sig;
+        let marker = function
+            .attrs
+            .iter()
+            .find(|attribute| is_read_only(attribute));
+        let can_change = |receiver: &syn::Receiver| {
+            receiver
+                .to_token_stream()
+                .into_iter()
+                .any(|token| token.to_string() == "mut")
+        };
+        if marker.is_some() && signature.receiver().is_none_or(can_change) {
+            return Err(Error::new_spanned(
+                marker,
+                "a method with `#[read_only]` must take `&self`",
+            ));
+        }
         let Some(receiver) = signature.receiver() else {
             return Ok(None);
         };
@@ -102,12 +119,17 @@ impl Method {
             docs: named("doc"),
             conditions: named("cfg"),
             is_async: signature.asyncness.is_some(),
+            is_read_only: marker.is_some(),
             context,
             names,
             types,
             result: without_self(result, own),
         }))
     }
+}
+
+pub(crate) fn is_read_only(attribute: &Attribute) -> bool {
+    attribute.path().is_ident("read_only")
 }
 
 fn is_context(of: &Type) -> bool {

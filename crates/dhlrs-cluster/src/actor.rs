@@ -6,10 +6,10 @@
 mod calling;
 pub(crate) mod context;
 pub(crate) mod dispatch;
+pub(crate) mod effects;
 pub(crate) mod host;
 mod instance;
 mod mailbox;
-mod merging;
 mod stored;
 
 use std::fmt;
@@ -19,6 +19,7 @@ use dhlrs_store::cluster_layout::ACTOR_LOCK_PREFIX;
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 use crate::actor::context::HostOptions;
 use crate::error::{ClusterError, ClusterErrorKind};
@@ -31,6 +32,8 @@ pub use crate::actor::calling::ActorRef;
 pub const ACTOR_ARGUMENTS_BYTES_MAX: usize = 256 << 10;
 /// The maximum number of calls that can be queued for one actor.
 pub const ACTOR_CALLS_MAX: usize = 1_024;
+/// The name of the call that deletes an actor. No method can have it.
+pub(crate) const DELETE: &str = "#delete";
 /// The timeout for finding a host. The same timeout applies again to waiting for the host's answer.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
 
@@ -39,8 +42,8 @@ const CALL_TIME_MAX: Duration = Duration::from_secs(30);
 /// An actor that has no state yet begins with `Default`. A call saves the fields that it has
 /// changed. Stored fields that the type does not have are preserved.
 pub trait Actor: Default + Serialize + DeserializeOwned + Send + 'static {
-    /// The name of the type in the store, and in calls. A renamed type is a different type, and
-    /// does not inherit the state.
+    /// The name of the type in the store, and in calls. A renamed type does not inherit the state, unless
+    /// `#[actor(name = "…")]` fixes this name.
     const NAME: &'static str;
     /// The proxy type. It has the same methods as the actor, and forwards each call to the actor's host.
     type Proxy;
@@ -52,6 +55,13 @@ pub trait Actor: Default + Serialize + DeserializeOwned + Send + 'static {
     /// Runs a method, and returns its result as JSON. `None`: the type has no such method.
     #[doc(hidden)]
     fn dispatch<'a>(&'a mut self, method: &str, arguments: &'a str) -> Option<Dispatched<'a>>;
+
+    /// Whether a method is marked `#[read_only]`.
+    #[doc(hidden)]
+    #[must_use]
+    fn is_read_only(_method: &str) -> bool {
+        false
+    }
 
     /// Checks that the hosting process provides the context value that the actor's methods require.
     ///
@@ -68,20 +78,54 @@ pub trait Actor: Default + Serialize + DeserializeOwned + Send + 'static {
 #[doc(hidden)]
 pub type Dispatched<'a> = BoxFuture<'a, Result<String, ClusterError>>;
 
-/// Decodes the arguments of a call.
+/// Decodes the arguments of a call, for a method that takes `count` of them. A caller of another version may send fewer or
+/// more, so missing arguments are null, and surplus ones must be null.
 ///
 /// # Errors
 ///
 /// [`BadValue`](ClusterErrorKind::BadValue).
 #[doc(hidden)]
-pub fn arguments_from<T: DeserializeOwned>(json: &str) -> Result<T, ClusterError> {
-    serde_json::from_str(json).map_err(|error| {
-        ClusterError::new(
-            ClusterErrorKind::BadValue,
-            format!("the arguments do not match the host's method: {error}"),
-        )
+pub fn arguments_from<T: DeserializeOwned>(json: &str, count: usize) -> Result<T, ClusterError> {
+    let fitted = |error| {
+        // A call without arguments has the JSON of a unit, which is null.
+        let given = serde_json::from_str::<Option<Vec<&RawValue>>>(json)?.unwrap_or_default();
+        if given.len() == count
+            || given
+                .iter()
+                .skip(count)
+                .any(|surplus| surplus.get() != "null")
+        {
+            return Err(error);
+        }
+        let padded = given
+            .iter()
+            .map(|argument| argument.get())
+            .chain(std::iter::repeat("null"));
+        let list = Vec::from_iter(padded.take(count)).join(",");
+        serde_json::from_str(&if count == 0 {
+            "null".to_owned()
+        } else {
+            format!("[{list}]")
+        })
+    };
+    serde_json::from_str(json).or_else(fitted).map_err(|error| {
+        ClusterError::bad_value(Mismatch(format!(
+            "the arguments do not match the host's method: {error}"
+        )))
     })
 }
+
+/// Why this version of the program cannot begin a call, which another version may be able to run.
+#[derive(Debug)]
+struct Mismatch(String);
+
+impl fmt::Display for Mismatch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Mismatch {}
 
 /// Encodes the arguments or the result of a call.
 ///
@@ -133,6 +177,9 @@ pub(crate) struct ActorCall {
     /// The actors whose methods wait for this call, the outermost first.
     #[serde(default)]
     callers: Vec<ActorId>,
+    /// Whether the caller understands [`ActorAnswer::Mismatch`], which 0.1.2 and earlier do not.
+    #[serde(default)]
+    tries_others: bool,
 }
 
 impl ActorCall {
@@ -150,6 +197,8 @@ pub(crate) enum ActorAnswer {
     /// The call has not run, and another process may be the host.
     NotHere,
     Failed(ClusterErrorKind, String),
+    /// The call has not run, for this reason, and the host has released the actor. A host of another version may run it.
+    Mismatch(String),
 }
 
 /// Tells a host that the caller no longer waits. A host of the release a7a8b6a ignores this message.

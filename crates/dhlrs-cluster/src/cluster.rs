@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 
 use crate::actor::context::HostOptions;
 use crate::actor::host::{Hosts, offer};
-use crate::actor::{Actor, ActorRef};
+use crate::actor::{Actor, ActorRef, DELETE};
 use crate::cluster::start::{Prepared, become_ready};
 use crate::config::ClusterConfig;
 use crate::error::ClusterError;
@@ -29,6 +29,7 @@ use crate::member::MemberHandle;
 use crate::member::threads::Threads;
 use crate::queue::DQueue;
 use crate::queue::options::QueueOptions;
+use crate::tasks::readiness::Readiness;
 use crate::tasks::status::Look;
 use crate::topic::DPubSub;
 
@@ -125,6 +126,13 @@ impl Cluster {
     }
 
     /// The strong store, with the same API as any other store. Its address is `NAME/any/NAME`.
+    ///
+    /// ```
+    #[doc = example_with_cluster!()]
+    /// cluster.store().set("config.limit", 10).await?;
+    /// assert_eq!(cluster.store().get_as("config.limit").await?, Some(10_i64));
+    /// # Ok(()) }
+    /// ```
     #[must_use]
     pub fn store(&self) -> StoreHandle {
         self.member.store()
@@ -173,6 +181,30 @@ impl Cluster {
         Look::at(&self.member.process, &self.member.process.first).line
     }
 
+    /// Whether this member can serve calls now, for example for a readiness probe.
+    ///
+    /// ```
+    #[doc = example_with_cluster!()]
+    /// assert!(cluster.readiness().is_ready());
+    /// cluster.close().await;
+    /// assert_eq!(cluster.readiness(), dhlrs_cluster::Readiness::Closed);
+    /// # Ok(()) }
+    /// ```
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        if !self.member.is_serving() {
+            return Readiness::Closed;
+        }
+        let mut shards = self
+            .member
+            .process
+            .shards()
+            .map(|shard| Readiness::of(&shard.member.status()));
+        shards
+            .find(|readiness| !readiness.is_ready())
+            .unwrap_or(Readiness::Ready)
+    }
+
     /// Whether this process leads the Raft group now. To elect a process for work of your own, use a [lock](Self::dlock).
     #[must_use]
     pub fn is_leader(&self) -> bool {
@@ -180,6 +212,14 @@ impl Cluster {
     }
 
     /// Opens the map with this name.
+    ///
+    /// ```
+    #[doc = example_with_cluster!()]
+    /// let visits = cluster.dhashmap::<String, u64>("visits").await?;
+    /// visits.compute("home", |count| Some(count.unwrap_or(0) + 1)).await?;
+    /// assert_eq!(visits.get("home").await?, Some(1));
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///
@@ -206,6 +246,15 @@ impl Cluster {
 
     /// Returns a handle to the lock with this name, without acquiring the lock.
     ///
+    /// ```
+    #[doc = example_with_cluster!()]
+    /// let guard = cluster.dlock("mail").await?.lock().await?;
+    /// let sent = cluster.dhashmap::<String, bool>("sent").await?;
+    /// sent.insert("invoice-17", true).fenced(&guard).await?;
+    /// guard.unlock().await?;
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     ///
     /// [`Closed`](crate::ClusterErrorKind::Closed). Every string is a valid name.
@@ -230,6 +279,16 @@ impl Cluster {
 
     /// Like [`dqueue`](Self::dqueue), but a failed job is retried with exponential backoff, while later jobs overtake it.
     ///
+    /// ```
+    #[doc = example_with_cluster!()]
+    /// # use dhlrs_cluster::QueueOptions;
+    /// let mails = cluster.dqueue_with::<String>("mails", QueueOptions::new().tries(10)).await?;
+    /// mails.push("ada@example.org").await?;
+    /// let job = mails.take().await?;
+    /// if job.contains('@') { job.ack().await? } else { job.fail("not an address").await? }
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     ///
     /// The errors of [`dqueue`](Self::dqueue), and [`Config`](crate::ClusterErrorKind::Config) for invalid options.
@@ -242,6 +301,15 @@ impl Cluster {
     }
 
     /// Opens the topic with this name.
+    ///
+    /// ```
+    #[doc = example_with_cluster!()]
+    /// let news = cluster.dpubsub::<String>("news").await?;
+    /// let mut inbox = news.subscribe().await?;
+    /// news.publish("the shop is open").await?;
+    /// assert_eq!(inbox.recv().await?, "the shop is open");
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///
@@ -279,15 +347,47 @@ impl Cluster {
     /// [hosts](Self::host) the actor's type.
     #[must_use]
     pub fn actor<A: Actor>(&self, name: &str) -> A::Proxy {
-        A::proxy(ActorRef::new(
-            self.member.clone(),
-            self.hosts.clone(),
-            A::NAME,
-            name,
-        ))
+        A::proxy(self.actor_ref::<A>(name))
+    }
+
+    /// Deletes the state of an actor, after its earlier calls. A later call begins with `Default`. A method can also
+    /// [delete](crate::ActorContext::delete) its own actor.
+    ///
+    /// # Errors
+    ///
+    /// The errors of any call of the actor. A missing actor is no error.
+    pub async fn delete_actor<A: Actor>(&self, name: &str) -> Result<(), ClusterError> {
+        self.actor_ref::<A>(name)
+            .call(DELETE, "null".to_owned())
+            .await
+    }
+
+    fn actor_ref<A: Actor>(&self, name: &str) -> ActorRef {
+        ActorRef::new(self.member.clone(), self.hosts.clone(), A::NAME, name)
     }
 
     /// Calls [`host`](Self::host), then [`actor`](Self::actor).
+    ///
+    /// ```
+    #[doc = example_with_cluster!()]
+    /// #[derive(Default, serde::Serialize, serde::Deserialize)]
+    /// struct Counter(u64);
+    ///
+    /// # #[dhlrs_cluster::actor(crate = dhlrs_cluster)]
+    /// # /*
+    /// #[actor]
+    /// # */
+    /// impl Counter {
+    ///     fn increment(&mut self) -> u64 {
+    ///         self.0 += 1;
+    ///         self.0
+    ///     }
+    /// }
+    ///
+    /// let counter = cluster.spawn_actor::<Counter>("visits").await?;
+    /// assert_eq!(counter.increment().await?, 1);
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///

@@ -8,6 +8,7 @@ use dhlrs_bag::TypedError;
 use dhlrs_node::{ErrorKind, NodeError, NodeErrorKind, WatchEvent};
 use dhlrs_path::ParsePathError;
 use dhlrs_raft::{RaftError, RaftErrorKind};
+use dhlrs_resolver::{ResolveError, ResolveErrorKind};
 use dhlrs_wire::RefusalKind;
 use serde::{Deserialize, Serialize};
 
@@ -96,6 +97,12 @@ impl ClusterError {
         self.kind
     }
 
+    /// The error that this one wraps, for a downcast. [`source`](std::error::Error::source) skips it if the message repeats it.
+    #[must_use]
+    pub fn get_ref(&self) -> Option<&(dyn Error + 'static)> {
+        self.source.as_deref().map(|source| source as _)
+    }
+
     pub(crate) fn message(&self) -> &str {
         &self.message
     }
@@ -111,6 +118,12 @@ impl ClusterError {
     pub(crate) fn may_pass(&self) -> bool {
         self.is_transient() || self.kind == ClusterErrorKind::OutcomeUnknown
     }
+}
+
+/// Converts the result of a subscription to an item of its stream, which ends when the member has left.
+pub(crate) fn unless_closed<T>(result: Result<T, ClusterError>) -> Option<Result<T, ClusterError>> {
+    Some(result)
+        .filter(|result| !matches!(result, Err(error) if error.kind == ClusterErrorKind::Closed))
 }
 
 /// The error for a watch that has ended.
@@ -186,6 +199,18 @@ impl From<TypedError> for ClusterError {
     }
 }
 
+/// Lets a resolver use `?` on the calls of a cluster.
+impl From<ClusterError> for ResolveError {
+    fn from(error: ClusterError) -> Self {
+        let kind = if error.is_transient() {
+            ResolveErrorKind::Unavailable
+        } else {
+            ResolveErrorKind::Failed
+        };
+        Self::new(kind, &error.to_string())
+    }
+}
+
 impl fmt::Display for ClusterError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
@@ -198,6 +223,10 @@ impl fmt::Display for ClusterError {
 
 impl Error for ClusterError {
     fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.source.as_deref().map(|source| source as _)
+        // For a full store, programs read the refusal from the source.
+        if self.kind == ClusterErrorKind::TooLarge {
+            return self.get_ref();
+        }
+        dhlrs_node::unrepeated(&self.message, self.get_ref())
     }
 }

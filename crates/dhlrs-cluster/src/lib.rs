@@ -23,6 +23,9 @@
 //! See `docs/guides/cluster.md` for the guide. `dhlrs-raft` provides consensus. A member uses the same store, links and
 //! messages as any other node.
 
+#[macro_use]
+mod examples;
+
 mod actor;
 mod clock;
 mod cluster;
@@ -42,6 +45,7 @@ mod tasks;
 mod topic;
 
 pub use actor::context::HostOptions;
+pub use actor::effects::ACTOR_JOBS_MAX;
 pub use actor::{ACTOR_ARGUMENTS_BYTES_MAX, ACTOR_CALLS_MAX, Actor};
 #[doc(hidden)]
 pub use actor::{ActorRef, Dispatched, arguments_from, result_to};
@@ -70,4 +74,5 @@ pub use queue::dead::DeadJob;
 pub use queue::options::QueueOptions;
 pub use queue::taken::Taken;
 pub use queue::{DQueue, QueueCounts};
+pub use tasks::readiness::Readiness;
 pub use topic::{DPubSub, Inbox, Subscribe};

@@ -93,10 +93,7 @@ impl LockGuard {
     ///
     /// The errors of a write. Even after an error, the lock is released as soon as there is a leader.
     pub async fn unlock(self) -> Result<(), ClusterError> {
-        let mut claim = self.held.claim;
-        claim.process.first.store.remove(&claim.path).await?;
-        claim.note_gone();
-        Ok(())
+        self.held.release().await
     }
 }
 
@@ -115,6 +112,13 @@ pub(crate) struct Held {
 }
 
 impl Held {
+    pub(crate) async fn release(self) -> Result<(), ClusterError> {
+        let mut claim = self.claim;
+        claim.process.first.store.remove(&claim.path).await?;
+        claim.note_gone();
+        Ok(())
+    }
+
     pub(crate) fn fence(&self) -> GuardedEdit {
         only_if(
             Precondition::Present,

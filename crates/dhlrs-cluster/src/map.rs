@@ -156,6 +156,8 @@ impl<K, V: DeserializeOwned + 'static> DHashMap<K, V> {
     /// Atomically updates the value of a key by compare-and-swap. `change` receives the current value and returns the
     /// new value, or `None` to remove the key. After a conflicting write, `change` is called again, and its last result
     /// is returned. The key keeps its TTL, unless [`ttl`](Compute::ttl) sets a new TTL.
+    ///
+    /// Stored fields that `V` lacks are kept, so an older version of your program loses no field of a newer one.
     pub fn compute<'a>(
         &self,
         key: impl Given<K>,
@@ -165,6 +167,29 @@ impl<K, V: DeserializeOwned + 'static> DHashMap<K, V> {
         V: Serialize,
     {
         Compute::new(self.place.clone(), self.place.key(&key), Box::new(change))
+    }
+
+    /// Like [`compute`](Self::compute), but if `change` returns `None`, nothing is written, and the result is `None`.
+    ///
+    /// ```
+    #[doc = example_with_cluster!()]
+    /// let stock = cluster.dhashmap::<String, u32>("stock").await?;
+    /// stock.insert("soup", 1).await?;
+    /// let take_one = |left: Option<u32>| left?.checked_sub(1);
+    /// assert_eq!(stock.update("soup", take_one).await?, Some(0));
+    /// assert_eq!(stock.update("soup", take_one).await?, None);
+    /// assert_eq!(stock.get("soup").await?, Some(0));
+    /// # Ok(()) }
+    /// ```
+    pub fn update<'a>(
+        &self,
+        key: impl Given<K>,
+        change: impl FnMut(Option<V>) -> Option<V> + Send + 'a,
+    ) -> Compute<'a, V>
+    where
+        V: Serialize,
+    {
+        self.compute(key, change).skipping()
     }
 }
 

@@ -9,21 +9,17 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use dhlrs_bag::{
-    BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Snapshot, Value,
-};
+use dhlrs_bag::{BagNode, Branch, Content, Edit, GuardedEdit, Position, Snapshot};
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use serde::de::DeserializeOwned;
 use tokio::time::sleep;
 
 use crate::actor::context::is_in_method;
-use crate::clock::timestamp_in;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::given::Given;
-use crate::layout::job_ids::JOB_ID;
-use crate::layout::jobs::{DEAD, DELAYED, DUE, READY, READY_SINCE, TAKEN, moving};
-use crate::layout::{QUEUES, attributes, only_if, path_of, random_label, set, value_of};
+use crate::layout::jobs::{DEAD, DELAYED, READY, TAKEN, appending, moving};
+use crate::layout::{QUEUES, path_of, random_label, value_of};
 use crate::member::MemberHandle;
 use crate::process::claims::{Claim, return_dropped_jobs};
 use crate::process::phase::Phase;
@@ -112,7 +108,13 @@ impl<T> DQueue<T> {
         item: impl Given<T>,
         delay: Duration,
     ) -> Result<(), ClusterError> {
-        let edit = self.appending(&random_label()?, Content::from_type(&item)?, delay, None)?;
+        let edit = appending(
+            &self.path,
+            &random_label()?,
+            Content::from_type(&item)?,
+            delay,
+            None,
+        )?;
         drop(item);
         self.member.store().transaction(vec![edit]).await?;
         Ok(())
@@ -164,25 +166,6 @@ impl<T> DQueue<T> {
             .read(ReadLevel::Linearizable, DEFAULT_TIMEOUT)
             .await?
             .0)
-    }
-
-    /// Returns the edit that creates a job.
-    fn appending(
-        &self,
-        label: &str,
-        item: Content,
-        delay: Duration,
-        id: Option<&str>,
-    ) -> Result<GuardedEdit, ClusterError> {
-        let due = Value::Timestamp(timestamp_in(delay));
-        let (bag, mut notes) = match delay {
-            Duration::ZERO => (READY, vec![(READY_SINCE, due)]),
-            _ => (DELAYED, vec![(DUE, due.clone()), (READY_SINCE, due)]),
-        };
-        notes.extend(id.map(|id| (JOB_ID, id.into())));
-        let path = self.path.child(bag)?.child(label)?;
-        let edit = set(path, Some(item), Some(attributes(notes)?));
-        Ok(only_if(Precondition::Missing, edit))
     }
 
     /// Returns whether the write was applied.

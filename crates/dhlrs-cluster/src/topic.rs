@@ -3,16 +3,20 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::future::poll_fn;
 use std::marker::PhantomData;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
 use dhlrs_bag::{List, Shown, Value};
 use dhlrs_node::{Watch, WatchEvent};
 use dhlrs_path::Path;
 use dhlrs_wire::{Revision, RevisionFrom};
 use futures_util::future::BoxFuture;
+use futures_util::{Stream, StreamExt};
 use serde::de::DeserializeOwned;
 
-use crate::error::{ClusterError, ClusterErrorKind, watch_ended};
+use crate::error::{ClusterError, ClusterErrorKind, unless_closed, watch_ended};
 use crate::given::Given;
 use crate::json::to_json;
 use crate::layout::{TOPICS, path_of, random_label};
@@ -139,7 +143,7 @@ impl<T: 'static> IntoFuture for Subscribe<T> {
     }
 }
 
-/// The messages of a topic, for one subscriber.
+/// A [`Stream`] of the messages of a topic, for one subscriber. It ends when this process has left the cluster.
 #[derive(Debug)]
 pub struct Inbox<T> {
     watch: Watch,
@@ -158,29 +162,29 @@ impl<T: DeserializeOwned> Inbox<T> {
     /// Two errors are recoverable: [`Lagged`](ClusterErrorKind::Lagged) if the subscriber was too slow, and
     /// [`BadValue`](ClusterErrorKind::BadValue) if a message is not a `T`. [`Closed`](ClusterErrorKind::Closed) is final.
     pub async fn recv(&mut self) -> Result<T, ClusterError> {
+        let mut idle = Idle(Some(self));
+        let received = poll_fn(|context| {
+            idle.0
+                .as_mut()
+                .map_or(Poll::Pending, |inbox| inbox.poll_message(context))
+        })
+        .await;
+        idle.0 = None;
+        received
+    }
+
+    fn poll_message(&mut self, context: &mut Context<'_>) -> Poll<Result<T, ClusterError>> {
         loop {
             if let Some(value) = self.waiting.pop_front() {
-                let json = value.as_list().and_then(|list| list.get(1)?.as_text());
-                let message = || {
-                    format!(
-                        "{} was set to something that is not a message",
-                        self.topic.path
-                    )
-                };
-                let json =
-                    json.ok_or_else(|| ClusterError::new(ClusterErrorKind::BadValue, message()))?;
-                return serde_json::from_str(json).map_err(ClusterError::bad_value);
+                return Poll::Ready(self.decode(&value));
             }
-            let idle = Idle(self);
-            let event = idle.0.watch.next().await;
-            drop(idle);
-            let changes = match event {
+            let changes = match ready!(self.watch.poll_next_unpin(context)) {
                 Some(WatchEvent::Changes(changes)) => changes,
                 Some(WatchEvent::Lagged { next, .. }) => {
                     self.revision.number = next.saturating_sub(1);
-                    return Err(self.lagged());
+                    return Poll::Ready(Err(self.lagged()));
                 }
-                ended => return Err(watch_ended(ended)),
+                ended => return Poll::Ready(Err(watch_ended(ended))),
             };
             for change in changes.changes {
                 if let (true, Shown::Scalar(value)) = (change.path == self.topic.path, change.new)
@@ -201,6 +205,17 @@ impl<T: DeserializeOwned> Inbox<T> {
         self.revision
     }
 
+    fn decode(&self, value: &Value) -> Result<T, ClusterError> {
+        let Some(json) = value.as_list().and_then(|list| list.get(1)?.as_text()) else {
+            let message = format!(
+                "{} was set to something that is not a message",
+                self.topic.path
+            );
+            return Err(ClusterError::new(ClusterErrorKind::BadValue, message));
+        };
+        serde_json::from_str(json).map_err(ClusterError::bad_value)
+    }
+
     fn lagged(&self) -> ClusterError {
         let message = format!(
             "the subscriber of {} was too slow, and may have missed messages",
@@ -210,13 +225,26 @@ impl<T: DeserializeOwned> Inbox<T> {
     }
 }
 
-/// Advances an inbox's revision when a wait ends. Otherwise unrelated changes could make the revision too old to resume
-/// from.
-struct Idle<'a, T>(&'a mut Inbox<T>);
+impl<T: DeserializeOwned> Stream for Inbox<T> {
+    type Item = Result<T, ClusterError>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let inbox = self.get_mut();
+        let polled = inbox.poll_message(context);
+        drop(Idle(polled.is_pending().then_some(inbox)));
+        polled.map(unless_closed)
+    }
+}
+
+/// Advances an inbox's revision when a wait ends without a message. Otherwise unrelated changes could make the revision too
+/// old to resume from. `None`: the wait has had a result.
+struct Idle<'a, T>(Option<&'a mut Inbox<T>>);
 
 impl<T> Drop for Idle<'_, T> {
     fn drop(&mut self) {
-        self.0.revision.number = self.0.topic.quiet_until(self.0.revision.number);
+        if let Some(inbox) = &mut self.0 {
+            inbox.revision.number = inbox.topic.quiet_until(inbox.revision.number);
+        }
     }
 }
 

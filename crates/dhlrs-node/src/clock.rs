@@ -122,13 +122,13 @@ fn suspended_ms() -> u64 {
 #[doc(hidden)]
 #[must_use]
 pub fn wall_time() -> Duration {
-    let skipped = Instant::now()
-        .into_std()
-        .saturating_duration_since(std::time::Instant::now());
-    SystemTime::now()
+    // A paused clock may be ahead of the real one, or behind it. Otherwise the result is the time of the first reading.
+    let own = Instant::now().into_std();
+    let real = std::time::Instant::now();
+    let wall = SystemTime::now()
         .duration_since(UNIX_EPOCH)
-        .unwrap_or_default()
-        + skipped
+        .unwrap_or_default();
+    (wall + own.saturating_duration_since(real)).saturating_sub(real.saturating_duration_since(own))
 }
 
 pub(crate) fn ms(duration: Duration) -> u64 {

@@ -1,5 +1,7 @@
 //! The errors of calls, nodes and connections.
 
+mod chain;
+
 use std::error::Error as StdError;
 use std::fmt;
 use std::sync::Arc;
@@ -7,9 +9,12 @@ use std::sync::Arc;
 use dhlrs_bag::TypedError;
 use dhlrs_link::Ending;
 use dhlrs_path::ParsePathError;
+use dhlrs_resolver::{ResolveError, ResolveErrorKind};
 use dhlrs_storage::{StorageError, StorageErrorKind};
 use dhlrs_transport::{TransportError, TransportErrorKind, TransportUrl};
 use dhlrs_wire::{Refusal, RefusalCause, RefusalKind};
+
+pub use chain::unrepeated;
 
 type Cause = Arc<dyn StdError + Send + Sync>;
 
@@ -153,6 +158,12 @@ impl Error {
         &self.message
     }
 
+    /// The error that this one wraps, for a downcast. [`source`](std::error::Error::source) skips it if the message repeats it.
+    #[must_use]
+    pub fn get_ref(&self) -> Option<&(dyn StdError + 'static)> {
+        self.source.as_deref().map(|source| source as _)
+    }
+
     /// Whether a write was sent, and may have been applied despite the error.
     #[must_use]
     pub fn outcome_unknown(&self) -> bool {
@@ -206,6 +217,18 @@ impl From<TypedError> for Error {
     }
 }
 
+/// Lets a resolver use `?` on the calls of a store.
+impl From<Error> for ResolveError {
+    fn from(error: Error) -> Self {
+        let kind = if error.is_outage() {
+            ResolveErrorKind::Unavailable
+        } else {
+            ResolveErrorKind::Failed
+        };
+        Self::new(kind, &error.message)
+    }
+}
+
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
@@ -214,7 +237,11 @@ impl fmt::Display for Error {
 
 impl StdError for Error {
     fn source(&self) -> Option<&(dyn StdError + 'static)> {
-        self.source.as_deref().map(|source| source as _)
+        // These kinds promise the type of their source.
+        if matches!(self.kind, ErrorKind::Define | ErrorKind::WrongType) {
+            return self.get_ref();
+        }
+        unrepeated(&self.message, self.get_ref())
     }
 }
 
@@ -404,6 +431,12 @@ impl NodeError {
     pub fn message(&self) -> &str {
         &self.message
     }
+
+    /// The error that this one wraps, for a downcast. [`source`](std::error::Error::source) skips it if the message repeats it.
+    #[must_use]
+    pub fn get_ref(&self) -> Option<&(dyn StdError + 'static)> {
+        self.source.as_deref().map(|source| source as _)
+    }
 }
 
 impl From<StorageError> for NodeError {
@@ -437,6 +470,6 @@ impl fmt::Display for NodeError {
 
 impl StdError for NodeError {
     fn source(&self) -> Option<&(dyn StdError + 'static)> {
-        self.source.as_deref().map(|source| source as _)
+        unrepeated(&self.message, self.get_ref())
     }
 }

@@ -28,8 +28,11 @@
 //! ```
 //!
 //! This crate contains no protocol logic: `dhlrs-engine` interprets messages, and `dhlrs-link` interprets frames. One task
-//! owns the engine, each connection has a task, and each durable store has a thread. They all stop with the node. All queues
+//! owns the engine, each connection has a task, and a pool of threads writes the logs. They all stop with the node. All queues
 //! are bounded, and no lock is held while waiting.
+
+#[macro_use]
+mod examples;
 
 mod admin;
 mod api;
@@ -90,6 +93,8 @@ pub use api::replica::{
     ApplyDraftsBuilder, CheckpointBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder,
     FeedsBuilder, HistoryBuilder,
 };
+#[doc(hidden)]
+pub use api::search::SearchFollower;
 pub use api::search::{FollowedSearch, Hit, HitStream, Hits, Removed, SearchBuilder};
 pub use api::store_handle::{DEFAULT_TIMEOUT_MS, RefreshBuilder, StoreHandle};
 pub use api::typed::structs::GetIntoBuilder;
@@ -108,6 +113,8 @@ pub use dhlrs_engine::MemoryLimit;
 pub use dhlrs_rules::FunctionOptions;
 #[doc(hidden)]
 pub use disk::spool::{OpenSpool, vfs_for_logs};
+#[doc(hidden)]
+pub use error::unrepeated;
 pub use error::{Error, ErrorKind, NodeError, NodeErrorKind};
 #[doc(hidden)]
 pub use mailbox::principals::PrincipalSource;

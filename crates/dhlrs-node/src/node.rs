@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
-use dhlrs_wire::{Refusal, RefusalKind, Status, TopicStatus};
+use dhlrs_wire::{RefusalKind, Status, TopicStatus};
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -202,31 +202,10 @@ impl Node {
     /// name nor an address. `Denied` or `NoRoute` if `//STORE` gets no link. A missing remote store is detected only by the
     /// first request.
     pub async fn store(&self, name: &str) -> Result<StoreHandle, Error> {
-        let name: StoreName = match name.strip_prefix("//") {
-            Some(name) if self.only_connects() => {
-                return self.store_of_neighbour(name.parse()?).await;
-            }
-            Some(name) => name.parse()?,
-            None if name.contains('/') => {
-                let address: StoreAddress = name.parse()?;
-                if *address.node() != self.shared.node {
-                    return Ok(self.remote(&address));
-                }
-                address.store().clone()
-            }
-            None => name.parse()?,
-        };
-        if !self.shared.published.contains_key(&name) {
-            let known = self.shared.published.names();
-            let known = if known.is_empty() {
-                "none".to_owned()
-            } else {
-                known.join(", ")
-            };
-            let message = format!("{} has no store {name}: it has {known}", self.shared.node);
-            return Err(Refusal::new(RefusalKind::NoStore, message).into());
+        match name.strip_prefix("//") {
+            Some(name) if self.only_connects() => self.store_of_neighbour(name.parse()?).await,
+            _ => NodeHandle::from(self).store(name),
         }
-        Ok(self.handle(&StoreAddress::new(self.shared.node.clone(), name)))
     }
 
     fn only_connects(&self) -> bool {

@@ -291,6 +291,9 @@ kinds! {
     /// Within the last day, a full store has refused writes of triggers.
     TriggerRefused, "trigger_refused",
         "make room, then write the missing values yourself: a trigger does not fire again";
+    /// The cluster stores actors of a type that no member hosts.
+    ActorsUnhosted, "actors_unhosted",
+        "start a member that hosts this type; if it was renamed, give it #[actor(name = \"OLD\")]; if it is obsolete, remove that path";
     /// A later version reports a kind that this version does not know.
     Other, "other",
         "upgrade this program";

@@ -7,7 +7,7 @@ pub use std::time::Duration;
 #[cfg(feature = "cluster")]
 pub use crate::cluster::{
     ActorContext, Cluster, ClusterConfig, ClusterError, ClusterErrorKind, DHashMap, HostOptions,
-    MapEvent, QueueOptions, ReadLevel, actor,
+    MapEvent, QueueOptions, ReadLevel, Readiness, actor,
 };
 pub use crate::{
     Attributes, Bag, Branch, Call, ChangeKind, Content, DeriveError, Edit, ErrorKind, Flow, Follow,

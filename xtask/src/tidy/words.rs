@@ -35,6 +35,8 @@ const EXEMPT: &[&str] = &[
     // These look for the user's own argument in a message.
     "dhlrs-cli/src/arguments/home.rs",
     "dhlrs-cli/src/client.rs",
+    // This compares a message with the text of its own cause.
+    "dhlrs-node/src/error/chain.rs",
     // A NATS server reports these errors only as text.
     "dhlrs-transport-nats/src/session.rs",
 ];

@@ -2,7 +2,6 @@
 
 use std::{
     env,
-    error::Error as _,
     path::{Path, PathBuf},
 };
 
@@ -86,7 +85,7 @@ pub fn load_or_make(path: &Path) -> Result<SecretKey, Failure> {
     }
     Identity::load_or_create(path).map_err(|error| {
         let cause = error
-            .source()
+            .get_ref()
             .map_or_else(|| error.to_string(), ToString::to_string);
         failure(path, format!("cannot be written: {cause}"))
             .hint("check that this user may write there, or specify another file with --identity FILE")

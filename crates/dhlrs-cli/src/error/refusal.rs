@@ -88,14 +88,14 @@ impl From<NodeError> for Failure {
 
 fn is_refused_by_broker(error: &NodeError) -> bool {
     use TransportErrorKind::{Denied, Unsupported};
-    let source = std::error::Error::source(error).and_then(|source| source.downcast_ref());
+    let source = error.get_ref().and_then(|source| source.downcast_ref());
     let is_refusal =
         source.is_some_and(|cause: &TransportError| matches!(cause.kind(), Denied | Unsupported));
     is_refusal && error.url().is_some_and(is_broker)
 }
 
 fn is_of_certificate(error: &NodeError) -> bool {
-    let source = std::error::Error::source(error);
+    let source = error.get_ref();
     let is_of_transport = source.is_some_and(|source| source.is::<TransportError>());
     error.kind() == NodeErrorKind::Denied && is_of_transport
 }

@@ -112,7 +112,7 @@ pub(crate) async fn print_all(
 }
 
 async fn follow(search: SearchBuilder, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let mut results = search.follow().await.map_err(refused)?.without_timeout();
+    let mut results = search.follow_patiently().await.map_err(refused)?;
     let mut told = Vec::new();
     let mut was_cut = false;
     while let Some(result) = results.next().await {

@@ -1,8 +1,9 @@
 //! The caller's side: it finds the host of an actor, and sends the call there.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use dhlrs_bag::Snapshot;
+use dhlrs_bag::{Label, Snapshot};
 use dhlrs_path::Path;
 use dhlrs_raft::{CallError, MemberId};
 use dhlrs_store::cluster_layout::member_of;
@@ -14,7 +15,7 @@ use crate::actor::host::Hosts;
 use crate::actor::{ActorAnswer, ActorCall, ActorId, CALL_TIME_MAX, Cancellation};
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::locks::session_of;
-use crate::layout::{LOCKS, SESSIONS, path_of};
+use crate::layout::{LOCKS, SESSIONS, children, path_of};
 use crate::member::MemberHandle;
 use crate::process::phase::Phase;
 use crate::process::session::offers;
@@ -68,6 +69,7 @@ impl ActorRef {
             arguments,
             id: dhlrs_raft::random()?,
             callers: self.callers()?,
+            tries_others: true,
         };
         let unknown = |why: &dyn std::fmt::Display| {
             ClusterError::new(
@@ -75,13 +77,15 @@ impl ActorRef {
                 format!("{method} of the actor {}: {why}", self.id),
             )
         };
+        let mut mismatches = Mismatches::default();
         while began.elapsed() < CALL_TIME_MAX {
             process.check_open()?;
             let work = Some(self.hosts.begin_work()).filter(|_| call.may_begin(process.phase()));
             if work.is_none() {
                 process.refuse_from(Phase::Finishing).await?;
             }
-            let host = self.host(&process.first.copy()?.0, &lock, dhlrs_raft::random()?);
+            let chosen = self.host(&process.first.copy()?.0, &lock, &mut mismatches)?;
+            let (host, session) = chosen.unzip();
             // A process that is closing no longer offers to host actors, but its running methods may still need to call
             // an actor.
             let host =
@@ -108,9 +112,20 @@ impl ActorRef {
                 Ok(ActorAnswer::Failed(kind, message)) => {
                     return Err(ClusterError::new(kind, message));
                 }
+                Ok(ActorAnswer::Mismatch(message)) => {
+                    let error = ClusterError::new(ClusterErrorKind::BadValue, message);
+                    mismatches
+                        .sessions
+                        .insert(session.ok_or_else(|| error.clone())?);
+                    mismatches.last = Some(error);
+                    mismatches.is_released = true;
+                }
                 Ok(ActorAnswer::NotHere) | Err(CallError::NotDelivered) => sleep(RETRY_TIME).await,
                 Err(error) => return Err(unknown(&error)),
             }
+        }
+        if let Some(error) = mismatches.last {
+            return Err(error);
         }
         let message = format!(
             "no process has run the actor {} within {} s: does any process call `host::<{}>()`?",
@@ -152,19 +167,38 @@ impl ActorRef {
         ))
     }
 
-    /// Returns the holder of the actor's lock, or else any member that offers to host the actor's type.
-    fn host(&self, tree: &Snapshot, lock: &Path<'_>, random: u64) -> Option<MemberId> {
-        let sessions = tree.root().child(SESSIONS)?;
-        if let Some(claim) = tree.stored_node(lock).and_then(|lock| lock.child_at(0))
-            && let Some(session) = session_of(claim.label().as_str())
-        {
-            return member_of(sessions.child(session)?);
+    /// Returns the holder of the actor's lock, or else any member that offers to host the actor's type, with its session.
+    /// Fails if no offering member can run the call.
+    fn host(
+        &self,
+        tree: &Snapshot,
+        lock: &Path<'_>,
+        mismatches: &mut Mismatches,
+    ) -> Result<Option<(MemberId, Label)>, ClusterError> {
+        let untried = children(tree, SESSIONS).filter(|session| {
+            offers(*session, &self.id.actor) && !mismatches.sessions.contains(session.label())
+        });
+        let untried = Vec::from_iter(untried);
+        if let Some(error) = mismatches.last.as_ref().filter(|_| untried.is_empty()) {
+            return Err(error.clone());
         }
-        let offering: Vec<_> = sessions
-            .children()
-            .filter(|session| offers(*session, &self.id.actor))
-            .collect();
-        member_of(*offering.get(random.checked_rem(offering.len() as u64)? as usize)?)
+        // The local replica may still show a lock that was just released. A holder that cannot run the call is asked too,
+        // because it then releases the actor.
+        let is_released = std::mem::take(&mut mismatches.is_released);
+        let claim = tree
+            .stored_node(lock)
+            .and_then(|lock| lock.child_at(0))
+            .filter(|_| !is_released);
+        let session = match claim.and_then(|claim| session_of(claim.label().as_str())) {
+            Some(holder) => tree
+                .root()
+                .child(SESSIONS)
+                .and_then(|sessions| sessions.child(holder)),
+            None => dhlrs_raft::random()?
+                .checked_rem(untried.len() as u64)
+                .map(|place| untried[place as usize]),
+        };
+        Ok(session.and_then(|session| Some((member_of(session)?, session.label().clone()))))
     }
 
     async fn send(&self, host: MemberId, call: &ActorCall) -> Result<ActorAnswer, CallError> {
@@ -177,6 +211,17 @@ impl ActorRef {
         let answer = member.call(host, bytes.into(), CALL_TIME_MAX).await?;
         serde_json::from_slice(&answer).map_err(|_| CallError::Unanswered)
     }
+}
+
+/// The hosts that cannot run a call, because their version of the program lacks its method or its arguments.
+#[derive(Default)]
+struct Mismatches {
+    /// Their sessions. A restarted host has a new session, and is asked again.
+    sessions: BTreeSet<Label>,
+    /// The error of the last such host.
+    last: Option<ClusterError>,
+    /// Whether the last answer was such an error, after which no host holds the actor.
+    is_released: bool,
 }
 
 /// A guard that cancels a call on drop. `call` is `None` once the call has been answered.

@@ -2,10 +2,11 @@
 
 use std::any::Any;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::actor::ActorId;
+use crate::actor::effects::Effects;
 use crate::actor::host::{Hosted, Hosts};
 use crate::actor::mailbox::Mailbox;
 
@@ -23,6 +24,7 @@ pub(crate) struct Scope {
     pub(crate) hosted: Arc<Hosted>,
     pub(crate) actor: ActorId,
     pub(super) mailbox: Arc<Mailbox>,
+    pub(crate) effects: Arc<Mutex<Effects>>,
     /// The actors whose methods wait for this method, the outermost first.
     pub(super) callers: Vec<ActorId>,
 }

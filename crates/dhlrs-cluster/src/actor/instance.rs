@@ -9,12 +9,16 @@ use futures_util::FutureExt;
 use tokio::time::timeout;
 
 use crate::actor::context::{SCOPE, Scope};
+use crate::actor::effects::Effects;
 use crate::actor::host::{Hosted, Hosts};
 use crate::actor::mailbox::Mailbox;
-use crate::actor::stored::{Stored, load_on_trial};
-use crate::actor::{Actor, ActorAnswer, ActorCall, ActorId};
+use crate::actor::stored::Stored;
+use crate::actor::{Actor, ActorAnswer, ActorCall, ActorId, DELETE, Mismatch};
 use crate::error::{ClusterError, ClusterErrorKind};
+use crate::layout::unknown_fields::tree_of;
+use crate::layout::value_of;
 use crate::lock::Place;
+use crate::mutex::lock;
 use crate::process::Process;
 
 /// The host stops an actor that receives no call for this long.
@@ -46,7 +50,8 @@ impl Instance {
         else {
             return Ok(());
         };
-        let (mut stored, mut state) = Stored::load::<A>(held, &self.id.name)?;
+        let mut stored = Stored::new::<A>(held, &self.id.name)?;
+        let mut loaded = stored.load::<A>();
         // Watch only the session. Checking the claim after every change of the store would add a
         // cost per actor.
         while let Some(Ok(Some(letter))) = stored
@@ -56,20 +61,40 @@ impl Instance {
             .await
         {
             let _work = self.hosts.begin_work();
-            let result = match letter.call.may_begin(self.process.phase()) {
-                true => self
-                    .execute(&mut stored, &mut state, &letter.call)
+            let call = &letter.call;
+            let result = match &mut loaded {
+                _ if !call.may_begin(self.process.phase()) => Ok(ActorAnswer::NotHere),
+                // A state that no program can load can still be deleted.
+                _ if call.method == DELETE => stored
+                    .delete(Vec::new())
+                    .await
+                    .map(|()| ActorAnswer::Done("null".to_owned())),
+                Ok(state) => self
+                    .execute(&mut stored, state, call)
                     .await
                     .map(ActorAnswer::Done),
-                false => Ok(ActorAnswer::NotHere),
+                Err(error) => Err(ClusterError::bad_value(Mismatch(
+                    error.message().to_owned(),
+                ))),
             };
             self.mailbox.note_done();
             match result {
                 Ok(answer) => letter.answer(answer),
+                Err(error) if error.get_ref().is_some_and(|cause| cause.is::<Mismatch>()) => {
+                    // The caller asks another host at once, so that no other call takes the lock back.
+                    drop(stored.held.release().await);
+                    letter.pass_on(&error);
+                    // A state that cannot be loaded fails the waiting calls too.
+                    self.mailbox.close(loaded.is_err().then_some(&error));
+                    break;
+                }
                 Err(error) => {
                     letter.fail(&error);
                     break;
                 }
+            }
+            if stored.is_deleted() {
+                break;
             }
         }
         Ok(())
@@ -90,7 +115,9 @@ impl Instance {
             )
         };
         let refuse = |what: &str| failure(ClusterErrorKind::BadValue, what);
+        let effects = Arc::default();
         let scope = Scope {
+            effects: Arc::clone(&effects),
             hosts: self.hosts.clone(),
             hosted: self.hosted.clone(),
             actor: self.id.clone(),
@@ -99,7 +126,9 @@ impl Instance {
         };
         let method = state
             .dispatch(&call.method, &call.arguments)
-            .ok_or_else(|| refuse("does not exist at its host"))?;
+            .ok_or_else(|| {
+                ClusterError::bad_value(Mismatch(refuse("does not exist at its host").to_string()))
+            })?;
         let deadline = self.hosted.options.deadline.unwrap_or(Duration::MAX);
         let Ok(result) = timeout(
             deadline,
@@ -115,17 +144,36 @@ impl Instance {
         };
         let result = result
             .map_err(|_| refuse("has panicked; the state is as it was before the call"))??;
-        let content = Content::from_type(&*state)?;
-        if !stored.is_changed(&content) {
-            stored.confirm().await?;
+        let mut effects: Effects = std::mem::take(&mut *lock(&effects));
+        if let Some(error) = effects.failure.take() {
+            return Err(error);
+        }
+        let is_read_only = A::is_read_only(&call.method);
+        if is_read_only && !effects.is_empty() {
+            return Err(refuse(
+                "is marked #[read_only], so it cannot push a job or delete the actor",
+            ));
+        }
+        if effects.deletes {
+            stored.delete(effects.jobs).await?;
             return Ok(result);
         }
-        if let Some(Err(why)) = load_on_trial::<A>(&content) {
+        let content = (!is_read_only || stored.has_random_default())
+            .then(|| Content::from_type(&*state))
+            .transpose()?;
+        let Some(content) = content.filter(|content| stored.is_changed(content)) else {
+            stored.keep(effects.jobs).await?;
+            return Ok(result);
+        };
+        // Without a tree, the store refuses the content anyway.
+        let tree = tree_of(&content);
+        let top = tree.as_ref().and_then(|tree| tree.root().child_at(0));
+        if let Some(Err(why)) = top.map(value_of::<A>) {
             return Err(refuse(&format!(
                 "has produced a state that could not be loaded again, so the previous state is kept: {why}"
             )));
         }
-        stored.save::<A>(content).await?;
+        stored.save::<A>(content, tree, effects.jobs).await?;
         Ok(result)
     }
 }

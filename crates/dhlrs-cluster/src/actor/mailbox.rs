@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-use crate::actor::{ACTOR_CALLS_MAX, ActorAnswer, ActorCall, CALL_TIME_MAX};
+use crate::actor::{ACTOR_CALLS_MAX, ActorAnswer, ActorCall, CALL_TIME_MAX, DELETE};
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::mutex::lock;
 
@@ -55,6 +55,15 @@ impl Letter {
             kind => kind,
         };
         self.answer(ActorAnswer::Failed(kind, error.message().to_owned()));
+    }
+
+    /// Fails a call that has not begun, and that another version of the program may be able to run.
+    pub(super) fn pass_on(self, error: &ClusterError) {
+        if self.call.tries_others {
+            self.answer(ActorAnswer::Mismatch(error.message().to_owned()));
+        } else {
+            self.fail(error);
+        }
     }
 
     pub(super) fn refuse(self, message: String) {
@@ -190,15 +199,14 @@ impl Mailbox {
         lock(&self.state).is_closed
     }
 
-    /// Stops accepting calls. Queued calls fail with the error if one is given, and otherwise go to
-    /// the next host.
+    /// Stops accepting calls. Queued calls go to the next host. `error` says why this host cannot run any of them.
     pub(super) fn close(&self, error: Option<&ClusterError>) {
         let mut state = lock(&self.state);
         state.is_closed = true;
         for letter in state.waiting.drain(..) {
             match error {
-                Some(error) => letter.fail(error),
-                None => letter.answer(ActorAnswer::NotHere),
+                Some(error) if letter.call.method != DELETE => letter.pass_on(error),
+                _ => letter.answer(ActorAnswer::NotHere),
             }
         }
         self.has_changed.notify_one();

@@ -1,13 +1,13 @@
 //! The state of a running actor in the store.
 
-use dhlrs_bag::{BagNode, Content, GuardedEdit, Precondition};
+use dhlrs_bag::{Bag, BagNode, Content, Edit, GuardedEdit, Precondition};
 use dhlrs_json::difference::{Difference, in_one};
 use dhlrs_path::Path;
 use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX, Revision};
 
 use crate::actor::Actor;
-use crate::actor::merging::{content_hash, merged, tree_of};
 use crate::error::{ClusterError, ClusterErrorKind};
+use crate::layout::unknown_fields::{Declared, Merged, hash_of_content, tree_of};
 use crate::layout::{ACTORS, Key, content_of, only_if, set, value_of};
 use crate::lock::{Held, fenced_error};
 use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
@@ -16,157 +16,224 @@ use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
 /// one write, which is the limit for hosts of earlier releases.
 const COMPARED_BYTES_MAX: usize = MESSAGE_BYTES_MAX / 8 * 7;
 
-/// The path of an actor's state, and the lock that must be held to write the state.
+/// The path of an actor's state, and the lock that must be held to write the state. The saved tree is that of the local replica.
 pub(super) struct Stored {
     pub(super) held: Held,
     key: Key,
     path: Path<'static>,
-    /// The content in the store, and a revision at which that content was current. `None`: no state is stored for this
-    /// actor.
-    saved: Option<(Content, Revision)>,
+    /// A revision at which the stored state was the one that this host knows. `None`: no state is stored for this actor.
+    saved: Option<Revision>,
     /// The state before the current call, as this program serialises it. `None`: the state cannot be represented as a
     /// tree.
     before: Option<Content>,
+    /// Whether the stored state differs from `before`, so that a save must merge them.
+    needs_merge: bool,
+    /// Whether the state has a random default that no call has saved yet.
+    has_random_default: bool,
+    is_deleted: bool,
 }
 
 impl Stored {
-    pub(super) fn load<A: Actor>(held: Held, name: &str) -> Result<(Self, A), ClusterError> {
+    pub(super) fn new<A: Actor>(held: Held, name: &str) -> Result<Self, ClusterError> {
         let key = Key::of_text(name);
-        let path = Path::from_labels([ACTORS, A::NAME, &key.label])?;
+        Ok(Self {
+            path: Path::from_labels([ACTORS, A::NAME, &key.label])?,
+            held,
+            key,
+            saved: None,
+            before: None,
+            needs_merge: false,
+            has_random_default: false,
+            is_deleted: false,
+        })
+    }
+
+    pub(super) fn load<A: Actor>(&mut self) -> Result<A, ClusterError> {
         // The local replica contains the claim, and therefore all writes of previous holders.
-        let (tree, revision) = held.claim.process.first.copy()?;
-        let node = tree.stored_node(&path);
+        let (tree, revision) = self.held.claim.process.first.copy()?;
+        let node = tree.stored_node(&self.path);
+        self.saved = node.map(|_| revision);
         let load = || node.map_or_else(|| Ok(A::default()), value_of);
         let state = load()?;
-        let saved = node.map(content_of);
-        let mut before = Content::from_type(&state).ok();
-        if before != saved {
+        self.before = Content::from_type(&state).ok();
+        self.needs_merge = self.before != node.map(content_of);
+        if self.needs_merge {
             // A field's default may be random, such as a generated id, and would then differ at the actor's next host.
             // So load the state twice, and treat each field that differs as changed.
             let again = Content::from_type(&load()?).ok();
-            if again.as_ref().map(hash_of) != before.as_ref().map(hash_of) {
-                before = again;
+            if again.as_ref().map(hash_of_content) != self.before.as_ref().map(hash_of_content) {
+                self.before = again;
+                self.has_random_default = true;
             }
         }
-        let stored = Self {
-            held,
-            key,
-            path,
-            saved: saved.map(|content| (content, revision)),
-            before,
-        };
-        Ok((stored, state))
+        Ok(state)
     }
 
     pub(super) fn is_changed(&self, after: &Content) -> bool {
         self.before.as_ref() != Some(after)
     }
 
-    /// Reads the store to check the preconditions of [`save`](Self::save). Without this check, a host that has lost the
-    /// actor's lock would answer from an outdated state.
-    pub(super) async fn confirm(&self) -> Result<(), ClusterError> {
-        let claim = &self.held.claim;
-        let read = claim
-            .process
-            .first
-            .read(ReadLevel::Linearizable, DEFAULT_TIMEOUT);
-        let (tree, _) = read.await.map_err(after_method)?;
-        if tree.stored_node(&claim.path).is_none() {
-            return Err(ClusterError::new(
-                ClusterErrorKind::FenceLost,
-                "the actor has moved to another host",
-            ));
-        }
-        match (tree.stored_node(&self.path), &self.saved) {
-            (None, None) => Ok(()),
-            (Some(node), Some((_, saved))) if newest_revision(node) <= saved.number => Ok(()),
-            _ => {
-                let message = format!("a write from outside has changed {}: call again", self.path);
-                Err(ClusterError::new(ClusterErrorKind::Conflict, message))
-            }
-        }
+    pub(super) const fn has_random_default(&self) -> bool {
+        self.has_random_default
     }
 
-    /// Saves the changes of a call. Fails if the lock has passed to another holder, or another write has changed the
-    /// state.
-    pub(super) async fn save<A: Actor>(&mut self, after: Content) -> Result<(), ClusterError> {
-        let merged = self.with_unknown_fields::<A>(&after);
-        let content = merged.clone().unwrap_or_else(|| after.clone());
-        let differences = self.differences(&content);
-        let whole = differences.is_none().then(|| content.clone());
-        let edit = set(self.path.clone(), whole, Some(self.key.attributes()?));
-        let process = &self.held.claim.process;
-        let store = &process.first.store;
-        let fence = self.held.fence();
-        let write = match self.saved {
-            Some((_, revision)) => {
-                let mut edits = vec![fence, edit.into()];
-                edits.extend(differences.into_iter().flatten());
-                store.transaction(edits).guard(&self.path, revision)
-            }
-            None => store.transaction(vec![fence, only_if(Precondition::Missing, edit)]),
-        };
-        let written = write
-            .await
-            .map_err(|error| after_method(fenced_error(error, 1)))?;
-        if merged.is_none() {
-            process.warn(&format!(
-                "{} was overwritten in full, because it cannot be loaded together with the stored fields that this program does not know",
-                self.path
-            ));
+    pub(super) const fn is_deleted(&self) -> bool {
+        self.is_deleted
+    }
+
+    /// Ends a call that has left the state as it was.
+    pub(super) async fn keep(&mut self, jobs: Vec<GuardedEdit>) -> Result<(), ClusterError> {
+        if jobs.is_empty() {
+            return self.confirm().await;
         }
-        self.saved = Some((content, written.revision));
-        self.before = Some(after);
+        let revision = self.write(jobs).await?;
+        self.saved = self.saved.and(Some(revision));
         Ok(())
     }
 
-    /// Returns the edits that turn the saved fields into the fields of `content`. `None`: the content must be sent
-    /// whole.
-    fn differences(&self, content: &Content) -> Option<Vec<GuardedEdit>> {
-        let (Some((saved @ Content::Branch(_), _)), Content::Branch(fields)) =
-            (&self.saved, content)
-        else {
+    pub(super) async fn delete(&mut self, mut jobs: Vec<GuardedEdit>) -> Result<(), ClusterError> {
+        jobs.push(
+            Edit::Remove {
+                path: self.path.clone(),
+            }
+            .into(),
+        );
+        self.write(jobs).await?;
+        self.is_deleted = true;
+        Ok(())
+    }
+
+    /// Saves the changes of a call with its jobs. `tree` holds `after`.
+    pub(super) async fn save<A: Actor>(
+        &mut self,
+        after: Content,
+        mut tree: Option<Bag>,
+        mut edits: Vec<GuardedEdit>,
+    ) -> Result<(), ClusterError> {
+        let process = self.held.claim.process.clone();
+        let copy = process
+            .first
+            .copy_at(self.saved.map_or(0, |saved| saved.number));
+        let (copy, _) = self
+            .held
+            .claim
+            .while_alive(copy)
+            .await
+            .ok_or_else(has_moved)?
+            .map_err(after_method)?;
+        // If another write has changed the state meanwhile, the precondition of this write fails.
+        let old = copy
+            .stored_node(&self.path)
+            .filter(|_| self.saved.is_some());
+        let merged = old.zip(self.before.as_ref()).filter(|_| self.needs_merge);
+        let merged =
+            merged.map(|(old, before)| Merged::of::<A>(old, before, &after, Declared::Patched));
+        let content = merged.as_ref().map_or(&after, |merged| &merged.content);
+        let needs_merge = merged.is_some() && *content != after;
+        if needs_merge {
+            tree = tree_of(content);
+        }
+        let differences = old
+            .zip(tree)
+            .and_then(|(old, tree)| self.differences(old, content, &tree));
+        // The fence, the precondition and the attributes need three more edits.
+        let differences =
+            differences.filter(|differences| edits.len() + differences.len() + 3 <= EDITS_MAX);
+        drop(copy);
+        let whole = differences.is_none().then(|| content.clone());
+        edits.push(set(self.path.clone(), whole, Some(self.key.attributes()?)).into());
+        edits.extend(differences.into_iter().flatten());
+        self.saved = Some(self.write(edits).await?);
+        if let Some(warning) = merged.and_then(|merged| merged.warning(&self.path)) {
+            process.warn(&warning);
+        }
+        self.before = Some(after);
+        self.needs_merge = needs_merge;
+        self.has_random_default = false;
+        Ok(())
+    }
+
+    /// Fails if the lock has passed to another holder, or another write has changed the state.
+    async fn write(&self, edits: Vec<GuardedEdit>) -> Result<Revision, ClusterError> {
+        let mut all = vec![self.held.fence()];
+        if self.saved.is_none() {
+            all.push(only_if(
+                Precondition::Missing,
+                Edit::Remove {
+                    path: self.path.clone(),
+                },
+            ));
+        }
+        all.extend(edits);
+        let mut write = self.held.claim.process.first.store.transaction(all);
+        if let Some(revision) = self.saved {
+            write = write.guard(&self.path, revision);
+        }
+        let written = write
+            .await
+            .map_err(|error| after_method(fenced_error(error, 1)))?;
+        Ok(written.revision)
+    }
+
+    /// Reads the store to check the preconditions of [`write`](Self::write). Without this check, a host that has lost the
+    /// actor's lock would answer from an outdated state.
+    async fn confirm(&mut self) -> Result<(), ClusterError> {
+        let claim = &self.held.claim;
+        let shard = &claim.process.first;
+        let read = shard.read(ReadLevel::Linearizable, DEFAULT_TIMEOUT);
+        let (tree, now) = read.await.map_err(after_method)?;
+        tree.stored_node(&claim.path).ok_or_else(has_moved)?;
+        let is_unchanged = match self.saved {
+            None => tree.stored_node(&self.path).is_none(),
+            Some(saved) if saved.number >= now.number => return Ok(()),
+            Some(saved) => {
+                drop(tree);
+                let check = shard.store.is_unchanged(self.path.clone(), saved);
+                check.await.map_err(|error| after_method(error.into()))?
+            }
+        };
+        if !is_unchanged {
+            let message = format!("a write from outside has changed {}: call again", self.path);
+            return Err(ClusterError::new(ClusterErrorKind::Conflict, message));
+        }
+        // The next check then looks only at later changes.
+        self.saved = self.saved.and(Some(now));
+        Ok(())
+    }
+
+    /// Returns the edits that turn the saved fields into the fields of `content`, which `tree` holds. `None`: the content must
+    /// be sent whole.
+    fn differences(
+        &self,
+        old: BagNode<'_>,
+        content: &Content,
+        tree: &Bag,
+    ) -> Option<Vec<GuardedEdit>> {
+        let Content::Branch(fields) = content else {
             return None;
         };
-        if fields.encoded_bytes() > COMPARED_BYTES_MAX {
+        let has_overlay = || old.walk().any(|visited| visited.node.has_overlay());
+        if !old.is_bag() || has_overlay() || fields.encoded_bytes() > COMPARED_BYTES_MAX {
             return None;
         }
-        let trees = [tree_of(saved)?, tree_of(content)?];
-        let [old, new] = trees.each_ref().map(|tree| tree.root().child_at(0));
-        let difference = Difference::of((self.path.clone(), old, new?), false, false).ok()?;
-        // The fence and the attributes need two more edits.
-        in_one(&difference.edits).filter(|edits| edits.len() + 2 <= EDITS_MAX)
-    }
-
-    /// Merges `after` with the stored fields that this program does not know. `None`: the merged state fails to load,
-    /// or loads as a state that differs from `after`.
-    fn with_unknown_fields<A: Actor>(&self, after: &Content) -> Option<Content> {
-        let merged = match (&self.saved, &self.before) {
-            (Some((saved, _)), Some(before)) if saved != before => merged(saved, before, after)?,
-            _ => return Some(after.clone()),
-        };
-        (merged == *after || loaded_hash::<A>(&merged)? == loaded_hash::<A>(after)?)
-            .then_some(merged)
+        let difference = Difference::of(
+            (self.path.clone(), Some(old), tree.root().child_at(0)?),
+            false,
+            false,
+        )
+        .ok()?;
+        // The attributes of the actor's own bag node are not part of its state.
+        let mut edits = in_one(&difference.edits)?;
+        edits.retain(|guarded| !matches!(&guarded.edit, Edit::SetAttributes { path, .. } if *path == self.path));
+        Some(edits)
     }
 }
 
-/// Returns the state that a host would load from this content. `None`: the store refuses the content anyway.
-pub(super) fn load_on_trial<A: Actor>(content: &Content) -> Option<Result<A, ClusterError>> {
-    Some(value_of(tree_of(content)?.root().child_at(0)?))
-}
-
-fn loaded_hash<A: Actor>(content: &Content) -> Option<u64> {
-    let loaded = Content::from_type(&load_on_trial::<A>(content)?.ok()?).ok()?;
-    hash_of(&loaded)
-}
-
-fn hash_of(content: &Content) -> Option<u64> {
-    tree_of(content).map(|tree| content_hash(tree.root()))
-}
-
-fn newest_revision(top: BagNode<'_>) -> u64 {
-    let below = top.stored_walk().map(|visited| visited.node.revision());
-    below.fold(top.revision(), u64::max)
+fn has_moved() -> ClusterError {
+    ClusterError::new(
+        ClusterErrorKind::FenceLost,
+        "the actor has moved to another host",
+    )
 }
 
 /// The method has run, and may have had side effects. So the call must not simply be repeated.

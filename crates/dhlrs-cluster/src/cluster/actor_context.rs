@@ -2,11 +2,16 @@
 
 use std::any::{Any, type_name};
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use serde::Serialize;
 
 use crate::actor::context::{HostOptions, SCOPE};
+use crate::actor::effects::Effects;
 use crate::cluster::Cluster;
 use crate::error::ClusterError;
+use crate::mutex::lock;
 
 /// The optional first argument of an actor's method: `context: &ActorContext<Pool>`. Callers of the proxy omit this
 /// argument.
@@ -14,6 +19,7 @@ pub struct ActorContext<V = ()> {
     name: String,
     cluster: Cluster,
     value: Arc<V>,
+    effects: Arc<Mutex<Effects>>,
 }
 
 impl<V> ActorContext<V> {
@@ -33,6 +39,22 @@ impl<V> ActorContext<V> {
     #[must_use]
     pub fn value(&self) -> &V {
         &self.value
+    }
+
+    /// Pushes a job to the [queue](Cluster::dqueue) of this name, in the same write as the actor's state. So a call that is
+    /// rolled back pushes nothing. If the job cannot be stored, the call fails.
+    pub fn push(&self, queue: &str, job: impl Serialize) {
+        self.push_after(queue, job, Duration::ZERO);
+    }
+
+    /// Like [`push`](Self::push), but the job becomes ready after a delay.
+    pub fn push_after(&self, queue: &str, job: impl Serialize, delay: Duration) {
+        lock(&self.effects).push(queue, &job, delay);
+    }
+
+    /// Deletes the actor's state when this method has returned, instead of saving it. A later call begins with `Default`.
+    pub fn delete(&self) {
+        lock(&self.effects).deletes = true;
     }
 }
 
@@ -56,6 +78,7 @@ impl<V: Any + Send + Sync> ActorContext<V> {
                     hosts: scope.hosts.clone(),
                 },
                 value: Self::value_in(&scope.hosted.options)?,
+                effects: scope.effects.clone(),
             })
         });
         context.unwrap_or_else(|_| {

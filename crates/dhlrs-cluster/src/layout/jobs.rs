@@ -1,11 +1,16 @@
 //! The bags of a queue, and the attributes of its jobs.
 
-use dhlrs_bag::{BagNode, Branch, Edit, GuardedEdit, Position, Precondition, Snapshot, Value};
+use std::time::Duration;
+
+use dhlrs_bag::{
+    BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Snapshot, Value,
+};
 use dhlrs_path::Path;
 
+use crate::clock::timestamp_in;
 use crate::error::ClusterError;
-use crate::layout::job_ids::pointing;
-use crate::layout::{QUEUES, attributes, children, content_of, only_if, random_label};
+use crate::layout::job_ids::{JOB_ID, pointing};
+use crate::layout::{QUEUES, attributes, children, content_of, only_if, random_label, set};
 
 pub(crate) use dhlrs_store::cluster_layout::{DEAD, DELAYED, READY, READY_SINCE, TAKEN};
 
@@ -28,6 +33,25 @@ pub(crate) fn error_of(job: BagNode<'_>) -> Option<String> {
 /// Returns an unused path in a bag of a queue. `inside` is the queue, or any path below it.
 pub(crate) fn new_place(inside: &Path<'static>, bag: &str) -> Result<Path<'static>, ClusterError> {
     Ok(inside.head(2).child(bag)?.child(&random_label()?)?)
+}
+
+/// Returns the edit that creates a job.
+pub(crate) fn appending(
+    queue: &Path<'_>,
+    label: &str,
+    item: Content,
+    delay: Duration,
+    id: Option<&str>,
+) -> Result<GuardedEdit, ClusterError> {
+    let due = Value::Timestamp(timestamp_in(delay));
+    let (bag, mut notes) = match delay {
+        Duration::ZERO => (READY, vec![(READY_SINCE, due)]),
+        _ => (DELAYED, vec![(DUE, due.clone()), (READY_SINCE, due)]),
+    };
+    notes.extend(id.map(|id| (JOB_ID, id.into())));
+    let path = queue.child(bag)?.child(label)?;
+    let edit = set(path, Some(item), Some(attributes(notes)?));
+    Ok(only_if(Precondition::Missing, edit))
 }
 
 /// Returns the transaction that moves a job, and changes some of its attributes. The transaction fails with a conflict

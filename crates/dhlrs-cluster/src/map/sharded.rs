@@ -120,6 +120,18 @@ impl<K, V: DeserializeOwned + 'static> ShardedMap<K, V> {
         let key = self.first.key(&key);
         Compute::new(self.place_of(&key), key, Box::new(change))
     }
+
+    /// As [`DHashMap::update`](crate::DHashMap::update).
+    pub fn update<'a>(
+        &self,
+        key: impl Given<K>,
+        change: impl FnMut(Option<V>) -> Option<V> + Send + 'a,
+    ) -> Compute<'a, V, false>
+    where
+        V: Serialize,
+    {
+        self.compute(key, change).skipping()
+    }
 }
 
 impl<K: DeserializeOwned + 'static, V> ShardedMap<K, V> {

@@ -2,15 +2,19 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
+use std::future::poll_fn;
 use std::marker::PhantomData;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
 use dhlrs_bag::{Shown, Value};
 use dhlrs_node::{Watch, WatchEvent};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::WatchedChange;
+use futures_util::{Stream, StreamExt};
 use serde::de::DeserializeOwned;
 
-use crate::error::{ClusterError, watch_ended};
+use crate::error::{ClusterError, unless_closed, watch_ended};
 use crate::layout::{KEY, Key, value_of};
 use crate::map::MapPlace;
 
@@ -30,7 +34,7 @@ pub enum MapEvent<K, V> {
     Lagged,
 }
 
-/// A stream of the changes of a map. Dropping the stream cancels the watch.
+/// A [`Stream`] of the changes of a map. It ends when this process has left the cluster. Dropping it cancels the watch.
 pub struct MapWatch<K, V> {
     place: MapPlace,
     watch: Watch,
@@ -70,18 +74,27 @@ impl<K: DeserializeOwned, V: DeserializeOwned> MapWatch<K, V> {
     /// [`BadValue`](crate::ClusterErrorKind::BadValue) if a key or a value cannot be decoded; the watch remains usable.
     /// [`Closed`](crate::ClusterErrorKind::Closed) is final.
     pub async fn next(&mut self) -> Result<MapEvent<K, V>, ClusterError> {
+        poll_fn(|context| self.poll_event(context)).await
+    }
+
+    fn poll_event(
+        &mut self,
+        context: &mut Context<'_>,
+    ) -> Poll<Result<MapEvent<K, V>, ClusterError>> {
         loop {
             match self.waiting.pop_front() {
-                Some(Some((label, attribute))) => return self.event(&label, attribute.as_ref()),
-                Some(None) => return Ok(MapEvent::Lagged),
+                Some(Some((label, attribute))) => {
+                    return Poll::Ready(self.event(&label, attribute.as_ref()));
+                }
+                Some(None) => return Poll::Ready(Ok(MapEvent::Lagged)),
                 None => {}
             }
-            match self.watch.next().await {
+            match ready!(self.watch.poll_next_unpin(context)) {
                 Some(WatchEvent::Changes(changes)) => {
                     changes.changes.iter().for_each(|change| self.note(change))
                 }
-                Some(WatchEvent::Lagged { .. }) => return Ok(MapEvent::Lagged),
-                ended => return Err(watch_ended(ended)),
+                Some(WatchEvent::Lagged { .. }) => return Poll::Ready(Ok(MapEvent::Lagged)),
+                ended => return Poll::Ready(Err(watch_ended(ended))),
             }
         }
     }
@@ -163,6 +176,14 @@ impl<K: DeserializeOwned, V: DeserializeOwned> MapWatch<K, V> {
             key: Key::parse(text)?,
             value: node.map(value_of).transpose()?,
         })
+    }
+}
+
+impl<K: DeserializeOwned, V: DeserializeOwned> Stream for MapWatch<K, V> {
+    type Item = Result<MapEvent<K, V>, ClusterError>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.get_mut().poll_event(context).map(unless_closed)
     }
 }
 

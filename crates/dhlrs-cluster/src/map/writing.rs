@@ -13,7 +13,8 @@ use tokio::time::Instant;
 
 use crate::clock::timestamp_in;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{EXPIRES, Key, has_expired, only_if, set, value_of};
+use crate::layout::unknown_fields::{Declared, Merged};
+use crate::layout::{EXPIRES, Key, content_of, has_expired, only_if, set, value_of};
 use crate::lock::{LockGuard, fenced_error};
 use crate::map::MapPlace;
 use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
@@ -220,6 +221,8 @@ pub struct Compute<'a, V, const FENCES: bool = true> {
     change: Change<'a, V>,
     /// The TTL, and whether it replaces the key's existing TTL. `None`: no TTL is set.
     ttl: Option<(Duration, bool)>,
+    /// Whether the result `None` removes the key. Otherwise it skips the write.
+    removes: bool,
 }
 
 impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
@@ -233,6 +236,14 @@ impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
             target,
             change,
             ttl: None,
+            removes: true,
+        }
+    }
+
+    pub(super) fn skipping(self) -> Self {
+        Self {
+            removes: false,
+            ..self
         }
     }
 
@@ -276,6 +287,7 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
             mut target,
             mut change,
             ttl,
+            removes,
         } = self;
         Box::pin(async move {
             let process = target.place.member.process.clone();
@@ -295,13 +307,17 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                 let stored = tree.stored_node(&path);
                 let (was_there, now) = (stored.is_some(), timestamp_in(Duration::ZERO));
                 let stored = stored.filter(|stored| ttl.is_none() || !has_expired(*stored, now));
-                let old = stored.map(value_of).transpose()?;
+                let old: Option<V> = stored.map(value_of).transpose()?;
+                // Most values have only the fields of `V`, and need no merge.
+                let before = old.as_ref().and_then(|old| Content::from_type(old).ok());
+                let before = before
+                    .filter(|before| stored.is_some_and(|stored| content_of(stored) != *before));
                 let mut attributes = stored.map_or_else(
                     || key.attributes(),
                     |stored| Ok(stored.attributes().clone()),
                 )?;
                 let is_alive = stored.is_some();
-                drop(tree);
+                let tree = before.is_some().then_some(tree);
                 if let Some((ttl, replaces)) = ttl
                     && (replaces
                         || !is_alive
@@ -310,9 +326,18 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                     attributes.insert(Name::new(EXPIRES)?, Value::Timestamp(timestamp_in(ttl)));
                 }
                 let new = change(old);
-                let edit = match (new.as_ref().map(Content::from_type).transpose()?, was_there) {
-                    (None, false) => return Ok(None),
-                    (None, true) => Edit::Remove { path }.into(),
+                let mut content = new.as_ref().map(Content::from_type).transpose()?;
+                let mut warning = None;
+                let stored = tree.as_ref().and_then(|tree| tree.stored_node(&path));
+                if let (Some(stored), Some(before), Some(after)) = (stored, &before, &mut content) {
+                    let merged = Merged::of::<V>(stored, before, after, Declared::Rewritten);
+                    warning = merged.warning(&path);
+                    *after = merged.content;
+                }
+                drop(tree);
+                let edit = match (content, was_there) {
+                    (None, _) if !was_there || !removes => return Ok(None),
+                    (None, _) => Edit::Remove { path }.into(),
                     (content, true) => set(path, content, Some(attributes)).into(),
                     (content, false) => {
                         only_if(Precondition::Missing, set(path, content, Some(attributes)))
@@ -323,7 +348,11 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                     Err(error)
                         if error.kind() == ClusterErrorKind::Conflict
                             && began.elapsed() < COMPUTE_TIME_MAX => {}
-                    written => return written.map(|_| new),
+                    written => {
+                        written?;
+                        warning.inspect(|warning| process.warn(warning));
+                        return Ok(new);
+                    }
                 }
             }
         })

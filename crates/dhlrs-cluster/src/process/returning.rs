@@ -29,6 +29,8 @@ pub(crate) enum Return {
     Interrupted,
     /// An attempt has failed with this error.
     Failed(String),
+    /// An attempt has failed with this error, and another attempt cannot help.
+    Hopeless(String),
     /// This program cannot decode the job, but a later version may. This does not count as an
     /// attempt.
     Unreadable { error: String, time_max: Duration },
@@ -56,7 +58,7 @@ pub(crate) fn returning(job: BagNode<'_>, why: &Return) -> Result<Chore, Cluster
             notes.push((INTERRUPTIONS, (before + 1).into()));
             (Some(Duration::ZERO), None)
         }
-        Return::Failed(error) => {
+        Return::Failed(error) | Return::Hopeless(error) => {
             let (tries, retries) = (tries_of(job).saturating_add(1), Retries::of(job));
             let [random, ..] = dhlrs_raft::random()?.to_le_bytes();
             notes.extend([
@@ -64,7 +66,8 @@ pub(crate) fn returning(job: BagNode<'_>, why: &Return) -> Result<Chore, Cluster
                 (UNREADABLE_SINCE, Value::Null),
             ]);
             (
-                (tries < retries.tries_max).then(|| retries.delay_after(tries, random)),
+                (tries < retries.tries_max && matches!(why, Return::Failed(_)))
+                    .then(|| retries.delay_after(tries, random)),
                 Some(error),
             )
         }

@@ -57,11 +57,13 @@ impl Session {
 
 /// Whether the process of this session may run actors of a type.
 pub(crate) fn offers(session: BagNode<'_>, actor: &str) -> bool {
-    let offers = session
-        .attribute(OFFERS)
-        .and_then(Value::as_list)
-        .unwrap_or_default();
-    offers.iter().any(|offer| offer.as_text() == Some(actor))
+    offered(session).any(|offer| offer == actor)
+}
+
+/// The types of actors that the process of this session may run.
+pub(crate) fn offered(session: BagNode<'_>) -> impl Iterator<Item = &str> {
+    let offers = session.attribute(OFFERS).and_then(Value::as_list);
+    offers.unwrap_or_default().iter().filter_map(Value::as_text)
 }
 
 /// Keeps a session alive, and starts a new session whenever the current session is lost.

@@ -7,6 +7,7 @@ use dhlrs_bag::{Content, Edit, Precondition};
 use crate::error::ClusterError;
 use crate::given::Given;
 use crate::layout::job_ids::{JOB_IDS, job_of, removing};
+use crate::layout::jobs::appending;
 use crate::layout::{Key, only_if, random_label};
 use crate::queue::DQueue;
 
@@ -37,7 +38,13 @@ impl<T> DQueue<T> {
         let id = Key::of_text(id).label;
         let entry = self.path.child(JOB_IDS)?.child(&id)?;
         let label = random_label()?;
-        let job = self.appending(&label, Content::from_type(&item)?, delay, Some(&id))?;
+        let job = appending(
+            &self.path,
+            &label,
+            Content::from_type(&item)?,
+            delay,
+            Some(&id),
+        )?;
         drop(item);
         let mut precondition = Precondition::Missing;
         loop {

@@ -71,14 +71,31 @@ impl<T> Taken<T> {
         self,
         error: E,
     ) -> impl Future<Output = Result<(), ClusterError>> + Send + use<T, E> {
-        let (
-            why,
-            Self {
-                mut claim,
-                _member: member,
-                ..
-            },
-        ) = (Return::Failed(format!("{error:#}")), self);
+        self.give_back(Return::Failed(format!("{error:#}")))
+    }
+
+    /// Moves the job to the dead-letter queue with its error, however many attempts it has left. Use it if a retry cannot
+    /// help, such as for an invalid address.
+    ///
+    /// # Errors
+    ///
+    /// The errors of [`retry`](Self::retry).
+    pub fn fail<E: fmt::Display>(
+        self,
+        error: E,
+    ) -> impl Future<Output = Result<(), ClusterError>> + Send + use<T, E> {
+        self.give_back(Return::Hopeless(format!("{error:#}")))
+    }
+
+    fn give_back(
+        self,
+        why: Return,
+    ) -> impl Future<Output = Result<(), ClusterError>> + Send + use<T> {
+        let Self {
+            mut claim,
+            _member: member,
+            ..
+        } = self;
         claim.returns_as = Some(why.clone());
         async move {
             let (tree, _) = member.process.first.copy()?;

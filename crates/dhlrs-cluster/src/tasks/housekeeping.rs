@@ -15,12 +15,14 @@ use crate::layout::{LOCKS, QUEUES, SESSIONS, children, is_random_label, only_if}
 use crate::process::Process;
 use crate::process::chore::{Chore, do_all};
 use crate::process::claims::releasing;
+use crate::tasks::unhosted_actors::Unhosted;
 
 /// The longest time between two rounds. With a short session timeout, the interval is a tenth of the session timeout.
 const ROUND_TIME_MAX: Duration = Duration::from_secs(1);
 
 pub(crate) async fn keep_house(process: Arc<Process>) {
     let process = &*process;
+    let mut unhosted = Unhosted::default();
     loop {
         sleep(ROUND_TIME_MAX.min(process.session_timeout / 10)).await;
         let Ok((tree, _)) = process.first.copy() else {
@@ -37,6 +39,8 @@ pub(crate) async fn keep_house(process: Arc<Process>) {
         // Releasing a claim modifies the lock, so the release must come after the edit that tags the lock.
         chores.extend(abandoned_claims(process, &tree, leads));
         process.show_problems(ProblemKind::JobsDead, dead_job_problems(&tree));
+        let problems = unhosted.problems(&tree, process.session_timeout);
+        process.show_problems(ProblemKind::ActorsUnhosted, problems.into_iter());
         drop(tree);
         do_all(process, &process.first, chores).await;
     }

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 use crate::mutex::lock;
 use crate::process::Process;
 use crate::process::shard::Shard;
+use crate::tasks::readiness::Readiness;
 
 /// The interval for polling the state.
 const LOOK_TIME: Duration = Duration::from_millis(50);
@@ -18,11 +19,7 @@ const PROGRESS_TIME: Duration = Duration::from_secs(5);
 
 /// Whether a member in this state is fully operational.
 pub(crate) fn is_ready(status: &MemberStatus) -> bool {
-    (status.leads || status.leader.is_some())
-        && status.has_incarnation
-        && status.is_current
-        && status.is_settled
-        && status.log_failure.is_none()
+    Readiness::of(status).is_ready()
 }
 
 fn is_catching_up(status: &MemberStatus) -> bool {
@@ -136,21 +133,23 @@ fn summary(process: &Process, status: &MemberStatus) -> String {
 
 /// Returns the phase of a member, and the problem that keeps the member in that phase.
 fn phase(status: &MemberStatus) -> (PartPhase, Option<Problem>) {
-    if let Some(why) = &status.log_failure {
-        (
+    match Readiness::of(status) {
+        Readiness::Ready => (PartPhase::Running, None),
+        Readiness::Starting => (PartPhase::Starting, None),
+        Readiness::NoLeader => {
+            let message = "this member knows no leader, so reads and writes fail";
+            (
+                PartPhase::Waiting,
+                Some(Problem::new(ProblemKind::NoLeader, message)),
+            )
+        }
+        Readiness::LogFailing | Readiness::Closed => (
             PartPhase::Stopped,
-            Some(Problem::new(ProblemKind::StoreFenced, why)),
-        )
-    } else if !status.leads && status.leader.is_none() {
-        let message = "this member knows no leader, so reads and writes fail";
-        (
-            PartPhase::Waiting,
-            Some(Problem::new(ProblemKind::NoLeader, message)),
-        )
-    } else if is_ready(status) {
-        (PartPhase::Running, None)
-    } else {
-        (PartPhase::Starting, None)
+            status
+                .log_failure
+                .as_ref()
+                .map(|why| Problem::new(ProblemKind::StoreFenced, why)),
+        ),
     }
 }
 

@@ -9,7 +9,7 @@ use dhlrs_node::{Node, NodeBuilder, StoreHandle};
 use dhlrs_storage::{MemoryVfs, Survival};
 use dhlrs_transport::{MemoryBus, MemoryEndpoint, MemoryLink};
 use dhlrs_wire::NodeReport;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The places at which members may run.
 pub(crate) const PLACES: usize = 6;
@@ -50,9 +50,6 @@ impl Lab {
 
     /// Three members that are ready.
     pub(crate) async fn with(configure: impl Fn(ClusterConfig) -> ClusterConfig + 'static) -> Self {
-        // The time of day follows the later of the paused and the real clock. Without this lead, a busy machine lets the real
-        // one overtake, and delays then stand still while the paused one runs.
-        sleep_until((std::time::Instant::now() + Duration::from_secs(3_600)).into()).await;
         let mut lab = Self {
             bus: MemoryBus::new(),
             members: BTreeMap::new(),

@@ -5,6 +5,7 @@
     reason = "a test fails by panicking"
 )]
 
+mod actor_jobs;
 mod actor_upgrades;
 mod actors;
 mod closing;
@@ -24,8 +25,10 @@ mod processes;
 mod programs;
 mod queues;
 mod retries;
+mod rolling_upgrades;
 mod shards;
 mod silence;
 mod storms;
+mod streams;
 mod stuck_actors;
 mod topics;

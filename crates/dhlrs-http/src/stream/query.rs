@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use dhlrs_node::{Error, FollowedSearch, SearchBuilder, Watch, WatchEvent};
+use dhlrs_node::{Error, SearchBuilder, SearchFollower, Watch, WatchEvent};
 use dhlrs_wire::{RefusalKind, Revision};
 use futures_util::{StreamExt, TryFutureExt, stream};
 
@@ -15,7 +15,7 @@ use crate::state::Api;
 struct Results {
     api: Arc<Api>,
     reader: Reader,
-    followed: FollowedSearch,
+    followed: SearchFollower,
     /// The revision of the last result. `None`: there is none yet.
     last: Option<Revision>,
 }

@@ -23,6 +23,14 @@ const DEFAULT_TTL: Duration = Duration::from_secs(15);
 impl StoreHandle {
     /// Acquires the lock at a path of an owned or a strong store. Waiters are served in FIFO order, and keep waiting through
     /// an outage. Dropping the future leaves the queue. `dhlrs lock` and the Python and JavaScript clients use the same lock.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// let lock = store.lock("locks.import").await?;
+    /// // No other caller holds this lock now.
+    /// lock.release().await?;
+    /// # Ok(()) }
+    /// ```
     pub fn lock(&self, path: impl IntoPath) -> LockBuilder {
         LockBuilder {
             options: RequestOptions::of(self),

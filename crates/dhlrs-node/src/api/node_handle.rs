@@ -9,8 +9,8 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_transport::Channel;
 use dhlrs_wire::access::{AdminReply, AdminRequest, KeyRights, Permit};
 use dhlrs_wire::{
-    AnyReply, AnyRequest, FeedsStatus, KnownName, LineReport, NAMES_MAX, NodeReport, RefusalKind,
-    Status, TopicStatus, released_words,
+    AnyReply, AnyRequest, FeedsStatus, KnownName, LineReport, NAMES_MAX, NodeReport, Refusal,
+    RefusalKind, Status, TopicStatus, released_words,
 };
 use futures_util::future::join_all;
 
@@ -58,6 +58,36 @@ impl NodeHandle {
     #[must_use]
     pub fn handle(&self, store: &StoreAddress) -> StoreHandle {
         StoreHandle::new(self.shared.clone(), store.clone())
+    }
+
+    /// Returns a handle to a local store by its name, or to a store of any process by its address `machine/process/store`.
+    ///
+    /// # Errors
+    ///
+    /// `NoStore` if a local store does not exist. `BadPath` if `name` is neither a name nor an address.
+    pub fn store(&self, name: &str) -> Result<StoreHandle, Error> {
+        let name: StoreName = match name.strip_prefix("//") {
+            Some(name) => name.parse()?,
+            None if name.contains('/') => {
+                let address: StoreAddress = name.parse()?;
+                if *address.node() != self.shared.node {
+                    return Ok(self.handle(&address));
+                }
+                address.store().clone()
+            }
+            None => name.parse()?,
+        };
+        if !self.shared.published.contains_key(&name) {
+            let known = self.shared.published.names();
+            let known = if known.is_empty() {
+                "none".to_owned()
+            } else {
+                known.join(", ")
+            };
+            let message = format!("{} has no store {name}: it has {known}", self.shared.node);
+            return Err(Refusal::new(RefusalKind::NoStore, message).into());
+        }
+        Ok(self.handle(&StoreAddress::new(self.shared.node.clone(), name)))
     }
 
     /// Returns the currently linked neighbours, each with the scheme of its transport, such as `tcp`.

@@ -15,7 +15,7 @@ use dhlrs_wire::{
     AnyReply, AnyRequest, LiveSearch, Note, NoteKind, Refusal, RefusalKind, SEARCH_FIELDS_MAX,
     Search, Searched, Selection,
 };
-pub use following::FollowedSearch;
+pub use following::{FollowedSearch, SearchFollower};
 use futures_util::future::BoxFuture;
 pub use hits::{Hit, Hits};
 pub use removing::Removed;
@@ -30,6 +30,15 @@ impl StoreHandle {
     /// Finds the records that match a pattern such as `orders.*`, all at one revision. Without an
     /// [index](crate::StoreOptions::index), the store's process examines them one by one, and keeps serving meanwhile.
     /// A store of an earlier release refuses as `Unsupported`.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// store.set("orders.o1.total", 12).await?;
+    /// store.set("orders.o2.total", 90).await?;
+    /// let large = store.search("orders.*").filter("total > $least").argument("least", 50).counted().await?;
+    /// assert_eq!(large.count, Some(1));
+    /// # Ok(()) }
+    /// ```
     pub fn search(&self, pattern: impl IntoSelection) -> SearchBuilder {
         let search = match pattern.into_selection() {
             Ok(Selection::Pattern(pattern)) if pattern.as_path().is_none() => Ok(Search {

@@ -79,6 +79,14 @@ impl StoreHandle {
     }
 
     /// Reads one bag node; `None` if it is missing. Resolvers run for the bag node and for its ancestors.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// store.set("pump.speed", 3).await?;
+    /// let reading = store.get("pump.speed").await?.ok_or("missing")?;
+    /// assert_eq!(reading.value(), Some(&3.into()));
+    /// # Ok(()) }
+    /// ```
     pub fn get(&self, path: impl IntoPath) -> GetBuilder {
         GetBuilder::new(self.clone(), path.into_path())
     }
@@ -102,6 +110,13 @@ impl StoreHandle {
     }
 
     /// Writes a bag node, and creates the missing bags above it. With `path?a`, it writes an attribute.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// store.set("orders.o1.status", "new").if_missing().await?;
+    /// store.set("orders.o1?colour", "red").reason("a wish of the guest").await?;
+    /// # Ok(()) }
+    /// ```
     pub fn set(&self, path: impl IntoPath, content: impl Into<Content>) -> SetBuilder {
         SetBuilder::new(
             self.clone(),
@@ -114,6 +129,14 @@ impl StoreHandle {
     ///
     /// In an owned or a strong store, the add is atomic. In a replicated store, the adds of all replicas count. The write
     /// is refused as `Invalid` for any other value, a bag or an attribute, on overflow, and under a merge policy.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// store.add("visits", 2).await?;
+    /// store.add("visits", -1).await?;
+    /// assert_eq!(store.get_as("visits").await?, Some(1_i64));
+    /// # Ok(()) }
+    /// ```
     pub fn add(&self, path: impl IntoPath, amount: impl Into<Value>) -> WriteBuilder {
         self.transaction(Vec::new()).add(path, amount)
     }
@@ -139,6 +162,14 @@ impl StoreHandle {
     }
 
     /// Removes a bag node and its descendants, or an attribute with `path?a`. It is not an error if the target is missing.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// store.set("orders.o1.status", "paid").await?;
+    /// store.remove("orders.o1").await?;
+    /// assert!(store.get("orders.o1.status").await?.is_none());
+    /// # Ok(()) }
+    /// ```
     pub fn remove(&self, path: impl IntoPath) -> WriteBuilder {
         self.edit(path, |path| Edit::Remove { path })
             .keeping_lists()
@@ -194,6 +225,14 @@ impl StoreHandle {
     }
 
     /// Applies several edits atomically. Each edit is validated against the result of the previous ones.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// # use dhlrs_bag::Edit;
+    /// let paid = Edit::set("orders.o1.status".parse()?, "paid");
+    /// store.transaction(vec![paid.into()]).add("stock.soup", -1).await?;
+    /// # Ok(()) }
+    /// ```
     pub fn transaction(&self, edits: Vec<GuardedEdit>) -> WriteBuilder {
         WriteBuilder::new(self.clone(), Ok(edits), true)
     }
@@ -214,6 +253,15 @@ impl StoreHandle {
 
     /// Streams the changes of a bag node and its descendants, or of all bag nodes that match a pattern. The stream resumes
     /// automatically after a lost link.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// let mut watch = store.watch("orders.*.status").await?;
+    /// store.set("orders.o1.status", "paid").await?;
+    /// let Some(dhlrs::WatchEvent::Changes(revision)) = watch.next().await else { panic!("the watch ended") };
+    /// assert_eq!(revision.changes[0].path.as_str(), "orders.o1.status");
+    /// # Ok(()) }
+    /// ```
     pub fn watch(&self, what: impl IntoSelection) -> WatchBuilder {
         WatchBuilder::new(self.clone(), what.into_selection())
     }
@@ -279,6 +327,17 @@ impl StoreHandle {
     /// the callback must not block. A panic in the callback is reported, and has no other effect. A string is a
     /// pattern; see [`place`](Self::place) to subscribe to a specific bag node or bag.
     ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// # use {dhlrs_bag::Edit, dhlrs_trigger::Flow};
+    /// let ring = Edit::set("bell".parse()?, true);
+    /// store.on("orders.*.status", move |_event, then| {
+    ///     then.emit_here(ring.clone());
+    ///     Flow::Continue
+    /// }).await?;
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     ///
     /// [`NotLocal`](ErrorKind::NotLocal) for a store of another process (watch it instead),
@@ -303,6 +362,20 @@ impl StoreHandle {
             }
             None => Err(self.not_local("callback")),
         }
+    }
+
+    /// Whether nothing at or below a path of a local store has changed since a revision.
+    #[doc(hidden)]
+    pub async fn is_unchanged(
+        &self,
+        path: dhlrs_path::Path<'static>,
+        since: Revision,
+    ) -> Result<bool, Error> {
+        let name = self.address.store().clone();
+        let checked = self
+            .shared
+            .with_engine(move |engine| Some(engine.store(&name)?.is_unchanged(&path, since)));
+        checked.await?.ok_or_else(|| self.not_local("check"))
     }
 
     /// Unsubscribes a callback. Returns whether it was subscribed.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use dhlrs_bag::Content;
@@ -15,11 +15,13 @@ use dhlrs_rules::FunctionOptions;
 use dhlrs_storage::Vfs;
 use dhlrs_transport::Transport;
 
+use crate::api::node_handle::NodeHandle;
 use crate::config::identity::Identity;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::disk::spool::vfs_for_logs;
 use crate::disk::{Disks, VfsDisks};
 use crate::error::NodeError;
+use crate::mailbox::shared::Shared;
 use crate::node::Node;
 use crate::node::start::start;
 use crate::runtime::function_tasks::{Function, FunctionCall, FunctionError};
@@ -59,6 +61,8 @@ pub struct NodeBuilder {
     pub(crate) evict_after_ms: Option<u64>,
     pub(crate) resolvers: Vec<(String, ResolverOptions)>,
     pub(crate) code: BTreeMap<String, Code>,
+    /// The node, for its resolvers. It is set before the first call.
+    pub(crate) started: Arc<OnceLock<Weak<Shared>>>,
     pub(crate) functions: BTreeMap<String, Function>,
     pub(crate) skips_replay: bool,
 }
@@ -97,6 +101,7 @@ impl NodeBuilder {
             evict_after_ms: None,
             resolvers: Vec::new(),
             code: BTreeMap::new(),
+            started: Arc::default(),
             functions: BTreeMap::new(),
             skips_replay: false,
         }
@@ -325,6 +330,41 @@ impl NodeBuilder {
         self.resolvers.push((name.to_owned(), options));
         self.code.insert(name.to_owned(), code(run));
         self
+    }
+
+    /// Like [`resolver`](Self::resolver), and the code also gets a handle to this node, with which it can read any store.
+    /// A resolver that reads its own path waits for itself, until its timeout.
+    ///
+    /// ```
+    /// use dhlrs_node::{Node, StoreOptions};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let node = Node::builder("shop/main".parse()?)
+    ///     .store(StoreOptions::owned("prices").bind("gross", "with_tax", None))
+    ///     .resolver_with_node("with_tax", Default::default(), |_call, node| async move {
+    ///         let net: Option<i64> = node.store("prices")?.get_as("net").await?;
+    ///         Ok(net.map_or(0, |net| net * 120 / 100).into())
+    ///     })
+    ///     .start()
+    ///     .await?;
+    /// let prices = node.store("prices").await?;
+    /// prices.set("net", 50).await?;
+    /// assert_eq!(prices.get_as("gross").await?, Some(60_i64));
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn resolver_with_node<F, R>(self, name: &str, options: ResolverOptions, run: F) -> Self
+    where
+        F: Fn(Call, NodeHandle) -> R + Send + Sync + 'static,
+        R: Future<Output = Result<Content, ResolveError>> + Send + 'static,
+    {
+        let started = Arc::clone(&self.started);
+        self.resolver(name, options, move |call| {
+            let shared = started.get().and_then(Weak::upgrade);
+            let running = shared.map(|shared| run(call, NodeHandle { shared }));
+            async move { running.ok_or_else(crate::Error::closed)?.await }
+        })
     }
 
     /// Registers a function that the [`rules`](StoreOptions::rules) of this node's stores call by that name. Its answer

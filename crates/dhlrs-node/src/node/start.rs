@@ -441,8 +441,10 @@ fn wire_driver(
         admits_remote_peers: network.admits_remote_peers,
         principals: network.principals.clone(),
     };
+    let shared = Arc::new(shared);
+    builder.started.get_or_init(|| Arc::downgrade(&shared));
     let ends = DriverEnds {
-        shared: Arc::new(shared),
+        shared,
         linker,
         admin_calls: to_admin,
         ports,

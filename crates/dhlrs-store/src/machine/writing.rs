@@ -21,6 +21,22 @@ use crate::write::order::{Edits, Ordered};
 use crate::write::room::Room;
 
 impl Store {
+    /// Whether a write with a guard on this path and revision would pass. It costs the changes since that revision, or the bag
+    /// nodes below the path, whichever are fewer.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unchanged(&self, path: &dhlrs_path::Path<'_>, since: dhlrs_wire::Revision) -> bool {
+        self.guards().check_unchanged(path, since.into()).is_ok()
+    }
+
+    fn guards(&self) -> Guards<'_> {
+        Guards {
+            state: &self.state,
+            watches: &self.serving.watches,
+            lead: self.lead(),
+        }
+    }
+
     pub(super) fn write(
         &mut self,
         now: Time,
@@ -138,12 +154,7 @@ impl Store {
             return Ok((Ordered::default(), Decided::Ops(Vec::new())));
         }
         let intent = rest.as_ref().unwrap_or(intent);
-        let guards = Guards {
-            state: &self.state,
-            watches: &self.serving.watches,
-            lead: self.lead(),
-        };
-        guards.check(intent, extras)?;
+        self.guards().check(intent, extras)?;
         self.check_room(intent, extras)?;
         let revision = self.state.head.next_revision();
         let mut room = Room::new(self.state.config.logged);

@@ -80,7 +80,11 @@ impl Guards<'_> {
         }
     }
 
-    fn check_unchanged(&self, path: &Path<'_>, since: RevisionFrom) -> Result<(), Refusal> {
+    pub(crate) fn check_unchanged(
+        &self,
+        path: &Path<'_>,
+        since: RevisionFrom,
+    ) -> Result<(), Refusal> {
         self.check_revision(since.incarnation, since.number)?;
         let placed = marks::by_numbers(&self.state.head.bag, path);
         let path = placed.as_ref().unwrap_or(path).without_query();

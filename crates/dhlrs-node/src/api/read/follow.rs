@@ -47,6 +47,15 @@ impl StoreHandle {
     /// values.
     ///
     /// The call fails immediately if the store cannot be reached. [`Follow`] lists the guarantees of the stream.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// let mut speed = store.follow::<u32>("pump.speed").await?;
+    /// assert_eq!(speed.next().await.ok_or("shut down")??, None);
+    /// store.set("pump.speed", 3).await?;
+    /// assert_eq!(speed.next().await.ok_or("shut down")??, Some(3));
+    /// # Ok(()) }
+    /// ```
     pub fn follow<T: DeserializeOwned + PartialEq>(&self, path: impl IntoPath) -> FollowBuilder<T> {
         FollowBuilder {
             handle: self.clone(),

@@ -1,12 +1,16 @@
 //! A search that is repeated whenever its store says that the result may have changed.
 
-use std::pin::pin;
+use std::fmt;
+use std::pin::{Pin, pin};
+use std::sync::{Mutex, PoisonError};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use dhlrs_bag::ChangeKind;
 use dhlrs_clock::RetryDelay;
 use dhlrs_json::query::ask_for_more;
 use dhlrs_wire::{LiveSearch, Refusal, RefusalKind, Revision, Search};
+use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use tokio::time::{Instant, sleep_until};
 
 use super::{Hits, SearchBuilder};
@@ -37,18 +41,25 @@ impl SearchBuilder {
         };
         match self.send(probe, None).await {
             Err(error) if error.refusal() != Some(RefusalKind::Overloaded) => Err(error),
-            _ => Ok(FollowedSearch {
+            _ => Ok(FollowedSearch::new(SearchFollower {
                 timeout: (!self.is_default_timeout).then_some(self.timeout),
                 ..self.follow_unchecked(false).await?
-            }),
+            })),
         }
+    }
+
+    /// Like [`follow`](Self::follow), but the timeout applies only until the live query has begun.
+    #[doc(hidden)]
+    pub async fn follow_patiently(mut self) -> Result<FollowedSearch, Error> {
+        self.is_default_timeout = true;
+        self.follow().await
     }
 
     /// Like [`follow`](Self::follow), but an invalid query may be reported only with the first result, and no search times
     /// out. With `fails_if_away`, a lost link or leader is an error at once.
     #[doc(hidden)]
-    pub async fn follow_unchecked(self, fails_if_away: bool) -> Result<FollowedSearch, Error> {
-        Ok(FollowedSearch {
+    pub async fn follow_unchecked(self, fails_if_away: bool) -> Result<SearchFollower, Error> {
+        Ok(SearchFollower {
             notices: Some(Notices::begin(&self, fails_if_away).await?),
             search: self,
             fails_if_away,
@@ -61,10 +72,50 @@ impl SearchBuilder {
     }
 }
 
-/// A stream of the results of a live query. It may skip results, but never the newest. A busy store only delays the
+/// A [`Stream`] of the results of a live query. It may skip results, but never the newest. A busy store only delays the
 /// results. Drop the stream to cancel the query.
-#[derive(Debug)]
 pub struct FollowedSearch {
+    /// The mutex is never locked. It makes this type `Sync`.
+    results: Mutex<BoxStream<'static, Result<Hits, Error>>>,
+}
+
+impl FollowedSearch {
+    fn new(follower: SearchFollower) -> Self {
+        let results = stream::unfold(follower, async |mut follower| {
+            Some((follower.next().await?, follower))
+        });
+        Self {
+            results: Mutex::new(results.fuse().boxed()),
+        }
+    }
+
+    /// Waits for the next result. After an error, such as a lost link, it pauses and continues. `None`: this process's node
+    /// was shut down. This method is cancel safe.
+    pub async fn next(&mut self) -> Option<Result<Hits, Error>> {
+        StreamExt::next(self).await
+    }
+}
+
+impl Stream for FollowedSearch {
+    type Item = Result<Hits, Error>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let results = self.get_mut().results.get_mut();
+        results
+            .unwrap_or_else(PoisonError::into_inner)
+            .poll_next_unpin(context)
+    }
+}
+
+impl fmt::Debug for FollowedSearch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FollowedSearch").finish_non_exhaustive()
+    }
+}
+
+/// Repeats a search whenever its result may have changed.
+#[derive(Debug)]
+pub struct SearchFollower {
     search: SearchBuilder,
     fails_if_away: bool,
     /// The timeout of each search. `None`: a search waits for its turn.
@@ -88,10 +139,8 @@ struct Notices {
     token: Option<u64>,
 }
 
-impl FollowedSearch {
-    /// Waits for the next result. After an error, such as a lost link, it pauses and continues. `None`: this process's node
-    /// was shut down.
-    pub async fn next(&mut self) -> Option<Result<Hits, Error>> {
+impl SearchFollower {
+    async fn next(&mut self) -> Option<Result<Hits, Error>> {
         loop {
             let hits = match self.next_search().await {
                 Ok(hits) => hits,
@@ -108,14 +157,6 @@ impl FollowedSearch {
                 return Some(Ok(self.last.insert(hits).clone()));
             }
         }
-    }
-
-    /// Lets each search wait for its turn, even if the builder has a timeout.
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn without_timeout(mut self) -> Self {
-        self.timeout = None;
-        self
     }
 
     /// Returns the result of the next search, even if it equals the previous result.

@@ -27,6 +27,16 @@ impl StoreHandle {
     /// unique labels. For these cases, the call reads the old value first.
     ///
     /// The write fails with [`WrongType`](ErrorKind::WrongType) if the value cannot be represented as a tree.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// #[derive(serde::Serialize)]
+    /// struct Order { dish: String, count: u32 }
+    ///
+    /// store.set_from("orders.o1", &Order { dish: "soup".into(), count: 2 }).await?;
+    /// assert_eq!(store.get_as("orders.o1.count").await?, Some(2_i64));
+    /// # Ok(()) }
+    /// ```
     pub fn set_from<T: Serialize + ?Sized>(&self, path: impl IntoPath, value: &T) -> SetBuilder {
         let path = path.into_path().map_err(Error::from);
         let document = |path: Path<'static>| {
@@ -55,6 +65,17 @@ impl StoreHandle {
     /// `None` if the target is missing or Null. The bag node is resolved, as by [`get`](Self::get).
     ///
     /// The read fails with [`WrongType`](ErrorKind::WrongType) if the content is not a `T`. The message names the field.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// #[derive(serde::Deserialize)]
+    /// struct Pump { speed: u32 }
+    ///
+    /// store.set("pump.speed", 3).await?;
+    /// let pump: Pump = store.get_into("pump").await?.ok_or("missing")?;
+    /// assert_eq!(pump.speed, 3);
+    /// # Ok(()) }
+    /// ```
     pub fn get_into<T: DeserializeOwned>(&self, path: impl IntoPath) -> GetIntoBuilder<T> {
         GetIntoBuilder {
             handle: self.clone(),

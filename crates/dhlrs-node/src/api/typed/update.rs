@@ -33,6 +33,15 @@ impl StoreHandle {
     /// items of lists. In a replicated store, the precondition is checked only on the replica that receives the request.
     ///
     /// An error whose [outcome is unknown](Error::outcome_unknown) is returned, not retried: the write may have been applied.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// store.set("stock.soup", 1).await?;
+    /// let take_one = |left: Option<u32>| left?.checked_sub(1);
+    /// assert_eq!(store.update("stock.soup", take_one).await?, Some(0));
+    /// assert_eq!(store.update("stock.soup", take_one).await?, None);
+    /// # Ok(()) }
+    /// ```
     pub fn update<'a, T, R>(
         &self,
         path: impl IntoPath,

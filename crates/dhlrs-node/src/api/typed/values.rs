@@ -70,6 +70,14 @@ impl StoreHandle {
     /// # }
     /// ```
     ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// store.set("pump.name", "north").await?;
+    /// let name: Option<String> = store.get_as("pump.name").await?;
+    /// assert_eq!(name.as_deref(), Some("north"));
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     ///
     /// [`WrongType`](ErrorKind::WrongType) for a bag or a value of another type, and the errors of [`get`](Self::get).

@@ -21,6 +21,14 @@ impl StoreHandle {
     /// Adds a child at the end of a bag, and creates the bag if it is missing. The label is a UUID of version 7: it
     /// sorts by time, and is unique among all nodes. So replicas that append concurrently keep all their children. To
     /// preserve an existing list, the call reads the bag node first.
+    ///
+    /// ```
+    #[doc = example_with_store!()]
+    /// store.append("notes", "call Ada").await?;
+    /// store.append("notes", "order soup").await?;
+    /// assert_eq!(store.get_as("notes.#1").await?, Some("order soup".to_owned()));
+    /// # Ok(()) }
+    /// ```
     pub fn append(&self, path: impl IntoPath, content: impl Into<Content>) -> AppendBuilder {
         self.append_with(path, Ok(NewItem::Content(content.into())), TYPED)
     }

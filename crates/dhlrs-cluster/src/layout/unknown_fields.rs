@@ -1,10 +1,75 @@
-//! Merges a call's changes into an actor's stored state. The stored fields may differ from the fields of this program's
-//! actor type.
+//! Merges a call's changes into the stored value of an actor or a key. Another version of the program may have stored fields
+//! that this program's type lacks.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use dhlrs_bag::{Bag, BagNode, Branch, Content, Row, marks};
+use dhlrs_bag::{Attributes, Bag, BagNode, Branch, Content, Row, marks};
+use dhlrs_path::Path;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::layout::content_of;
+use crate::layout::field_names::field_names;
+
+/// The treatment of the fields that a type declares.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Declared {
+    /// They are written as the type serialises them, as `insert` would.
+    Rewritten,
+    /// A field that the call has not changed stays as it is stored, or stays missing.
+    Patched,
+}
+
+/// The content to store.
+pub(crate) struct Merged {
+    pub(crate) content: Content,
+    /// Whether the content may lack unknown fields that the call has not removed.
+    is_lossy: bool,
+}
+
+impl Merged {
+    /// Merges `after` with the stored fields that `T` does not know. `before` is the stored value as `T` serialises it. If
+    /// the result does not load as the value `after`, `after` overwrites all fields.
+    pub(crate) fn of<T: Serialize + DeserializeOwned>(
+        stored: BagNode<'_>,
+        before: &Content,
+        after: &Content,
+        declared: Declared,
+    ) -> Self {
+        let loads_as_after = |merged: &Self| {
+            merged.content == *after
+                || loaded_hash::<T>(&merged.content)
+                    .is_some_and(|hash| Some(hash) == loaded_hash::<T>(after))
+        };
+        // A field with `skip_serializing` is read but not written, for example to migrate it once.
+        let consumed = if declared == Declared::Rewritten {
+            field_names::<T>()
+        } else {
+            &[]
+        };
+        merged(stored, before, after, declared, consumed)
+            .filter(loads_as_after)
+            .unwrap_or_else(|| Self {
+                content: after.clone(),
+                is_lossy: true,
+            })
+    }
+
+    /// Returns the warning for a write of this content. `None`: it loses nothing.
+    pub(crate) fn warning(&self, path: &Path<'_>) -> Option<String> {
+        self.is_lossy.then(|| format!("{path} was overwritten in full or in part, because the stored fields that this program does not know cannot be merged with its changes"))
+    }
+}
+
+fn loaded_hash<T: Serialize + DeserializeOwned>(content: &Content) -> Option<u64> {
+    let loaded: T = tree_of(content)?.root().child_at(0)?.to_type().ok()?;
+    hash_of_content(&Content::from_type(&loaded).ok()?)
+}
+
+pub(crate) fn hash_of_content(content: &Content) -> Option<u64> {
+    tree_of(content).map(|tree| content_hash(tree.root()))
+}
 
 /// One field in three versions.
 #[derive(Clone, Copy)]
@@ -24,37 +89,59 @@ enum Child<'a> {
 }
 
 /// Applies the differences between `before` and `after` to `stored`. `None`: the result exceeds the limits of a branch.
-pub(super) fn merged(stored: &Content, before: &Content, after: &Content) -> Option<Content> {
-    let trees = [tree_of(stored)?, tree_of(before)?, tree_of(after)?];
-    let [stored, before, top] = trees.each_ref().map(|tree| tree.root().child_at(0));
-    let Some(children) = (Field {
-        stored,
+fn merged(
+    stored: BagNode<'_>,
+    before: &Content,
+    after: &Content,
+    declared: Declared,
+    consumed: &[&str],
+) -> Option<Merged> {
+    let trees = [tree_of(before)?, tree_of(after)?];
+    let [before, top] = trees.each_ref().map(|tree| tree.root().child_at(0));
+    let top = Field {
+        stored: Some(stored),
         before,
         after: top?,
-    })
-    .children() else {
-        return Some(after.clone());
     };
+    let mut is_lossy = false;
+    let Some(mut children) = top.children(&mut is_lossy) else {
+        let content = if top.is_unchanged() {
+            content_of(stored)
+        } else {
+            after.clone()
+        };
+        return Some(Merged {
+            content,
+            is_lossy: is_lossy && !top.is_unchanged(),
+        });
+    };
+    children.retain(|child| !matches!(child, Child::Unknown(field) if consumed.contains(&field.label().as_str())));
     let mut rows = Vec::new();
     let mut open = Vec::from_iter(children.into_iter().rev().map(|child| (0, child)));
     while let Some((depth, child)) = open.pop() {
         let (label, copied) = match child {
             Child::Unknown(stored) => (stored.label(), Some(stored)),
-            Child::Known(field) if field.is_unchanged() => (field.after.label(), field.stored),
+            Child::Known(field) if declared == Declared::Patched && field.is_unchanged() => {
+                (field.after.label(), field.stored)
+            }
             Child::Known(field) => {
-                if let Some(children) = field.children() {
+                let mut loses = false;
+                if let Some(children) = field.children(&mut loses) {
+                    is_lossy |= loses;
                     rows.push(Row::bag(depth, field.after.label().clone()));
                     open.extend(children.into_iter().rev().map(|child| (depth + 1, child)));
                     continue;
                 }
-                (field.after.label(), Some(field.after))
+                let kept = field.stored.filter(|_| field.is_unchanged());
+                is_lossy |= loses && kept.is_none();
+                (field.after.label(), kept.or(Some(field.after)))
             }
         };
         // A default that the call has not changed stays unwritten.
         let Some(copied) = copied else { continue };
         rows.push(Row {
             value: copied.stored_value().cloned(),
-            attributes: copied.attributes().clone(),
+            attributes: without_position(copied),
             resolver: copied.resolver().cloned(),
             ..Row::bag(depth, label.clone())
         });
@@ -63,7 +150,23 @@ pub(super) fn merged(stored: &Content, before: &Content, after: &Content) -> Opt
             ..row
         }));
     }
-    Branch::from_rows(rows).ok().map(Content::Branch)
+    let content = Content::Branch(Branch::from_rows(rows).ok()?);
+    Some(Merged { content, is_lossy })
+}
+
+/// The merged items stand in their order, which an earlier position would overrule.
+fn without_position(node: BagNode<'_>) -> Attributes {
+    let kept = node
+        .attributes()
+        .iter()
+        .filter(|(name, _)| name.as_str() != marks::POSITION);
+    kept.map(|(name, value)| (name.clone(), value.clone()))
+        .collect()
+}
+
+/// Whether a stored bag has more bag nodes than this program has loaded from it.
+fn has_unknown(stored: BagNode<'_>, loaded: BagNode<'_>) -> bool {
+    stored.nodes() > loaded.nodes()
 }
 
 impl<'a> Field<'a> {
@@ -73,16 +176,19 @@ impl<'a> Field<'a> {
         })
     }
 
-    /// Returns the children to merge, or `None` if the field is written whole.
-    fn children(self) -> Option<Vec<Child<'a>>> {
+    /// Returns the children to merge, or `None` if the field is written whole. Sets `is_lossy` if an item cannot keep its
+    /// unknown fields.
+    fn children(self, is_lossy: &mut bool) -> Option<Vec<Child<'a>>> {
         let bags @ [stored, before, after] = [self.stored?, self.before?, self.after];
         if !bags.iter().all(BagNode::is_bag) {
             return None;
         }
-        match is_list(before) && is_list(after) {
-            true => items(stored, before, after),
-            false => Some(fields(stored, before, after)),
+        if !(is_list(before) && is_list(after)) {
+            return Some(fields(stored, before, after));
         }
+        let items = items(stored, before, after, is_lossy);
+        *is_lossy |= items.is_none() && has_unknown(stored, before);
+        items
     }
 }
 
@@ -93,10 +199,11 @@ fn fields<'a>(stored: BagNode<'a>, before: BagNode<'a>, after: BagNode<'a>) -> V
         after,
     });
     let unknown = stored.children().filter(|field| {
-        before
-            .child(field.label())
-            .or(after.child(field.label()))
-            .is_none()
+        !field.is_overlay()
+            && before
+                .child(field.label())
+                .or(after.child(field.label()))
+                .is_none()
     });
     let children = known.map(Child::Known).chain(unknown.map(Child::Unknown));
     let former_places = after
@@ -129,6 +236,7 @@ fn items<'a>(
     stored: BagNode<'a>,
     before: BagNode<'a>,
     after: BagNode<'a>,
+    is_lossy: &mut bool,
 ) -> Option<Vec<Child<'a>>> {
     let stored_item = |item: BagNode<'a>| {
         let found = match marks::is_marked_list(stored) {
@@ -163,6 +271,14 @@ fn items<'a>(
         && (0..)
             .zip(&origins)
             .all(|(place, origin)| origin.is_none_or(|origin| origin == place));
+    // A new item may be an old one that has both changed and moved.
+    let mut unmatched = vacated
+        .values()
+        .flatten()
+        .filter_map(|place| old.get(*place));
+    *is_lossy |= !keeps_places
+        && origins.contains(&None)
+        && unmatched.any(|(stored, loaded)| has_unknown(*stored, *loaded));
     let item = |(place, (origin, after)): (usize, (Option<usize>, _))| {
         let origin = origin.or(keeps_places.then_some(place));
         let (stored, before) = origin.and_then(|origin| old.get(origin).copied()).unzip();
@@ -204,7 +320,7 @@ fn is_list(bag: BagNode<'_>) -> bool {
 
 /// A hash that ignores the order of fields and items, because a `HashMap` or a `HashSet` has a
 /// different order after each load.
-pub(super) fn content_hash(top: BagNode<'_>) -> u64 {
+fn content_hash(top: BagNode<'_>) -> u64 {
     let nodes = Vec::from_iter(
         [top]
             .into_iter()
@@ -239,7 +355,7 @@ fn hash_of(value: impl Hash) -> u64 {
 }
 
 /// Builds a tree whose only child has this content. `None`: the content cannot be represented as a tree.
-pub(super) fn tree_of(content: &Content) -> Option<Bag> {
+pub(crate) fn tree_of(content: &Content) -> Option<Bag> {
     let mut tree = Bag::new();
     tree.set("state", content.clone()).ok()?;
     Some(tree)
@@ -256,7 +372,15 @@ mod tests {
             Content::from_type(&json).unwrap()
         };
         let [stored, before, after, expected] = texts.map(content);
-        assert_eq!(merged(&stored, &before, &after), Some(expected));
+        let stored = tree_of(&stored).unwrap();
+        let merged = merged(
+            stored.root().child_at(0).unwrap(),
+            &before,
+            &after,
+            Declared::Patched,
+            &[],
+        );
+        assert_eq!(merged.unwrap().content, expected);
     }
 
     #[test]

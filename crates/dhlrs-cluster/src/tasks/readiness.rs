@@ -1,0 +1,39 @@
+//! Whether a member can serve calls.
+
+use dhlrs_raft::MemberStatus;
+
+/// The result of [`Cluster::readiness`](crate::Cluster::readiness).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Readiness {
+    /// The cluster has a leader, and the local replica is current.
+    Ready,
+    /// The member is joining or catching up.
+    Starting,
+    /// The member knows no leader, so writes and linearizable reads fail.
+    NoLeader,
+    /// The member takes no part while its log cannot be written.
+    LogFailing,
+    /// The member is leaving the cluster, or has left it.
+    Closed,
+}
+
+impl Readiness {
+    /// Whether this is [`Ready`](Self::Ready).
+    #[must_use]
+    pub const fn is_ready(self) -> bool {
+        matches!(self, Self::Ready)
+    }
+
+    pub(crate) const fn of(status: &MemberStatus) -> Self {
+        if status.log_failure.is_some() {
+            Self::LogFailing
+        } else if !status.leads && status.leader.is_none() {
+            Self::NoLeader
+        } else if status.has_incarnation && status.is_current && status.is_settled {
+            Self::Ready
+        } else {
+            Self::Starting
+        }
+    }
+}
