@@ -3,6 +3,8 @@
 //! A [`Node`] is one process, a store is one tree in it, and a [`StoreHandle`] reads, writes and watches a store, in this
 //! process or in another one.
 //!
+//! # Two nodes
+//!
 //! ```
 //! use dhlrs::prelude::*;
 //!
@@ -31,17 +33,68 @@
 //! # }
 //! ```
 //!
-//! Cargo features select the transports and optional parts:
+//! # Paths
 //!
-//! - `websocket` and `tcp` are enabled by default.
-//! - `nats`, `redis` and `kafka` add links and topics over those brokers.
-//! - `reticulum` adds links over a radio mesh, and `meshlog` adds the bridge to meshlogd.
-//! - `resolver-io` adds the resolvers that read files and query servers.
-//! - `cluster` adds strong (linearizable) stores on Raft, with maps, locks, queues, topics and
-//!   actors.
-//! - `files` adds import, export, backup and restore. `yaml` and `toml` add those file formats.
+//! | path | means |
+//! |---|---|
+//! | `orders.o1.status` | a *bag node*: a value, or a bag of ordered children |
+//! | `orders.#0` | the first child |
+//! | `orders.o1?colour` | an attribute |
+//! | `orders.*.status`, `orders.**` | a pattern: any one label, or any depth |
+//! | `["users", "ada@example.org"]` | labels that may contain dots |
+//! | `shop/main/orders` | a store: machine, process and name |
 //!
-//! Each part is a separate crate, re-exported here as a module.
+//! # Which call reads, and which writes
+//!
+//! Each call of a [`StoreHandle`] runs when it is awaited. Most take options first, such as `.timeout(…)` or `.if_missing()`.
+//!
+//! | for | read | write |
+//! |---|---|---|
+//! | one value | [`get_as`](StoreHandle::get_as) | [`set`](StoreHandle::set), [`remove`](StoreHandle::remove) |
+//! | a value with its attributes and revision | [`get`](StoreHandle::get) | [`set_attributes`](StoreHandle::set_attributes) |
+//! | a struct, a map or a `Vec` | [`get_into`](StoreHandle::get_into) | [`set_from`](StoreHandle::set_from) |
+//! | a change that depends on the old value | | [`update`](StoreHandle::update), [`add`](StoreHandle::add) |
+//! | a list or a log | [`read`](StoreHandle::read) | [`append`](StoreHandle::append), [`append_from`](StoreHandle::append_from) |
+//! | many records | [`search`](StoreHandle::search) | [`transaction`](StoreHandle::transaction) |
+//! | the newest value, again and again | [`follow`](StoreHandle::follow) | |
+//! | each change | [`watch`](StoreHandle::watch) | [`on`](StoreHandle::on), for a trigger that writes |
+//! | a computed or fetched value | any read | [`derive`](StoreHandle::derive), [`NodeBuilder::resolver`] |
+//!
+//! Each subscription is a `Stream`. If a write fails and [`Error::outcome_unknown`] is true, it may still have been applied.
+//!
+//! # Kinds of store
+//!
+//! The calls are the same for each kind. With [`NodeBuilder::data_dir`], a store is on disk.
+//!
+//! | kind | who accepts writes | for |
+//! |---|---|---|
+//! | [`StoreOptions::owned`] | one process | configuration, readings, the data of one service |
+//! | [`StoreOptions::replicated`] | each replica, also offline; concurrent writes merge | field work, slow or absent links |
+//! | strong, from `Cluster::store` | a quorum of members, through Raft | data that must survive the loss of a machine |
+//! | [`StoreOptions::rules`] | its rules, from the facts of other stores | alarms and conclusions |
+//! | [`StoreOptions::mirror`] | only its source | a local copy of a remote store |
+//!
+//! With the feature `cluster`, a `Cluster` also has maps, locks, queues, topics and actors.
+//!
+//! # Features
+//!
+//! | feature | adds |
+//! |---|---|
+//! | `websocket`, `tcp` (default) | links over `ws://`, `wss://` and `tcp://` |
+//! | `nats`, `redis`, `kafka`, `kafka-tls` | links and topics over those brokers |
+//! | `reticulum`, `meshlog` | links over a radio mesh; the bridge to meshlogd |
+//! | `cluster` | strong stores and their primitives |
+//! | `http` | a JSON API for the stores, with metrics and a live page |
+//! | `files`, `yaml`, `toml` | import, export, backup and restore; further formats |
+//! | `resolver-io` | resolvers that read files and query servers |
+//! | `time-zones` | names of time zones in rules |
+//!
+//! # Smaller crates
+//!
+//! `dhlrs-tree` is a reactive tree without tokio, and `dhlrs-merge-testkit` property-tests how your types merge.
+//! `dhlrs-transport` has the traits for a transport of your own. The folder `examples` of this crate has a program for each topic.
+
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 #[cfg(feature = "cluster")]
 pub use dhlrs_cluster as cluster;
@@ -68,11 +121,13 @@ pub use dhlrs_transport_tcp as tcp;
 #[cfg(feature = "websocket")]
 pub use dhlrs_transport_websocket as websocket;
 pub use {
-    dhlrs_bag as bag, dhlrs_clock as clock, dhlrs_feed as feed, dhlrs_path as path,
-    dhlrs_policy as policy, dhlrs_reducer as reducer, dhlrs_resolver as resolver,
-    dhlrs_rules as rules, dhlrs_transport as transport, dhlrs_trigger as trigger,
-    dhlrs_wire as wire,
+    dhlrs_bag as bag, dhlrs_path as path, dhlrs_policy as policy, dhlrs_reducer as reducer,
+    dhlrs_resolver as resolver, dhlrs_rules as rules, dhlrs_transport as transport,
+    dhlrs_trigger as trigger,
 };
+// Programs find the types that they need from these at the top of this crate.
+#[doc(hidden)]
+pub use {dhlrs_clock as clock, dhlrs_feed as feed, dhlrs_wire as wire};
 
 pub use dhlrs_bag::{
     Attributes, Bag, Branch, Change, ChangeKind, Content, Decimal, Edit, GuardedEdit, Label, Name,
