@@ -61,20 +61,14 @@ impl StoreHandle {
     /// [`get_into`](Self::get_into).
     ///
     /// ```
-    /// # use dhlrs_node as dhlrs;
-    /// # use dhlrs::{Error, StoreHandle};
-    /// # async fn pumps(store: StoreHandle) -> Result<(), Error> {
-    /// let depth_m: f64 = store.get_as("wells.w1.depth").await?.unwrap_or(0.0);
-    /// let village = store.get_as::<String>("wells.w1.village").await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// ```
     #[doc = example_with_store!()]
     /// store.set("pump.name", "north").await?;
     /// let name: Option<String> = store.get_as("pump.name").await?;
     /// assert_eq!(name.as_deref(), Some("north"));
+    ///
+    /// store.set("pump.name?since", 2019).await?;
+    /// assert_eq!(store.get_as::<i64>("pump.name?since").await?, Some(2019));
+    /// assert_eq!(store.get_as::<i64>("pump.name?until").await?, None);
     /// # Ok(()) }
     /// ```
     ///
@@ -86,7 +80,11 @@ impl StoreHandle {
         let Some(reading) = self.get(&path).await? else {
             return Ok(None);
         };
-        let found = match reading.value() {
+        let value = match path.query().and_then(|query| query.names().next()) {
+            Some(name) => Some(reading.attributes().get(&name).unwrap_or(&Value::Null)),
+            None => reading.value(),
+        };
+        let found = match value {
             Some(Value::Null) => return Ok(None),
             Some(value) => match T::from_value(value) {
                 Some(inner) => return Ok(Some(inner)),
