@@ -5,6 +5,7 @@ use std::fmt;
 
 use dhlrs_bag::TypedError;
 use dhlrs_path::ParsePathError;
+use dhlrs_resolver::BoundWrite;
 
 pub(crate) type Cause = Box<dyn Error + Send + Sync>;
 
@@ -57,6 +58,17 @@ impl From<ParsePathError> for TreeError {
 impl From<TypedError> for TreeError {
     fn from(error: TypedError) -> Self {
         Self::new(TreeErrorKind::WrongType, error)
+    }
+}
+
+impl From<BoundWrite> for TreeError {
+    fn from(error: BoundWrite) -> Self {
+        let BoundWrite::Hidden(path) = error else {
+            return Self::refused(error);
+        };
+        Self::refused(format!(
+            "`{path}` comes from a resolver, and cannot be written: in a struct, mark it #[serde(skip_serializing)]"
+        ))
     }
 }
 

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_bag::{
-    Bag, BagNode, Changes, Content, Edit, GuardedEdit, Meta, Snapshot, SubscriberId, Value, marks,
+    Bag, BagNode, Changes, Content, Edit, GuardedEdit, Meta, Snapshot, SubscriberId, Tree, Value,
+    marks,
 };
 use dhlrs_path::{Path, Pattern, Query};
 use dhlrs_resolver::{Call, LazyNode, Output, ResolveError, Slot, Trail};
@@ -121,16 +122,23 @@ impl ReactiveTree {
         })
     }
 
-    /// Drops the cached values at and below a path, so that the next read calls their resolvers.
+    /// Drops the cached values at, below and around a path, so that the next read calls their resolvers.
     pub fn invalidate(&mut self, path: &str) -> Result<(), TreeError> {
-        self.edit(Edit::Invalidate {
-            path: path.parse()?,
-        })
+        let path = path.parse()?;
+        let trail = Trail::new(self.bag.snapshot(), &path);
+        let around = trail
+            .next_resolver(self.lazy.bound(), |_| false)
+            .map_err(TreeError::refused)?;
+        let path = around.map_or(path, |lazy| lazy.place);
+        drop(trail);
+        self.edit(Edit::Invalidate { path })
     }
 
     /// Applies any other edit, such as a move.
     pub fn edit(&mut self, edit: impl Into<GuardedEdit>) -> Result<(), TreeError> {
-        self.apply(&edit.into(), Meta::default())?;
+        let edit = edit.into();
+        refuse_item(&self.bag, edit.edit.path())?;
+        self.apply(&edit, Meta::default())?;
         self.notify();
         Ok(())
     }
@@ -153,7 +161,8 @@ impl ReactiveTree {
     }
 
     /// Lets `resolver` provide the value or the branch at a path, where writes are then refused. A result is cached for
-    /// `cache_time`; [`Duration::MAX`] keeps it until it is [invalidated](Self::invalidate). Triggers see each changed result.
+    /// `cache_time`; [`Duration::MAX`] keeps it until it is [invalidated](Self::invalidate). A changed result is one
+    /// change of its whole path, also for a trigger below it.
     ///
     /// A pattern with wildcards covers only existing bag nodes. Create one by setting it to [`Value::Null`]. The resolver gets
     /// its path, and its attributes as parameters.
@@ -196,6 +205,7 @@ impl ReactiveTree {
             trail = trail.enter(&lazy, &result).map_err(failed)?;
         }
         let rest = trail.rest().map_err(failed)?;
+        refuse_item(&trail.tree, &rest)?;
         match path.query() {
             None => Ok(Found::Node(trail.tree, rest)),
             Some(query) => attribute(trail.tree.node(&rest), query),
@@ -250,9 +260,7 @@ impl ReactiveTree {
             self.show(outputs);
             return Ok(());
         }
-        bound
-            .check(&self.bag, &guarded.edit)
-            .map_err(TreeError::refused)?;
+        bound.check(&self.bag, &guarded.edit)?;
         let mut ops = self.bag.order(guarded).map_err(TreeError::refused)?;
         marks::keep_numbers(&self.bag, &mut ops, |_| false);
         let revision = self.bag.revision() + 1;
@@ -332,6 +340,21 @@ impl ReactiveTree {
             self.show(outputs);
         }
     }
+}
+
+/// A list of scalars is one value, so a path into it would find nothing.
+fn refuse_item(tree: &Tree, path: &Path<'_>) -> Result<(), TreeError> {
+    let Some(list) = path.parent().and_then(|list| tree.node(&list)) else {
+        return Ok(());
+    };
+    if list.value().and_then(Value::as_list).is_none() {
+        return Ok(());
+    }
+    let message = format!(
+        "`{}` is a list of scalars, which is one value: read and write it whole",
+        list.label()
+    );
+    Err(TreeError::new(TreeErrorKind::WrongType, message))
 }
 
 fn attribute(node: Option<BagNode<'_>>, query: Query<'_>) -> Result<Found, TreeError> {

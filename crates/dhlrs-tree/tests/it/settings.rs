@@ -95,3 +95,30 @@ fn a_resolver_runs_again_after_a_panic() {
     tree.invalidate("n").unwrap();
     assert_eq!(tree.get("n").unwrap(), Some(3.into()));
 }
+
+#[test]
+fn a_path_into_a_list_of_scalars_is_refused() {
+    let mut tree = tree();
+    tree.set_from("recent", &["a", "b"]).unwrap();
+    assert_eq!(
+        tree.get("recent.#0").unwrap_err().kind(),
+        TreeErrorKind::WrongType
+    );
+    assert_eq!(
+        tree.remove("recent.0").unwrap_err().kind(),
+        TreeErrorKind::WrongType
+    );
+}
+
+#[test]
+fn a_path_below_a_resolver_invalidates_its_result() {
+    let (mut tree, mut widths) = (tree(), 1..);
+    tree.resolve("next", Duration::MAX, move |_| {
+        Ok(widths.next().map(window))
+    })
+    .unwrap();
+    for width in [1, 2] {
+        assert_eq!(tree.get("next.width").unwrap(), Some(width.into()));
+        tree.invalidate("next.width").unwrap();
+    }
+}
