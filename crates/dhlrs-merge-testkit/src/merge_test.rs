@@ -67,6 +67,7 @@ impl<T: Serialize + DeserializeOwned + Debug> MergeTest<T> {
     }
 
     /// Binds your own policy, as [`policy`](Self::policy) does. It gets the distinct concurrent values, the oldest first.
+    /// If it returns `None` or panics, the values stay in conflict, and the document has a list of them.
     #[must_use]
     pub fn custom_policy(
         self,

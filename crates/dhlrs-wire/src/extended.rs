@@ -102,7 +102,7 @@ pub enum Extra {
     #[doc(hidden)]
     Lead(u64),
     /// An idempotency key. The store applies only the first write with this key, and answers each retry with that
-    /// write's [receipt](Written::receipt).
+    /// write's receipt.
     #[doc(hidden)]
     Once(Once),
     /// Sets the TTL of a bag node, after the edits of an atomic write.

@@ -59,7 +59,7 @@ impl StoreOptions {
         options
     }
 
-    /// Gives each [consumed](Self::consume) value its time of arrival, as [`SetBuilder::stamp`](crate::builders::SetBuilder::stamp) does.
+    /// Gives each [consumed](Self::consume) value its time of arrival, as [`SetBuilder::stamp`](crate::SetBuilder::stamp) does.
     #[must_use]
     pub const fn stamp_commands(mut self) -> Self {
         self.stamps_commands = true;
