@@ -1,5 +1,9 @@
 //! Handles, and the builders of their requests.
 
+// The documentation lists the calls of a store in the order of these modules, so the main calls come first.
+pub(crate) mod store_handle;
+pub(crate) mod typed;
+
 pub(crate) mod any_member;
 pub(crate) mod attachments;
 pub(crate) mod backlogs;
@@ -13,6 +17,4 @@ pub(crate) mod read;
 pub(crate) mod replica;
 pub(crate) mod request;
 pub(crate) mod search;
-pub(crate) mod store_handle;
-pub(crate) mod typed;
 pub(crate) mod write;
