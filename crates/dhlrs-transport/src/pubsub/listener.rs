@@ -248,7 +248,7 @@ impl<'a> Switch<'a> {
         let _ = self.answers.try_send((id, answer));
     }
 
-    /// Creates a channel. Returns `false` if the channel limit or the backlog limit has been reached.
+    /// Creates a channel. Returns `false` at the channel limit or the backlog limit, or if the listener was dropped.
     fn open(&mut self, id: Id) -> bool {
         let place = self.accepted.try_reserve().ok();
         let Some(place) = place.filter(|_| self.streams.len() < CHANNELS_MAX) else {
@@ -262,7 +262,7 @@ impl<'a> Switch<'a> {
         };
         let peer = self.address.url.to_string();
         let (channel, pump) = pump::channel(Arc::clone(&stream), route, peer);
-        self.streams.insert(id, stream);
+        self.streams.insert(id, Arc::clone(&stream));
         self.pumps.spawn(async move {
             pump.await;
             id
@@ -272,7 +272,13 @@ impl<'a> Switch<'a> {
             warn!("{url} has {CHANNELS_MAX} connections, and accepts no more peers");
         }
         place.send(Box::new(channel));
-        true
+        // If the listener was dropped after the reservation, the channel stays in the queue for as long as this task
+        // runs. This task waits for the channel's pump, so end the pump.
+        let is_orphan = self.accepted.is_closed();
+        if is_orphan {
+            stream.lose();
+        }
+        !is_orphan
     }
 }
 
