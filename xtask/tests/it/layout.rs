@@ -28,7 +28,7 @@ fn no_import_of_the_engine_points_up() {
 fn no_import_of_the_node_points_up() {
     check(
         "dhlrs-node",
-        "error clock entropy config disk mailbox net runtime api topics admin node",
+        "examples error clock entropy config disk mailbox net runtime api topics admin node",
     );
 }
 
@@ -52,7 +52,7 @@ fn no_import_of_raft_points_up() {
 fn no_import_of_the_cluster_points_up() {
     check(
         "dhlrs-cluster",
-        "error mutex clock given json layout config process tasks discovery member lock actor map queue topic cluster",
+        "examples error mutex clock given json layout config process tasks discovery member lock actor map queue topic cluster",
     );
 }
 

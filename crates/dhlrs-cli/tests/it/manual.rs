@@ -5,8 +5,8 @@
 //!
 //! - `sh`: the shell runs it.
 //! - `text`: the last command before it prints this.
-//! - `rust`: an example of `dhlrs` has these lines. The blocks of the README and of `rust.md` are documentation
-//!   tests.
+//! - `rust`: an example of `dhlrs` has these lines. The blocks of the README, `primitives.md` and `rust.md` are
+//!   documentation tests.
 //! - `python`: `cargo xtask topics` runs these lines.
 //! - any language with a file's name, such as `toml shop.toml`: the block is written to this file.
 //!
@@ -32,6 +32,13 @@ const EXPECTED_NOTES: [&str; 3] = [
     "nothing was written",
     "is revoked permanently",
     "listens only on loopback",
+];
+
+/// The pages whose Rust blocks are documentation tests.
+const WITH_DOCUMENTATION_TESTS: [&str; 3] = [
+    "README.md",
+    "docs/guides/primitives.md",
+    "docs/guides/rust.md",
 ];
 
 /// The page whose Python programs `cargo xtask topics` runs.
@@ -159,9 +166,7 @@ fn run_section(
                 commands.extend(own.filter(|command| !command.starts_with("cargo ")));
             }
             ("text", "") => drop(outputs.insert(commands.len().checked_sub(1).unwrap(), block)),
-            ("rust", "") if ["README.md", "docs/guides/rust.md"].contains(&page) => {}
-            // A documentation test compiles it.
-            ("rust", "no_run") if ["README.md", "docs/guides/primitives.md"].contains(&page) => {}
+            ("rust", "" | "no_run") if WITH_DOCUMENTATION_TESTS.contains(&page) => {}
             ("python", "") if page == BROKERS => {}
             ("rust", "") if examples.contains(&without_space(block)) => {}
             ("rust", "") => return Err(format!("not in an example:\n{block}")),

@@ -20,7 +20,7 @@ use crate::config::identity::Identity;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::disk::spool::vfs_for_logs;
 use crate::disk::{Disks, VfsDisks};
-use crate::error::NodeError;
+use crate::error::{Error, NodeError};
 use crate::mailbox::shared::Shared;
 use crate::node::Node;
 use crate::node::start::start;
@@ -363,7 +363,7 @@ impl NodeBuilder {
         self.resolver(name, options, move |call| {
             let shared = started.get().and_then(Weak::upgrade);
             let running = shared.map(|shared| run(call, NodeHandle { shared }));
-            async move { running.ok_or_else(crate::Error::closed)?.await }
+            async move { running.ok_or_else(Error::closed)?.await }
         })
     }
 
