@@ -59,7 +59,7 @@ export class UpdateTurn {
     else if (targets[0].op !== "update") this.#isSuperseded = true;
     if (this.#isSuperseded || this.#hasWarned) return;
     this.#hasWarned = true;
-    console.warn(`dhlrs: the update function for \`${this.#path}\` has taken over ${CHANGE_MS_MAX} ms, so later writes to that path no longer wait for it`);
+    console.warn(`dhlrs: the update function for \`${this.#path}\` has taken over ${CHANGE_MS_MAX} ms, so later writes of its path go first`);
   }
 
   #check() {

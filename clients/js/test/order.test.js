@@ -113,7 +113,7 @@ test("the function of an update can wait for a write of its own path", async (t)
   const store = connect(node.url).store("main");
   const { value } = await store.update("nested", async (old) => (old ? old + 1 : store.set("nested", 5).then(() => 0)));
   assert.equal(value, 6);
-  assert.match(warnings[0], /later writes to that path no longer wait for it/);
+  assert.match(warnings[0], /later writes of its path go first/);
 });
 
 test("a slow update never replaces a later write, and builds on a later update", async (t) => {

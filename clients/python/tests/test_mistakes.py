@@ -86,7 +86,7 @@ class Mistakes(DocumentCase):
         for content in ("plan.pdf", Path("plan.pdf"), io.StringIO("plan")):
             with self.assertRaisesRegex(TypeError, "binary file"):
                 self.documents.attach("room", content)
-        with self.assertRaisesRegex(TypeError, "a label must be a str, not 7"):
+        with self.assertRaisesRegex(TypeError, "a label is a str, not 7"):
             self.documents.get(["rooms", 7])
         unawaited = asyncio.sleep(0)
         self.addCleanup(unawaited.close)

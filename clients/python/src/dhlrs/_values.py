@@ -169,7 +169,7 @@ def checked_label(label: object) -> str:
         return label
     if isinstance(label, UUID):
         return str(label)
-    raise TypeError(f"a label must be a str, not {label!r}")
+    raise TypeError(f"a label is a str, not {label!r}")
 
 
 def encode_scalar(value: object) -> Any:
