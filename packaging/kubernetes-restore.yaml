@@ -28,7 +28,7 @@ spec:
   containers:
     - name: restore
       # Put the name of your registry in front.
-      image: dhlrs:0.1.2
+      image: dhlrs:0.1.3
       command: [sleep, infinity]
       securityContext:
         allowPrivilegeEscalation: false
