@@ -76,6 +76,10 @@ impl Ground for OwnedTree<'_> {
         self.bag
     }
 
+    fn has_deadlines(&self) -> bool {
+        self.expiring.present.was_used
+    }
+
     fn has_deadline(&self, id: NodeId) -> bool {
         self.expiring.present.get(id).is_some()
     }

@@ -1,6 +1,6 @@
 //! The deadlines that a write sets and clears.
 
-use dhlrs_bag::{BagNode, Edit, NodeId, Precondition, Tree};
+use dhlrs_bag::{BagNode, Edit, NodeId, Tree};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Refusal, RefusalKind, Ttl};
 
@@ -52,8 +52,7 @@ impl<'a> Expiring<'a> {
         })
     }
 
-    /// Records an edit that is about to be applied. Replacing the content clears the deadline, unless the writer has
-    /// read the old content.
+    /// Records an edit that is about to be applied.
     pub(crate) fn note(&mut self, tree: &Tree, edit: &Edit) {
         if let Edit::Set {
             path,
@@ -64,7 +63,7 @@ impl<'a> Expiring<'a> {
             && path.query().is_none()
             && let Some(node) = tree.stored_node(path)
             && self.present.get(node.id()).is_some()
-            && !self.is_update(path)
+            && self.edits.clears_deadline(path)
         {
             self.record.push((node.id(), None));
         }
@@ -107,14 +106,6 @@ impl<'a> Expiring<'a> {
             self.record.push((node.id(), deadline));
         }
         Ok(std::mem::take(&mut self.record))
-    }
-
-    fn is_update(&self, written: &Path<'_>) -> bool {
-        self.edits.is_update_of(written)
-            || self.edits.edits.iter().any(|edit| {
-                matches!(edit.precondition, Some(Precondition::Revision(_)))
-                    && written.starts_with(edit.edit.path())
-            })
     }
 }
 

@@ -78,6 +78,15 @@ impl<'a> Edits<'a> {
         self.extras.iter().any(guards)
     }
 
+    /// Whether new content at this path clears its deadline. It does, unless the writer has read the old content.
+    pub(crate) fn clears_deadline(self, written: &Path<'_>) -> bool {
+        let guards = |edit: &GuardedEdit| {
+            matches!(edit.precondition, Some(Precondition::Revision(_)))
+                && written.starts_with(edit.edit.path())
+        };
+        !self.is_update_of(written) && !self.edits.iter().any(guards)
+    }
+
     fn parts(self) -> impl Iterator<Item = Part<'a>> {
         let adds = Extra::adds(self.extras).map(|(path, amount)| Part::Add(path, amount));
         self.edits.iter().map(Part::Edit).chain(adds)
@@ -264,6 +273,11 @@ pub(crate) struct Stands<'a> {
 pub(crate) trait Ground {
     /// Returns the tree after the edits so far.
     fn bag(&self) -> &Bag;
+
+    /// Whether any bag node may have a TTL.
+    fn has_deadlines(&self) -> bool {
+        false
+    }
 
     /// Whether the bag node has a TTL.
     fn has_deadline(&self, _id: NodeId) -> bool {

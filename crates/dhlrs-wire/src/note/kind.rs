@@ -78,6 +78,8 @@ kinds! {
     ScalarList "scalar_list" "read or write the whole list",
     /// A replaced bag has lost the attributes, the file or the TTL of a child that it still has.
     MetadataDropped "metadata_dropped" "`update` keeps them",
+    /// A write without a TTL has replaced a bag node that had one.
+    TtlCleared "ttl_cleared" "give the TTL with each such write, or use `update`, which keeps it",
     /// A replaced bag has a string in place of a decimal, a timestamp or bytes.
     TypeLost "type_lost" "read and write the values with their types",
     /// A read shows null for a value that no read has resolved yet.
@@ -137,6 +139,10 @@ impl NoteKind {
             Self::MetadataDropped => (
                 "`set --type json --update` keeps them",
                 "`update` keeps them, as does a patch of only the changed fields",
+            ),
+            Self::TtlCleared => (
+                "give --ttl with each `set`, or set only the changed fields",
+                "give the TTL with each such write, or use `update` or a patch, which keep it",
             ),
             Self::TypeLost => (
                 r#"tag such a value, as in {"$dec":"1.50"}, or set only the changed fields"#,
