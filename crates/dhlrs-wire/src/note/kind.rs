@@ -54,6 +54,8 @@ kinds! {
     PositionIgnored "position_ignored" "`move_to` moves an existing bag node",
     /// A merge policy has kept another value.
     Overruled "overruled" "to claim a path, write it with `if_missing`",
+    /// An offline replica already had the value, and has written nothing.
+    UnchangedOffline "unchanged_offline" "`confirm` writes the value anyway",
     /// A merge policy compares a string with a number, and has kept the old value.
     TextAmongNumbers "text_among_numbers" "remove the bag node, and then write only numbers",
     /// An append has created an object, not a list.
@@ -119,6 +121,10 @@ impl NoteKind {
             Self::Overruled => (
                 "to claim a path, write it with --if-missing",
                 "to claim a path, write it on the condition that it is missing",
+            ),
+            Self::UnchangedOffline => (
+                "--confirm writes the value anyway",
+                "the option `confirm` writes the value anyway",
             ),
             Self::AppendedToObject => (
                 "make the first append with --list for a list, or with --keyed for an object",

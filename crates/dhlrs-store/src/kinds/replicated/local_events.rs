@@ -9,7 +9,7 @@ use dhlrs_wire::{Extra, Intent, Refusal, RefusalKind};
 
 use crate::durable::record::{OwnChange, Record};
 use crate::durable::replica::DraftId;
-use crate::kinds::replicated::merge_warnings::overruled_note;
+use crate::kinds::replicated::merge_warnings::{overruled_note, unchanged_note};
 use crate::kinds::replicated::plan::{Plan, Planner};
 use crate::kinds::replicated::replica::reduced_at;
 use crate::kinds::replicated::writing::Unwritten;
@@ -115,6 +115,12 @@ impl Replicated {
             ordered.notes.extend(overruled_note(bag, path, kept));
         }
         if transactions.is_empty() {
+            if cx.neighbours.is_empty() {
+                ordered.notes.extend(
+                    unchanged_note(replica, planner.intent)
+                        .filter(|_| replacements.overruled.is_none()),
+                );
+            }
             ordered.changes = bag.apply(&local, revision);
             return Ok((ordered, Decided::Ops(Vec::new())));
         }

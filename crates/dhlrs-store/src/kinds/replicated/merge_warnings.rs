@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::formats::value_to_json;
-use dhlrs_bag::{Bag, BagNode, Change, Value};
+use dhlrs_bag::{Bag, BagNode, Change, Content, Edit, GuardedEdit, Value};
 use dhlrs_path::{Path, Pattern};
 use dhlrs_policy::{PolicyBindings, PolicyName};
 use dhlrs_reducer::Reducer;
-use dhlrs_wire::{Note, NoteKind};
+use dhlrs_wire::{Intent, Note, NoteKind, WriteOrigin};
 
+use crate::kinds::replicated::replica::Replica;
 use crate::port::{Output, Outputs};
 
 #[derive(Debug, Default)]
@@ -115,6 +116,31 @@ pub(super) fn overruled_note(bag: &Bag, path: &Path<'_>, kept: &Value) -> Option
         value_to_json(kept)
     );
     Some(Note::new(kind, path, message))
+}
+
+/// The note for a caller whose `set` of one value has written nothing, in a store that others write too. A saved record
+/// gets none: it is meant to write only its differences.
+pub(super) fn unchanged_note(replica: &Replica, intent: &Intent) -> Option<Note> {
+    let [
+        GuardedEdit {
+            edit:
+                Edit::Set {
+                    path,
+                    content: Some(Content::Value(_)),
+                    ..
+                },
+            ..
+        },
+    ] = &intent.edits[..]
+    else {
+        return None;
+    };
+    let mut feeds = replica.feeds.set().frontier();
+    let is_shared = feeds.any(|(feed, _)| !replica.written.contains_key(&feed));
+    (is_shared && intent.origin() == WriteOrigin::Caller).then(|| {
+        let message = format!("nothing was written, because `{path}` already has this value here. This replica is offline, so an earlier write at another replica can still win");
+        Note::new(NoteKind::UnchangedOffline, path, message)
+    })
 }
 
 /// Returns a bag that matches the pattern, and that the change has written or bound to a policy.
