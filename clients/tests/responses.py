@@ -253,6 +253,7 @@ def read(call: Caller, store: str, bag: str) -> None:
 
 def edit_documents(call: Caller, store: str) -> None:
     call("PUT", f"{store}/todo?parts", [{"n": 1}])
+    call("PUT", f"{store}/todo?confirm", [{"n": 1}])
     call("PUT", f"{store}/todo?update&files", [{"n": 2}])
     label = call("POST", f"{store}/todo?at=0", {"n": 3}, 201)["label"]
     for side in ("before", "after"):

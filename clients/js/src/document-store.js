@@ -194,15 +194,16 @@ export class DocumentStore extends BaseStore {
    *
    * @param {Path} path
    * @param {unknown} value
-   * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown }} [options] With `parts`, a large document may take several transactions.
+   * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown, confirm?: boolean }} [options] With `parts`, a large document may take
+   *   several transactions. With `confirm`, a replica writes even the values that it already has.
    * @returns {Promise<Written>}
    */
-  async set(path, value, { parts, files, base, ...options } = {}) {
+  async set(path, value, { parts, files, base, confirm, ...options } = {}) {
     if (base !== undefined) {
       const body = `{"base":${formatDocument(base)},"value":${formatDocument(value)}}`;
-      return this._write(this._url(path), { method: "PUT", query: { base: true, parts, files }, body }, options);
+      return this._write(this._url(path), { method: "PUT", query: { base: true, parts, files, confirm }, body }, options);
     }
-    return this.#edit("set", path, { method: "PUT", query: { parts, files }, body: formatDocument(value) }, options);
+    return this.#edit("set", path, { method: "PUT", query: { parts, files, confirm }, body: formatDocument(value) }, options);
   }
 
   /** @type {BaseStore["remove"]} */

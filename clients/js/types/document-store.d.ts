@@ -128,12 +128,14 @@ export class DocumentStore extends BaseStore {
      *
      * @param {Path} path
      * @param {unknown} value
-     * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown }} [options] With `parts`, a large document may take several transactions.
+     * @param {WriteOptions & FileOptions & { parts?: boolean, base?: unknown, confirm?: boolean }} [options] With `parts`, a large document may take
+     *   several transactions. With `confirm`, a replica writes even the values that it already has.
      * @returns {Promise<Written>}
      */
-    set(path: Path, value: unknown, { parts, files, base, ...options }?: WriteOptions & FileOptions & {
+    set(path: Path, value: unknown, { parts, files, base, confirm, ...options }?: WriteOptions & FileOptions & {
         parts?: boolean;
         base?: unknown;
+        confirm?: boolean;
     }): Promise<Written>;
     patch(path: Path, patch: unknown, options?: WriteOptions & FileOptions): Promise<Written & {
         removed_files?: string[];

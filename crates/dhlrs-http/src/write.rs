@@ -383,6 +383,9 @@ impl Writer<'_> {
             check_place(self.principal, Right::Write, self.target, &holder)?;
             write = write.if_locked(&holder);
         }
+        if self.parameters.flag("confirm")? {
+            write = write.confirm();
+        }
         if let Some(reason) = self.parameters.text("reason") {
             write = write.reason(reason);
         }

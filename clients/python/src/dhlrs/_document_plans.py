@@ -184,8 +184,11 @@ def replace(
     parts: bool = False,
     files: bool = False,
     base: Any = None,
+    confirm: bool = False,
 ) -> Plan[Revision]:
     """Replaces a document. With `parts`, a large one may take several transactions.
+
+    With `confirm`, a replica writes even the values that it already has.
 
     With `base`, the document that a form has read, it writes only the difference from it. It fails
     with `precondition_failed` if the record is gone, or if a changed field has got a third value.
@@ -194,6 +197,7 @@ def replace(
     body = encode(value if base is None else {"base": base, "value": value})
     request = write("PUT", store.url(path), flag, body, only_if, reason, ttl_s, files=_flag(files))
     request.options["base"] = _flag(base is not None)
+    request.options["confirm"] = _flag(confirm)
     answer = yield request
     return written_of(answer.json)
 

@@ -45,6 +45,7 @@ impl<'a> DocumentWriter<'a> {
             "attachment",
             "update",
             "base",
+            "confirm",
             "parts",
             "files",
             "ttl",
@@ -181,6 +182,7 @@ impl<'a> DocumentWriter<'a> {
         let options = WriteOptions {
             files: self.0.parameters.flag("files")?,
             parts: self.0.parameters.flag("parts")?,
+            confirm: self.0.parameters.flag("confirm")?,
             ..WriteOptions::default()
         };
         Ok(DocumentDriver {
