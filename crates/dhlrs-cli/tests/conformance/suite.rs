@@ -86,8 +86,9 @@ pub(crate) fn passes(
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// The kinds that need a rig of their own: a store with a derived value, several shards, or an earlier release.
-const TESTED_ELSEWHERE: [NoteKind; 3] = [
+/// The kinds that need a rig of their own: a watch, a store with a derived value, several shards, or an earlier release.
+const TESTED_ELSEWHERE: [NoteKind; 4] = [
+    NoteKind::FieldsUnwatched,
     NoteKind::DerivedLeftOut,
     NoteKind::OtherShards,
     NoteKind::Other,

@@ -78,6 +78,25 @@ fn a_record_that_comes_whole_is_one_line_for_an_address_and_its_value_for_a_patt
 }
 
 #[test]
+fn a_pattern_that_misses_the_fields_of_records_gets_a_note() {
+    let (world, server) = with_server();
+    server
+        .dhlrs(&world, &["set", "//main/orders.o1.status", "new"])
+        .ok();
+    let notes = |words: &[&str]| {
+        let words = [&["watch", "--from", "1", "--count", "1"][..], words].concat();
+        server.dhlrs(&world, &words).err
+    };
+    let noted = notes(&["//main/orders.*"]);
+    assert!(
+        noted.contains("note: ") && noted.contains("watch `orders.**`"),
+        "{noted}"
+    );
+    assert!(!notes(&["//main/orders.**"]).contains("note: "));
+    assert!(!notes(&["//main/orders.*", "--kind", "insert"]).contains("note: "));
+}
+
+#[test]
 fn a_watch_in_json_reports_the_author_and_the_reason() {
     let (world, server) = with_server();
     let mut watch = watch(&world, &server, &["//main", "--count", "1", "--json"]);

@@ -88,6 +88,8 @@ kinds! {
     Unresolved "unresolved" "read that path itself to resolve it",
     /// A read of stored data leaves out a derived value.
     DerivedLeftOut "derived_left_out" "read that path itself for its present value",
+    /// The pattern of a watch ends in `*`, so it misses the changes inside records.
+    FieldsUnwatched "fields_unwatched" "end the pattern in `**`",
     /// An export leaves out TTLs.
     TtlLeftOut "ttl_left_out" "a backup keeps TTLs",
     /// An export shows one side of a conflict.

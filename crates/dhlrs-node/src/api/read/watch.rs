@@ -11,8 +11,8 @@ use dhlrs_engine::CallId;
 use dhlrs_engine::port::Input;
 use dhlrs_path::{ParsePathError, StoreName};
 use dhlrs_wire::{
-    AnyReply, Delivery, Kinds, LiveSearch, Refusal, RefusalKind, Revision, RevisionFrom, Selection,
-    Watch as WatchRequest, WatchedChanges,
+    AnyReply, Delivery, Kinds, LiveSearch, Note, NoteKind, Refusal, RefusalKind, Revision,
+    RevisionFrom, Selection, Watch as WatchRequest, WatchedChanges,
 };
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
@@ -97,6 +97,30 @@ impl WatchBuilder {
         self.timeout = timeout;
         self
     }
+
+    /// The note on a pattern that matches records, but not their fields. Whoever names kinds has chosen with care.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn note(&self) -> Option<Note> {
+        let Ok(Selection::Pattern(pattern)) = &self.selection else {
+            return None;
+        };
+        let ends_in_star =
+            pattern.step_texts().next_back() == Some("*") && pattern.query().is_none();
+        (ends_in_star && self.kinds.0.is_empty() && self.live.is_none()).then(|| {
+            let message = format!(
+                "a watch of `{pattern}` does not report changes inside the bags that it matches"
+            );
+            Note::new(
+                NoteKind::FieldsUnwatched,
+                &pattern.literal_prefix(),
+                message,
+            )
+            .with_remedy(format!(
+                "to follow the fields of records, watch `{pattern}*`"
+            ))
+        })
+    }
 }
 
 impl IntoFuture for WatchBuilder {
@@ -105,6 +129,7 @@ impl IntoFuture for WatchBuilder {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
+            let bag_note = self.note().map(Box::new);
             let watch = WatchRequest {
                 selection: self.selection?,
                 from: self.from,
@@ -112,7 +137,7 @@ impl IntoFuture for WatchBuilder {
                 credit: self.credit,
                 node: None,
             };
-            match self.handle.is_of_any_member() {
+            let begun = match self.handle.is_of_any_member() {
                 true => {
                     at_any_member(self.timeout, |left| {
                         begin(
@@ -135,7 +160,10 @@ impl IntoFuture for WatchBuilder {
                     )
                     .await
                 }
-            }
+            };
+            let mut begun = begun?;
+            begun.bag_note = bag_note;
+            Ok(begun)
         })
     }
 }
@@ -196,6 +224,7 @@ async fn begin(
         partial: None,
         then: None,
         over: false,
+        bag_note: None,
     };
     let begun = shared.while_driven(begins).await.and_then(Result::ok);
     match begun.ok_or_else(Error::closed)?? {
@@ -222,6 +251,8 @@ pub struct Watch {
     /// The event that followed an incomplete revision, and is delivered next.
     then: Option<WatchEvent>,
     over: bool,
+    /// Logged when the first bag arrives: for plain values, the pattern is right.
+    bag_note: Option<Box<Note>>,
 }
 
 /// An item of a [`Watch`].
@@ -344,6 +375,13 @@ impl Stream for Watch {
                 return Poll::Ready(None);
             }
             let delivery = ready!(this.incoming.poll_recv(context));
+            if let Some(Delivery::Changes(piece)) = &delivery
+                && let Some(note) = this
+                    .bag_note
+                    .take_if(|_| piece.changes.iter().any(|change| change.new.is_branch()))
+            {
+                this.life.shared.notes.log(&[*note]);
+            }
             if let Some(event) = this.take(delivery) {
                 return Poll::Ready(Some(event));
             }
