@@ -48,6 +48,8 @@ pub struct BackupReport {
     pub unsearched: Vec<FileError>,
     /// Whether the backup has a copy of the node's access file.
     pub has_access_file: bool,
+    /// Whether the directory has kept history, which was left out for lack of [`Backup::with_history`].
+    pub lacks_history: bool,
     /// The entries of the directory that do not belong to the node, and were not copied.
     pub left_out: Vec<String>,
 }
@@ -123,7 +125,14 @@ impl Backup {
                 && !name.ends_with(".tmp")
                 && !target.join(name).exists()
         };
+        let has_history = |(dir, store): (&DataDir<OsVfs>, &str)| {
+            dir.kept_history(store).is_ok_and(|kept| kept.is_kept())
+        };
         let mut report = BackupReport {
+            lacks_history: !self.with_history
+                && data
+                    .walk()
+                    .is_ok_and(|dirs| stores_of(&dirs).any(has_history)),
             bytes: self.progress.done,
             has_access_file: dirs
                 .iter()

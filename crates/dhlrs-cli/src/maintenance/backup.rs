@@ -33,6 +33,7 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         missing_attachments,
         unsearched,
         has_access_file,
+        lacks_history,
         mut left_out,
         ..
     } = report.map_err(|cause| not_made(cause, target))?;
@@ -67,6 +68,15 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         })?;
     }
     remark_missing(&missing, &unsearched, json);
+    if lacks_history {
+        let message = "the backup lacks the history that `serve --keep-history` has kept";
+        remark(
+            "history_left_out",
+            message,
+            "add --history to include it",
+            json,
+        );
+    }
     if !left_out.is_empty() {
         left_out.truncate(NAMES_SHOWN_MAX);
         let message = format!(

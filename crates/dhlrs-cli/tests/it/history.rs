@@ -155,7 +155,11 @@ fn only_a_backup_with_history_has_the_changes_before_its_checkpoints() {
             .ok();
         host.world.path("data/stores/main/history").exists()
     });
-    host.run("dhlrs set //main/limit 2; dhlrs backup data plain; dhlrs backup data whole --history; dhlrs verify whole").ok();
+    host.run("dhlrs set //main/limit 2").ok();
+    says(&host.run("dhlrs backup data plain"), 0, &["add --history"]);
+    let copied = host.run("dhlrs backup data whole --history; dhlrs verify whole");
+    assert!(!copied.err.contains("--history"), "{}", copied.err);
+    copied.ok();
     let whole = host.run("dhlrs log //main/limit --from whole");
     assert_eq!(whole.err, "");
     assert_eq!(
