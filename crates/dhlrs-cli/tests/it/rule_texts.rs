@@ -60,9 +60,21 @@ fn a_load_lists_the_rules_that_differ_and_the_reactions_that_repeat() {
     assert_eq!(tried(""), "rule warm goes\nrule low goes\nrule late goes");
 
     node.terminate();
+    world.file("cold.rules", COLD.replace("\"warm\"", "\"hot\""));
+    let node = lab(&world);
+    until("the second call", || {
+        node.dhlrs(&world, &["get", "//watch/fired.hot"]).code == 0
+    });
+    let log = node.terminate().err;
+    assert!(
+        log.contains("rule hot react to existing matches (1)"),
+        "{log}"
+    );
+    assert_eq!(log.matches("existing matches").count(), 1, "{log}");
+
     world.file("cold.rules", "");
     let log = lab(&world).terminate().err;
-    assert!(log.contains("removes rules: warm, low, late"), "{log}");
+    assert!(log.contains("removes rules: hot, low, late"), "{log}");
 }
 
 #[test]

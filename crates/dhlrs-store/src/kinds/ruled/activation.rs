@@ -1,11 +1,12 @@
 //! Activates rule sets: at start-up, when a new one is written, and when the rules restart.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
 
 use dhlrs_bag::{Attributes, Edit, Name, Snapshot, Text, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
-use dhlrs_rules::{Changes, Options, REACTIONS_MAX, Reasoner, Rules, Step};
+use dhlrs_rules::{Changes, Options, REACTIONS_MAX, Reasoner, RecordState, Rules, Step};
 
 use crate::durable::freshness::UpToDate;
 use crate::kinds::Concluded;
@@ -135,9 +136,13 @@ impl Ruled {
         concluded
             .warnings
             .extend(own_facts::field_warnings(&old, &new, tree));
-        if let [.., gone] = old.differences(&new)
-            && !gone.is_empty()
-        {
+        let [added, changed, gone] = old.differences(&new);
+        self.edited_rules = added
+            .into_iter()
+            .chain(changed)
+            .map(ToOwned::to_owned)
+            .collect();
+        if !gone.is_empty() {
             let gone = gone.join(", ");
             concluded
                 .warnings
@@ -248,6 +253,7 @@ impl Ruled {
         } = self.gaps(&tree);
         self.resumes = false;
         let step = self.first_step(cx, now, rules, skips)?;
+        warnings.extend(self.edited_rule_warnings(&step));
         let logs = step.logs.iter().map(ToString::to_string).collect();
         let reasoner = self.reasoner.as_ref()?;
         // Only the first rule set needs the list of all conclusions. For later rule sets, the evaluation step reports
@@ -400,6 +406,25 @@ impl Ruled {
         };
         reasoner.set_uncertain(self.analysis.reactions_of(doubted));
         Some(reasoner)
+    }
+
+    /// Warns of each rule of a changed file that finds matches at once. A renamed rule has lost its records.
+    fn edited_rule_warnings(&mut self, first: &Step) -> Vec<String> {
+        let edited = std::mem::take(&mut self.edited_rules);
+        let warning = |rule: &String| {
+            let reacting = first.records.iter().filter(|record| {
+                record.rule.as_str() == rule
+                    && matches!(
+                        record.state,
+                        Some(RecordState::Waiting { .. } | RecordState::Fired { .. })
+                    )
+            });
+            let matches = NonZeroUsize::new(reacting.count())?;
+            Some(format!(
+                "the changed file makes the rule {rule} react to existing matches ({matches}), even if they have reacted under another name; to prevent this, change rules with `dhlrs rules load --skip` first"
+            ))
+        };
+        edited.iter().filter_map(warning).collect()
     }
 
     /// Returns the warnings about facts that are not in the log yet.
