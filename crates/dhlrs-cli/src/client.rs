@@ -95,7 +95,7 @@ impl Client {
                     remark(
                         "node_full",
                         cause.message(),
-                        "waiting for a free connection slot until --timeout",
+                        "waiting for a free connection slot, until --timeout expires",
                         json,
                     );
                 }
@@ -292,20 +292,21 @@ fn not_reached(cause: NodeError, via: &str, args: &ClientArgs) -> Failure {
     let mut failure = Failure::from(cause);
     if is_denied && via.parse().is_ok_and(|url| is_on_loopback(&url)) {
         failure = failure.hint(
-            "an admin can list your key with `dhlrs access add`. Without --require-auth, a listener on all addresses \
-             admits only listed keys, even from its own machine. Start the node with an additional `--listen \
-             ws://127.0.0.1:PORT` and connect there, or start it with `--allow KEY`; `dhlrs key` prints your key");
+            "a listener on all addresses admits only listed keys, even from its own machine. Ask an admin to list \
+             your key with `dhlrs access add`, or start the node with `--allow KEY`. If the node does not use \
+             --require-auth, you can also start it with an additional `--listen ws://127.0.0.1:PORT` and connect \
+             there. `dhlrs key` prints your key");
     }
     if is_denied && cluster_secret(args).is_some() {
         let hint = format!(
-            "this command derives its key from ${SECRET_VARIABLE}, which must equal the cluster's secret. For /link \
-             or a node outside the cluster, unset the variable; {}",
+            "this command derives its key from ${SECRET_VARIABLE}, which must equal the cluster's secret. To connect \
+             to a /link URL or to a node outside the cluster, unset the variable; {}",
             failure.hint_text().unwrap_or_default()
         );
         failure = failure.hint(hint);
     }
     if is_full {
-        failure = failure.hint("try again later, or raise --links-max at that node; its /status over HTTP needs no link");
+        failure = failure.hint("try again later, or raise --links-max at that node; you can still read its status over HTTP, at /status");
     }
     if is_at_broker(via) && is_unreachable {
         failure = failure.hint(
@@ -314,8 +315,8 @@ fn not_reached(cause: NodeError, via: &str, args: &ClientArgs) -> Failure {
     }
     if is_in_mesh(via) && is_unreachable {
         failure = failure.hint(
-            "check that rnsd runs as a transport node, and that the node was started with --listen rns://…; over a radio, \
-             give --timeout 5m",
+            "check that rnsd runs as a transport node, and that the node was started with --listen rns://…; over a \
+             radio link, use --timeout 5m",
         );
     }
     // Never print a URL that contains `@`: it is invalid, and may include a password.

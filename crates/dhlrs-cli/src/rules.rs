@@ -46,7 +46,7 @@ pub(crate) fn alone(action: &RulesAction, json: bool, out: &mut Output) -> Resul
             if let Err(unknown) = rules.check_functions(&Functions::new()) {
                 note(&format!("{unknown}"));
                 note(
-                    "`dhlrs serve` refuses these rules: only a Rust program can add functions for expressions",
+                    "`dhlrs serve` refuses these rules: custom functions in expressions can only be registered from Rust",
                 );
             }
             let (types, names) = (rules.types().len(), rules.names().count());

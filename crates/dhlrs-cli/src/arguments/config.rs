@@ -68,7 +68,7 @@ fn read(path: &Path) -> Result<toml::Table, Failure> {
     let cannot = |why: String| {
         Failure::new(FailureKind::File, why)
             .at(path.display())
-            .hint("--config needs a TOML file with the long names of the flags: listen = [\"ws://127.0.0.1:7411\"]")
+            .hint("--config needs a TOML file with the long names of the flags as keys, such as listen = [\"ws://127.0.0.1:7411\"]")
     };
     let size = fs::metadata(path)
         .map_err(|cause| cannot(format!("cannot be read: {cause}")))?

@@ -65,7 +65,7 @@ pub(crate) fn explain(failure: Failure, words: &[OsString]) -> Failure {
     );
     match meant.filter(|_| may_concern_file) {
         Some(path) => failure.hint(format!(
-            "no shell has expanded this path: write {}",
+            "the shell did not expand this path: write {}",
             path.display()
         )),
         None => failure,

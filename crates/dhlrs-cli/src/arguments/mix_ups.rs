@@ -31,7 +31,8 @@ fn of_node(args: &ServeArgs, json: bool) {
     {
         if let Some((_, option @ ("exact" | "keep"))) = address.rsplit_once([',', '?']) {
             let message = format!("in {address}, `{option}` is interpreted as part of the path");
-            let hint = format!("for the option, write --forward '{option},STORE/PATTERN=ADDRESS'");
+            let hint =
+                format!("to use it as an option, write --forward '{option},STORE/PATTERN=ADDRESS'");
             remark("option_in_path", &message, &hint, json);
         }
     }

@@ -180,7 +180,8 @@ fn say_who_may_connect(args: &ServeArgs, node: &dhlrs::NodeHandle, urls: &[Strin
             match principal.kind() {
                 PrincipalKind::Own => {}
                 PrincipalKind::Loopback => note(&format!(
-                    "{} treats every program on this machine as an admin, unless its key is listed or removed: if a proxy or tunnel is in front of it, add --require-auth",
+                    "{} treats every program on this machine as an admin, unless the access file lists or has removed \
+                     the program's key. If this listener is behind a proxy or tunnel, add --require-auth",
                     principal.name()
                 )),
                 _ => note(&format!(
@@ -267,7 +268,8 @@ async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeNam
                     .await
                     .map_err(|failure| match failure.kind().exit() {
                         Exit::Unreachable => failure
-                            .hint("run the command again when the inviting node can be reached; `dhlrs invite --url` specifies another address"),
+                            .hint("run the command again when the inviting node can be reached; if its address is \
+                             wrong, create a new invitation with `dhlrs invite --url`"),
                         _ => failure,
                     })?,
             )
@@ -284,7 +286,7 @@ async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeNam
         remark(
             "other_name",
             &format!(
-                "the inviting node knows this node as {joined}, and sends no requests to {given}"
+                "the inviting node knows this node as {joined}, so it will not route requests to the name {given}"
             ),
             "leave out --name",
             json,

@@ -116,7 +116,7 @@ fn load(path: &Path) -> Result<Option<SecretKey>, Failure> {
     if let Readers::Others { mode } = file.readers {
         let what = format!("other users can read the file (mode {mode:o})");
         return Err(failure(path, what).hint(format!(
-            "chmod 600 {}; if somebody may have read the key, remove the file to get a new key",
+            "run `chmod 600 {}`. If someone may have read the key, delete the file, and a new key will be generated",
             path.display()
         )));
     }

@@ -78,6 +78,7 @@ fn parse_holder(text: &str) -> Result<Path<'static>, Failure> {
         .filter(|_| text.contains(".holder-"))
         .ok_or_else(|| {
             Failure::new(FailureKind::Usage, "invalid lock holder")
-                .hint("`dhlrs lock` passes the holder to its command in $DHLRS_LOCK; put the text of `sh -c` in single quotes")
+                .hint("use the value of $DHLRS_LOCK, which `dhlrs lock` sets for its command; with `sh -c`, put the \
+                 script in single quotes")
         })
 }

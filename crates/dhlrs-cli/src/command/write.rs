@@ -368,7 +368,7 @@ pub(super) fn parse_delimiter(text: &str) -> Result<u8, Failure> {
         }
         _ => Err(Failure::new(
             FailureKind::Usage,
-            format!("`{text}` cannot separate columns"),
+            format!("`{text}` is not a valid column separator"),
         )
         .hint("write ';', ',' or '|' in quotes, or tab")),
     }
@@ -377,7 +377,8 @@ pub(super) fn parse_delimiter(text: &str) -> Result<u8, Failure> {
 pub(super) fn parse_encoding(text: &str) -> Result<TextEncoding, Failure> {
     TextEncoding::named(text).ok_or_else(|| {
         Failure::new(FailureKind::Usage, format!("`{text}` is not a supported encoding"))
-            .hint("use utf-8, utf-16le, windows-1252, macintosh, shift_jis, gbk or another encoding of encoding.spec.whatwg.org; convert other files to UTF-8")
+            .hint("use utf-8, utf-16le, windows-1252, macintosh, shift_jis, gbk or another encoding listed at \
+             encoding.spec.whatwg.org; convert other files to UTF-8")
     })
 }
 

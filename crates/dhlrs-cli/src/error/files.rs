@@ -23,7 +23,7 @@ fn of_kind(error: &FileError) -> Option<Failure> {
     let (kind, hint) = match error.kind() {
         Kind::TooLargeToCompare => (
             BadInput,
-            "import it in parts; or `dhlrs rm` the bag, and import without --replace, --if-missing and --dry-run",
+            "import the file in parts, or remove the bag with `dhlrs rm` and import without --replace, --if-missing and --dry-run",
         ),
         Kind::Unfit => (
             BadInput,
@@ -35,7 +35,8 @@ fn of_kind(error: &FileError) -> Option<Failure> {
         ),
         Kind::ImportOverruled => (
             Refused(RefusalKind::Invalid),
-            "a merge policy keeps a different value at that path: see `dhlrs policy list`, and --dry-run for all such values",
+            "a merge policy keeps a different value at that path: `dhlrs policy list` shows the policies, and \
+             --dry-run lists all affected values",
         ),
         Kind::Contended => (
             Refused(RefusalKind::PreconditionFailed),
@@ -85,7 +86,7 @@ fn of_kind(error: &FileError) -> Option<Failure> {
         ),
         Kind::NoSuchState => (
             Missing,
-            "the log has the store's whole history: check the path, or give --at a later time or a revision",
+            "the log has the store's whole history: check the path, or specify a later time or a revision with --at",
         ),
         Kind::NoIdentity => (
             Node(NodeErrorKind::Corrupt),
@@ -110,16 +111,16 @@ fn of_kind(error: &FileError) -> Option<Failure> {
         Kind::FollowsOthers => (Usage, "restore the branch in the source store"),
         Kind::RulesWouldReact => (
             Usage,
-            "restore at the node that runs the reactions, which needs this version of dhlrs; or let the rules react with --react",
+            "run the restore on the node that runs the reactions (it needs this version of dhlrs), or let the rules react with --react",
         ),
         Kind::PathByPosition => (Usage, "write the path of the branch with labels only"),
         Kind::MissingThen => (
             Missing,
-            "without --at, the last state with this branch is restored",
+            "omit --at to restore the last state in which this branch existed",
         ),
         Kind::HeldByProcesses => (
             Usage,
-            "the processes recreate this data automatically; specify a branch with your data",
+            "the processes recreate this data automatically; specify a branch that holds your own data",
         ),
         Kind::Unrestorable => (BadInput, "restore the children of the branch one by one"),
         Kind::RestoreOverruled => (
@@ -173,8 +174,8 @@ pub(crate) fn import_failure(cause: &FormatError) -> Failure {
             "if there is a title above the header, specify the header's line with --header-line N; otherwise choose another --key"
         }
         (Some(ReadSetting::HeaderLine), _) => {
-            "correct the file at that position: a cell with a separator in it needs quotes. If another line names the \
-             columns, add --header-line N; if the columns have another separator, add --delimiter"
+            "correct the file at that position: a cell that contains a separator needs quotes. If the header is on \
+             another line, add --header-line N. If the file uses another separator, add --delimiter"
         }
         (_, kind) => hint_for(kind),
     };
@@ -190,7 +191,7 @@ fn hint_for(kind: FormatErrorKind) -> &'static str {
             "correct the file at that position; if it has another format, add --format json, jsonl, yaml, toml, csv, tsv, xml, env or properties"
         }
         FormatErrorKind::MissingKey | FormatErrorKind::DuplicateKey => {
-            "choose a --key that each record of a list has, with a different value in each; without --key, the labels are 0, 1, 2, …"
+            "choose a --key field that has a unique value in every record of the list; without --key, the labels are 0, 1, 2, …"
         }
         FormatErrorKind::DuplicateLabel => {
             "the labels of a bag must be unique: rename one of the two, or remove it from the file"
@@ -203,7 +204,7 @@ fn hint_for(kind: FormatErrorKind) -> &'static str {
             "--typed reads the output of `dhlrs export --typed`; omit --typed to read plain JSON"
         }
         FormatErrorKind::BadLabel => {
-            "each column needs a name, and each node a label, of 1 to 255 bytes without control characters"
+            "column names and labels must be 1 to 255 bytes long, without control characters"
         }
         _ => "correct the file at that position",
     }

@@ -55,9 +55,9 @@ impl From<Error> for Failure {
             }
             ErrorKind::BadPath => Self::new(FailureKind::BadAddress, message).hint(ESCAPE_HINT),
             ErrorKind::BadEvent => Self::new(FailureKind::Usage, message)
-                .hint("choose a kind of your own, such as till.count, or send a smaller payload"),
+                .hint("choose your own event kind, such as till.count, or send a smaller payload"),
             ErrorKind::Io => Self::new(FailureKind::File, message)
-                .hint("check that the disk has space and that nothing changes the file, then run the command again"),
+                .hint("check that the disk has space and that no other program is changing the file, then run the command again"),
             ErrorKind::Closed => Self::new(FailureKind::Unreachable, message).hint("try again"),
             _ => Self::new(FailureKind::Bug, message).hint(OTHER_VERSION_HINT),
         };
@@ -119,7 +119,7 @@ pub(crate) const fn node_exit(kind: NodeErrorKind) -> Exit {
 const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
     Some(match kind {
         NodeErrorKind::PortTaken => {
-            "listen elsewhere with --listen: port 0 picks a free port; at a broker, choose another NAME"
+            "choose another address with --listen (port 0 picks a free port); in a broker URL, choose another NAME"
         }
         NodeErrorKind::Listen => "choose an address of this machine with --listen URL",
         NodeErrorKind::BadUrl => {
@@ -143,8 +143,8 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
             "start the node with the newer version of dhlrs that wrote the directory"
         }
         NodeErrorKind::Corrupt => {
-            "`dhlrs verify DIR` shows the damage. If a power cut has left an unreadable end of a log, `dhlrs verify \
-             --cut DIR` removes it. Otherwise, restore the whole directory from a backup, and start with --restored"
+            "`dhlrs verify DIR` shows the damage. If a power cut has damaged the end of a log, `dhlrs verify --cut \
+             DIR` removes that part. Otherwise, restore the whole directory from a backup, and start with --restored"
         }
         NodeErrorKind::Storage => {
             "check the disk and that path; `serve` can also use another directory with --data"
@@ -195,7 +195,7 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
             "`dhlrs serve --store NAME=replicated` creates a replicated store"
         }
         _ if cause == Some(RefusalCause::FailedCheck) => {
-            "nothing was written: change the record so that it passes the --check of that node"
+            "nothing was written: change the record so that it passes the node's --check formula"
         }
         RefusalKind::NoRoute => {
             "check that the node is running and connected; `dhlrs status` lists the reachable nodes"
@@ -235,7 +235,8 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
         }
         RefusalKind::SnapshotExpired => "repeat the read",
         RefusalKind::Compacted { .. } => {
-            "begin with the oldest revision that the store keeps, or leave out --from; with --at, specify a later time, or ask a node with --keep-history"
+            "with --from, begin with the oldest revision that the store keeps, or omit the option. With --at, specify \
+             a later time, or use a node that runs with --keep-history"
         }
         RefusalKind::Invalid => "correct the request; `dhlrs COMMAND --help` shows the syntax",
         RefusalKind::HopLimit | RefusalKind::Loop => {
@@ -243,11 +244,11 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
         }
         RefusalKind::StoreFull => "`dhlrs status` lists the problem with its remedy",
         RefusalKind::NoBlob => {
-            "connect this node to a node that has the file (`dhlrs serve --connect URL`), or fetch it later, at a node that \
-             is connected to such a node; `dhlrs status` shows the reachable nodes"
+            "connect this node to a node that has the file (`dhlrs serve --connect URL`), or fetch it later through a \
+             node that has such a connection; `dhlrs status` shows the reachable nodes"
         }
         RefusalKind::BlobsFull => {
-            "`dhlrs attachments prune '//STORE' --dry-run` lists the unused files; or start the node with a larger --blob-quota"
+            "delete unused files (`dhlrs attachments prune '//STORE' --dry-run` lists them), or start the node with a larger --blob-quota"
         }
         RefusalKind::NotGranted if cause == Some(RefusalCause::ReadOnlyCopy) => {
             "write at the node that invited this node, or run `dhlrs access add NAME write STORE` there"
@@ -265,7 +266,7 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
         }
         RefusalKind::Unsupported => {
             "only replicated stores support this: `dhlrs export` the store, and import it into a new store created with \
-             `--store NAME=replicated`. If it is replicated already, a node has an older version of dhlrs: update that node"
+             `--store NAME=replicated`. If the store is already replicated, one of the nodes runs an older version of dhlrs: update that node"
         }
         _ => return None,
     })

@@ -80,7 +80,7 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
     if !left_out.is_empty() {
         left_out.truncate(NAMES_SHOWN_MAX);
         let message = format!(
-            "the backup lacks other files of the directory: {}",
+            "the backup lacks these other files from the data directory: {}",
             left_out.join(", ")
         );
         remark("files_left_out", &message, "copy them yourself", json);
@@ -125,13 +125,12 @@ fn remark_missing(addresses: &[String], unsearched: &[FileError], json: bool) {
             counted(addresses.len() as u64, "attachment"),
             shown.join(", ")
         );
-        let hint =
-            "a replica fetches all files after `dhlrs store add NAME=replicated,attachments=all`";
+        let hint = "to make a replica fetch all attachments, run `dhlrs store add NAME=replicated,attachments=all`";
         remark("attachments_missing", &message, hint, json);
     }
     for cause in unsearched {
         let message = format!("the backup may lack attachments: {cause}");
-        let hint = "`dhlrs attachments missing STORE` asks the running node";
+        let hint = "run `dhlrs attachments missing STORE` to see which attachments are missing on the running node";
         remark("attachments_unknown", &message, hint, json);
     }
 }
@@ -143,7 +142,7 @@ fn not_made(cause: FileError, target: &Path) -> Failure {
     let remedy = match kind {
         StorageErrorKind::Full => "choose a disk with more free space",
         StorageErrorKind::Denied => {
-            "run it as the owner of the data directory, with a target that this user may write"
+            "run the backup as the owner of the data directory, and choose a target that is writable by that user"
         }
         StorageErrorKind::Corrupt { .. } => {
             "the source may be damaged too: save the store with `dhlrs export --typed` before its node stops"

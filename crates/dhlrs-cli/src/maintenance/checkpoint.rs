@@ -30,7 +30,7 @@ pub(crate) async fn checkpoint(
     let own = stores.find(|own| own.name == store.address().store().as_str());
     if let Some(own) = own.filter(|own| own.oldest <= own.revision.number) {
         let message = format!(
-            "the next start still reads the log from revision {} on, so that watches can resume there",
+            "the next start still reads the log from revision {} onwards, so that watches can resume from that revision",
             own.oldest
         );
         let hint = "no action is needed: after about 100,000 further changes, a restart will use this checkpoint";

@@ -165,7 +165,7 @@ async fn set_draining(
                 Some(RefusalKind::Unsupported) => Failure::from(cause)
                     .hint("stop members of that version one at a time, with SIGTERM"),
                 Some(RefusalKind::NoRoute) => Failure::from(cause).hint(
-                    "a member that is unreachable needs no drain: a new member takes over its vote",
+                    "an unreachable member does not need to be drained: a new member replaces it as a voter",
                 ),
                 _ => cause.into(),
             })?;
@@ -191,8 +191,10 @@ async fn await_drained(client: &Client, member: &NodeName, json: bool) -> Result
                 "the other members have no quorum without it: start another member, or undo the drain of another member"
             }
             Some(Some(DrainState::HandingOver)) => "its replacement is not ready",
-            Some(_) if shards().any(|shard| shard.leader.is_none()) => "it knows no leader",
-            Some(_) => "no leader of this version has confirmed the drain",
+            Some(_) if shards().any(|shard| shard.leader.is_none()) => {
+                "it does not know which member is the leader"
+            }
+            Some(_) => "the leader has not confirmed the drain (it may run an older version)",
             None if shards().next().is_none() => "it has restarted",
             None => {
                 // Just after transferring leadership, a member still lists itself as the leader.
@@ -201,7 +203,8 @@ async fn await_drained(client: &Client, member: &NodeName, json: bool) -> Result
                         && matches!(row.role, MemberRole::Voter | MemberRole::Leader)
                 };
                 if shards().flat_map(|shard| &shard.roster).any(keeps_vote) {
-                    let message = "no member could take its vote, so the cluster has one voter fewer while it is unreachable";
+                    let message = "no other member could replace this one as a voter, so the cluster will have one \
+                     voter fewer while this member is down";
                     remark(
                         "vote_kept",
                         message,
@@ -214,7 +217,7 @@ async fn await_drained(client: &Client, member: &NodeName, json: bool) -> Result
         };
         if client.time_left().is_zero() {
             let message = format!(
-                "{member} cannot be stopped after {:?}, because {obstacle}",
+                "{member} is still not safe to stop after {:?}, because {obstacle}",
                 client.timeout()
             );
             return Err(

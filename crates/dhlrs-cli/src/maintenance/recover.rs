@@ -21,10 +21,10 @@ pub(crate) fn recover(dir: &Path, json: bool, out: &mut Output) -> Result<Exit, 
     }
     remark(
         "writes_lost",
-        "writes that this member lacks are lost",
+        "any writes that this member had not received are lost",
         &format!(
-            "with this directory at DATA/{name}/N, run `dhlrs serve --cluster {name} --data DATA`, then the other members \
-             with empty directories; never start a former member with its old directory"
+            "place this directory at DATA/{name}/N, and run `dhlrs serve --cluster {name} --data DATA`. Then start \
+             the other members with empty directories; never start a former member with its old directory"
         ),
         json,
     );

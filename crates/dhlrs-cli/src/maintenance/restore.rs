@@ -145,9 +145,9 @@ fn remark_copy(report: &RestoreReport, to: &Path<'_>, json: bool) {
         remark(
             "restored_elsewhere",
             &format!(
-                "moving or copying records back from {to} is an ordinary write, to which rules react"
+                "if you later move or copy records back from {to}, rules will react as they do to any other write"
             ),
-            "to bring a record back without reactions, restore its own path without --to",
+            "to bring a record back without triggering rules, restore it at its original path, without --to",
             json,
         );
     }
@@ -165,7 +165,7 @@ fn remark_rules(rules: &[String], reacts: bool, json: bool) {
         ),
         false => (
             "rules_skipped",
-            "count restored matches as handled",
+            "treat restored matches as already handled",
             "a restore with --react lets the rules react",
         ),
     };

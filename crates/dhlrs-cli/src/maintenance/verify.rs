@@ -13,8 +13,8 @@ use crate::output::Output;
 use crate::output::progress::{follow_bytes, progress_bar};
 use crate::render::counted;
 
-pub(super) const SPOOL_HINT: &str = "the trees are intact, but a forward or a publication cannot deliver the changes in these \
-    files. When `dhlrs status` reports a gap, run `dhlrs forward repair`";
+pub(super) const SPOOL_HINT: &str = "the trees are intact, but the changes queued in these files cannot be forwarded \
+ or published. When `dhlrs status` reports a gap, run `dhlrs forward repair`";
 
 pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     let bar = progress_bar(Some(0));
@@ -79,7 +79,7 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
         )),
         _ if tails == damaged => Err(Failure::new(
             FailureKind::CheckFailed,
-            format!("damaged: the end of {damaged} of {}", counted(stores.len() as u64, "store")),
+            format!("damaged: the end of the log in {damaged} of {}", counted(stores.len() as u64, "store")),
         )
         .hint(format!(
             "after a power cut, `dhlrs verify --cut {}` removes the damaged end of the log, and keeps its bytes in a file. If \
@@ -90,8 +90,8 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
             FailureKind::CheckFailed,
             format!("damaged: {damaged} of {}", counted(stores.len() as u64, "store")),
         )
-        .hint("keep a copy of the directory. A replicated store repairs itself when its node starts, from its intact \
-               events and from other nodes; replace an owned store by a backup, and start with --restored")),
+        .hint("keep a copy of the directory. A replicated store repairs itself when its node starts, using its intact \
+         events and other replicas. For an owned store, restore a backup and start with --restored")),
     }
 }
 

@@ -60,8 +60,8 @@ pub(crate) async fn access(
             if permit.right != Right::Admin && !permit.has_places() {
                 remark(
                     "all_stores",
-                    "a line without scopes applies to all stores",
-                    "specify stores or paths after the right",
+                    "no store or path was given, so this right applies to all stores",
+                    "to limit it, list stores or paths after `read` or `write`",
                     json,
                 );
             }

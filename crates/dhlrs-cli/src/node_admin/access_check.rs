@@ -78,7 +78,7 @@ async fn principals(client: &Client, name: &str) -> Result<Vec<Principal>, Failu
         Err(cause) if cause.refusal() == Some(RefusalKind::Missing) => {
             let hint = match name.starts_with("jwt:") {
                 true => {
-                    r#"write a --http-jwt user as jwt:TOKEN, jwt:ida or 'jwt:{"sub":"ida","groups":["a"]}'"#
+                    r#"specify a JWT user as jwt:TOKEN, jwt:ida or 'jwt:{"sub":"ida","groups":["a"]}'"#
                 }
                 false => "such a caller has no rights; check a key or a token by its name",
             };
@@ -99,7 +99,7 @@ async fn unknown(client: &Client, name: &str) -> Failure {
             .hint("`dhlrs access add KEY=NAME RIGHT SCOPE` adds the key again");
     }
     // Do not echo the name: the user may have passed a secret token by mistake.
-    let message = format!("{} gives no rights under this name", client.via());
+    let message = format!("{} has no key or access token with this name", client.via());
     Failure::new(FailureKind::Missing, message)
         .hint("`dhlrs access list` shows the keys; an access token needs `name=NAME` in its line")
 }
@@ -142,7 +142,8 @@ impl<'a> CheckTarget<'a> {
                 Right::Write
                     if self.is_rule_store && !principal.may_write_rules(store, self.is_here) =>
                 {
-                    guard = ", and a write to a rule store needs a line that names it"
+                    guard =
+                        ", and a write to a rule store needs a line that names the store explicitly"
                 }
                 _ => return (Some(right), format!("has `{permit}`{guard}")),
             }
@@ -161,7 +162,9 @@ impl<'a> CheckTarget<'a> {
             }
             _ if lines.is_empty() => "has no line".to_owned(),
             _ if self.is_here => format!("has only {lines}"),
-            _ => format!("has only {lines}, and a line for another node needs `nodes`"),
+            _ => format!(
+                "has only {lines}, and access to another node's store needs `nodes` in the line"
+            ),
         };
         (None, why)
     }

@@ -18,7 +18,8 @@ use crate::output::question::may_proceed;
 
 /// The time limit for reading a member that `--via` does not name. Its address may be unreachable from this machine.
 const UNNAMED_TIME_MAX: Duration = Duration::from_secs(3);
-const NAME_THE_SOURCE: &str = "compare `dhlrs access list --via URL` at each member, and push with only the URL of the correct one";
+const NAME_THE_SOURCE: &str = "compare `dhlrs access list --via URL` at each member, then push again with --via set \
+ only to the member whose list is correct";
 
 /// The effect of a push.
 #[derive(Default)]
@@ -50,7 +51,7 @@ impl Preview {
             .filter_map(|(member, list)| Some((member, list.as_ref()?)));
         if let Some((other, _)) = named.find(|(_, list)| rights_differ(list, &pushed)) {
             return Err(refused(format!(
-                "nothing was pushed: --via names {source} and {other}, whose lists differ"
+                "nothing was pushed: --via names {source} and {other}, whose access lists differ"
             ))
             .hint(NAME_THE_SOURCE));
         }
@@ -72,7 +73,7 @@ impl Preview {
         for (member, _) in others {
             let Some(list) = lists.get(member) else {
                 losses.push(format!(
-                    "{member} may lose rights: this command cannot read its list"
+                    "{member} may lose rights: this command cannot read its access list"
                 ));
                 continue;
             };
@@ -90,13 +91,18 @@ impl Preview {
         let Some(source) = &self.source else {
             return Ok(());
         };
-        let message = format!("the push copies the list of {source}");
-        remark("push_source", &message, "--via selects the member", json);
+        let message = format!("the push copies the access list of {source} to the other members");
+        remark(
+            "push_source",
+            &message,
+            "to push from another member, select it with --via",
+            json,
+        );
         for loss in &self.losses {
             remark(
                 "push_removes",
                 loss,
-                "`dhlrs access add` gives a right back",
+                "to restore a right afterwards, use `dhlrs access add`",
                 json,
             );
         }
@@ -128,7 +134,7 @@ async fn named_lists(
             Err(failure) if failure.kind().exit() == Exit::Unreachable => {}
             Err(failure) => {
                 let message = format!(
-                    "nothing was pushed: --via names a member whose list may differ: {failure}"
+                    "nothing was pushed: --via names a member whose access list could not be read, and may differ: {failure}"
                 );
                 return Err(refused(message).hint(NAME_THE_SOURCE));
             }

@@ -91,7 +91,7 @@ impl Removal {
                     continue;
                 };
                 outcome = Err(failure.hint(
-                    "the rights are removed here; run the printed command to revoke the grant",
+                    "the rights were removed from this node's access file; run the printed command to revoke the grant",
                 ));
             }
             change.grants.push((name, key));

@@ -85,7 +85,7 @@ async fn remark_other_gaps(client: &Client, store: &StoreAddress, json: bool) {
     {
         remark(
             "other_gaps",
-            "the store lists further gaps, such as those of forwards into it",
+            "the store still reports other gaps, for example in forwards that write to it",
             "select each gap with --to; `dhlrs status` shows their targets",
             json,
         );

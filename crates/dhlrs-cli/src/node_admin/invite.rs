@@ -107,12 +107,15 @@ pub(crate) async fn invite(
         draw(link.as_ref().unwrap_or(&text));
     }
     if let Some(link) = link {
-        note(&format!("until {until}, one browser can open this link"));
+        note(&format!(
+            "this link works for one browser, and is valid until {until}"
+        ));
         out.line(&link)?;
         return Ok(Exit::Done);
     }
     note(&format!(
-        "until {until}, one machine that reaches {} can run: dhlrs serve --data DIR --join INVITATION",
+        "the invitation is valid until {until}, for one machine that can reach {}. On that machine, run: dhlrs serve \
+         --data DIR --join INVITATION",
         invitation.urls.join(" or ")
     ));
     out.line(&text)?;
@@ -203,7 +206,7 @@ fn urls(args: &InviteArgs, listeners: &[String], json: bool) -> Result<Vec<Strin
     if urls.is_empty() {
         return Err(Failure::new(
             FailureKind::Usage,
-            "the host name at which other machines reach the node is unknown",
+            "cannot determine which host name other machines should use for this node",
         )
         .hint("add --url URL; for wss://, use a host name that the certificate lists"));
     }

@@ -38,7 +38,7 @@ pub(crate) fn remark(kind: &str, message: &str, hint: &str, json: bool) {
 
 pub(crate) fn remark_lacking_conflicts(time: &str, json: bool) {
     let message = format!(
-        "this replica may lack conflicts up to {time}: it started from compacted history, or had no room for the conflicts"
+        "this replica may lack conflicts up to {time}: it started from compacted history, or had no room to record them"
     );
     remark(
         "incomplete",

@@ -264,7 +264,7 @@ pub(crate) fn interrupted(command: &Command) -> Failure {
         Command::Set(args) if args.stdin => {
             failure.hint("acknowledged lines are stored; send the rest again")
         }
-        Command::Backup(_) => failure.hint("the target is incomplete, and no node can open it: delete it"),
+        Command::Backup(_) => failure.hint("the backup is incomplete, and no node can open it: delete it"),
 Command::Restore(_) => failure.hint("run the command again with the same --at: it writes only the difference"),
 Command::Import(_) => {
             failure.hint("run the command again: bag nodes that are already imported are merged, not duplicated")

@@ -83,7 +83,7 @@ pub(crate) async fn export(
         remark(
             "attachments_left_out",
             &format!(
-                "the export refers to {}, without the content",
+                "the export refers to {}, but does not include the file contents",
                 counted(report.attachments, "attachment")
             ),
             "`dhlrs backup` copies attachments too",
@@ -93,8 +93,9 @@ pub(crate) async fn export(
     remark_records(report.records_left_out, store.address(), json);
     if let Some(first) = report.attachments_missing.first() {
         let count = counted(report.attachments_missing.len() as u64, "file");
-        let message =
-            format!("the table is written, but the directory lacks {count}, the first at {first}");
+        let message = format!(
+            "the table was written, but the attachments directory lacks {count}; the first is attached to {first}"
+        );
         return Err(Failure::new(FailureKind::Missing, message)
             .hint("export again when a node with the files is reachable"));
     }
@@ -137,11 +138,13 @@ fn remark_records(records: Result<u64, dhlrs::Error>, address: &StoreAddress, js
     let message = match records {
         Ok(0) => return,
         Ok(records) => format!(
-            "the export leaves out {} of `dhlrs record`",
+            "the export leaves out {} created with `dhlrs record`",
             counted(records, "record")
         ),
         Err(cause) => {
-            format!("the export leaves out the data of `dhlrs record`, if there is any ({cause})")
+            format!(
+                "the export leaves out any records created with `dhlrs record`; they could not be counted: {cause}"
+            )
         }
     };
     let hint = format!("`dhlrs record show '{address}' --json` prints the records");
@@ -165,7 +168,7 @@ fn remark_table(changes: &TableChanges, json: bool) {
         remark(
             "point_kept",
             &message,
-            "only numbers get a comma: `dhlrs import --types auto` stores cells as numbers",
+            "--decimal-comma applies only to numbers: `dhlrs import --types auto` stores cells as numbers",
             json,
         );
     }
@@ -269,7 +272,7 @@ pub(super) fn loss_lines(losses: &Losses, json: bool) -> Vec<String> {
             more => format!(" (and {more} more)"),
         };
         let remedy = match kind {
-            LossKind::Keyed => "; --key FIELD writes a list",
+            LossKind::Keyed => "; to export it as a list, add --key FIELD",
             LossKind::Unkeyed => "; so --key writes the parent bag as an object, not as a list",
             _ => "",
         };

@@ -20,9 +20,10 @@ use crate::render::{Names, attribution_suffix, event_line, logged_change_line};
 use crate::values::target::WatchTarget;
 
 const WHOLE_HISTORY_HINT: &str = "`dhlrs log '//STORE'` shows the whole history of the store; a replica lists a removed bag node under the path at which it was created";
-const KEEP_HISTORY_HINT: &str = "a node with `serve --keep-history 30d` keeps the history of 30 days; in a cluster, an older member may have more";
+const KEEP_HISTORY_HINT: &str = "to keep 30 days of history, run the node with `serve --keep-history 30d`; in a \
+ cluster, an older member may have more history";
 const BACKUP_HISTORY_HINT: &str =
-    "`backup --history` includes what `serve --keep-history` has kept";
+    "`backup --history` includes the history retained by `serve --keep-history`";
 
 pub(crate) async fn log(
     client: &Client,
@@ -121,7 +122,7 @@ impl<'a> Printer<'a> {
     ) -> Result<Self, Failure> {
         if args.csv && json {
             return Err(
-                Failure::new(FailureKind::Usage, "--csv and --json exclude each other")
+                Failure::new(FailureKind::Usage, "--csv cannot be combined with --json")
                     .hint("leave out one of them"),
             );
         }
@@ -190,7 +191,7 @@ impl<'a> Printer<'a> {
             remark_lacking_conflicts(&time, self.json);
         } else if self.has_rows || self.args.since.is_some() {
             let message = format!(
-                "events up to {time} may be missing: this replica has compacted them, or never had them"
+                "events up to {time} may be missing: this replica has compacted them, or never received them"
             );
             remark("incomplete", &message, self.keeping_hint(), self.json);
         }

@@ -14,7 +14,7 @@ pub(crate) async fn remark_reports(client: &Client, address: &StoreAddress, json
         return;
     };
     let message = format!(
-        "the store has {} of `dhlrs record` outside of its tree",
+        "the store also has {} created with `dhlrs record`, outside its tree",
         counted(reports, "report")
     );
     let hint = format!(

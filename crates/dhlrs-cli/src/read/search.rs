@@ -124,7 +124,7 @@ async fn follow(search: SearchBuilder, json: bool, out: &mut Output) -> Result<E
                 // With `--json`, print a note for every truncated result. Otherwise print it only if the previous
                 // result was complete.
                 if is_cut && (json || !was_cut) {
-                    let hint = format!("--limit shows up to {SEARCH_RECORDS_MAX}");
+                    let hint = format!("to see more, raise --limit (at most {SEARCH_RECORDS_MAX})");
                     remark("more", "further records match", &hint, json);
                 }
                 was_cut = is_cut;

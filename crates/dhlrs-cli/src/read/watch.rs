@@ -101,7 +101,7 @@ pub(crate) async fn tell_losses(client: &Client, json: bool) -> Infallible {
         });
         if via != *client.via() {
             let message = format!(
-                "the node is called {via} now, and //STORE still means {}",
+                "the node is now called {via}, but in this command //STORE still refers to {}",
                 client.via()
             );
             remark(

@@ -42,7 +42,7 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
         FileNote::ImportRelabelled { .. } => ("relabelled", "`dhlrs rename` changes the label"),
         FileNote::RecordsMerged(_) => (
             "laid_over",
-            "to match records by a field, use --key FIELD from the first import on",
+            "to match records by a field instead, use --key FIELD in every import, including the first",
         ),
         FileNote::NumberedInReplica => (
             "numbered_in_replica",
@@ -72,7 +72,7 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
         ),
         FileNote::LeftAlone(_) => (
             "left_alone",
-            "sessions, locks, keep-alive entries and the reaction state of rules belong to running processes",
+            "sessions, locks, keep-alive entries and the reaction state of rules are not restored, because running processes maintain them",
         ),
         FileNote::DeadlinesKept => (
             "deadlines_kept",
@@ -121,7 +121,8 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
         ),
         DoubtKind::ColumnSpaces => (
             "column_spaces",
-            "spaces next to a separator become part of the labels and values: remove them from the file, or write them in addresses",
+            "spaces next to a separator become part of the labels and values: remove them from the file, or include \
+             the spaces when you address these labels",
         ),
         DoubtKind::DetectedTypes => (
             "types",
@@ -141,11 +142,12 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
         ),
         DoubtKind::ThousandsPoint => (
             "thousands_point",
-            "if the point is the decimal separator, as in a coordinate, keep the column with --types COLUMN=text, or write commas",
+            "if the point is the decimal separator, as in a coordinate, import the column as text with --types \
+             COLUMN=text, or replace the points with commas",
         ),
         DoubtKind::TimeZone => (
             "time_zone",
-            "for another zone, write 2026-01-31T12:00:00+01:00",
+            "for another time zone, include its offset, as in 2026-01-31T12:00:00+01:00",
         ),
         DoubtKind::KeptAsText => (
             "kept_as_text",
@@ -183,11 +185,12 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
         ),
         DoubtKind::Unexpanded => (
             "unexpanded",
-            "only ${NAME} of an earlier line is expanded; to keep a $ without this note, put the value in single quotes",
+            "${NAME} is expanded only if an earlier line defines NAME; for a literal $, put the value in single quotes",
         ),
         DoubtKind::Backslash => (
             "backslash",
-            "check the imported value; a .properties file needs each backslash twice, and a .env file needs it once, inside single quotes",
+            "check the imported value; for a literal backslash, double it in a .properties file, or put the value in \
+             single quotes in a .env file",
         ),
         DoubtKind::KeptInValue => (
             "kept_in_value",

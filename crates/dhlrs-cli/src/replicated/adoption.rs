@@ -115,7 +115,7 @@ fn note_writers(status: &ControlStatus, listed: &[KeyLine], names: &Names, json:
     let newest = BTreeMap::from_iter(status.rows.iter().map(|row| (row.feed.author, row)));
     let mut lines = Vec::new();
     let message = format!(
-        "revocations after record {} of {} may be lost, so these keys will have a grant",
+        "revocations after record {} of {} may be lost, so these keys will be allowed to write",
         status.standing.number,
         time_text(status.wall_ms)
     );
@@ -135,8 +135,8 @@ fn note_writers(status: &ControlStatus, listed: &[KeyLine], names: &Names, json:
             lines.push(format!("{name} {key} {}", capability_text(&row.capability)));
         }
     }
-    let hint = "afterwards, repeat `dhlrs revoke` for each key that must not write; if a key is only \
-                listed, run `dhlrs access rm` now";
+    let hint = "after adopting, repeat `dhlrs revoke` for each key that must not write; for a key shown as `is \
+     listed`, run `dhlrs access rm` now instead";
     note_list("may_write", &message, hint, &lines, json);
 }
 

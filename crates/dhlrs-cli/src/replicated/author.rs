@@ -49,7 +49,7 @@ pub(super) async fn key_of(
         _ => (FailureKind::Usage, "several keys"),
     };
     let message = format!("{} knows {found} with the name {name}", client.via());
-    Err(Failure::new(kind, message).hint("write the key, with its 64 hex digits: `dhlrs access list` and `dhlrs control show` print keys"))
+    Err(Failure::new(kind, message).hint("specify the key itself (64 hex digits): `dhlrs access list` and `dhlrs control show` print keys"))
 }
 
 /// Prints a note if a revoked key can still read the store.

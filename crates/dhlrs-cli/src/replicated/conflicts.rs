@@ -71,7 +71,7 @@ async fn remark_bags(
     let query = store.query(pattern.clone()).view(View::Stored);
     let mut matches = query.timeout(client.timeout()).await?;
     let mut example = match pattern.steps().last() {
-        Some(PatternStep::Any) => Some(format!("if {pattern} will match records")),
+        Some(PatternStep::Any) => Some(format!("if {pattern} is meant to match records")),
         _ => None,
     };
     for _ in 0..MATCHES_EXAMINED_MAX {
@@ -129,7 +129,7 @@ async fn list_policies(
 fn remark_unknown(name: &str, json: bool) {
     let message =
         format!("this node has no function `{name}`, so it shows concurrent values as a conflict");
-    let hint = "the built-in policies are last, max, min, first and all; a Rust program adds others by StoreOptions::policy";
+    let hint = "the built-in policies are last, max, min, first and all; a Rust program can add others with StoreOptions::policy";
     remark("unknown_policy", &message, hint, json);
 }
 

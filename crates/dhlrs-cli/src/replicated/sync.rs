@@ -70,7 +70,8 @@ fn not_in_sync(error: SyncError) -> Failure {
         ),
         SyncErrorKind::ContestedAttachment => (
             Invalid,
-            "upgrade the node, or attach each file to a bag node of its own and remove this bag node; `dhlrs conflicts` lists their authors",
+            "upgrade the node, or attach each file to a separate bag node and remove this one; `dhlrs conflicts` \
+             shows who attached the files",
         ),
         SyncErrorKind::OtherRoot => (
             Invalid,
@@ -89,12 +90,12 @@ fn not_in_sync(error: SyncError) -> Failure {
             ..
         } => (
             Timeout,
-            "wait longer with --timeout; `dhlrs status` at each end shows the bytes that are waiting for its airtime budget",
+            "wait longer with --timeout; `dhlrs status` on each node shows how many bytes its airtime budget is holding back",
         ),
         _ => (
             Timeout,
-            "wait longer with --timeout; `dhlrs feeds` shows the peers. A replica fetches attachments automatically \
-             only with --store NAME=replicated,attachments=all, and its log says why a fetch fails",
+            "wait longer with --timeout, or check the peers with `dhlrs feeds`. If attachments are missing, start the \
+             replica with --store NAME=replicated,attachments=all, and look for failed fetches in its log",
         ),
     };
     Failure::new(FailureKind::Refused(kind), error.to_string()).hint(hint)

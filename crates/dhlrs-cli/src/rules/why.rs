@@ -118,13 +118,13 @@ impl Search {
                 return self.note(
                     &fact,
                     "unasked",
-                    format!("one command follows at most {FACTS_MAX} facts"),
+                    format!("`rules why` explains at most {FACTS_MAX} facts at a time"),
                 );
             }
             let origin = match self.origins.get(&fact.store) {
                 Some(origin) => origin.clone(),
                 None if depth > STORES_DEEP_MAX => Origin::Unasked(format!(
-                    "one command follows a chain of at most {STORES_DEEP_MAX} stores"
+                    "`rules why` follows a chain of at most {STORES_DEEP_MAX} stores"
                 )),
                 None => {
                     let asked = self.ask(client, &fact, depth).await;

@@ -35,7 +35,8 @@ impl FromStr for FunctionSettings {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str = "write NAME:OPTION,… as sms:timeout=20s,tries=3; the other options are expires=DURATION, at-once=N, ordered and kill-group";
+        const HINT: &str = "write NAME:OPTION,…, such as sms:timeout=20s,tries=3; the other options are \
+         expires=DURATION, at-once=N, ordered and kill-group";
         let wrong = |why: &str| usage(text, why.to_owned(), HINT);
         let count = |option: &str, value: &str, max: u32| {
             let count = value.parse().ok().filter(|count| (1..=max).contains(count));
@@ -71,7 +72,9 @@ impl FromStr for FunctionSettings {
             };
         }
         if given.contains("ordered") && given.contains("at-once") {
-            return Err(wrong("ordered calls run one by one: leave at-once out"));
+            return Err(wrong(
+                "`ordered` cannot be combined with `at-once`, because ordered calls run one by one",
+            ));
         }
         Ok(Self {
             name: name.to_owned(),

@@ -73,7 +73,7 @@ pub fn parse(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
         ColumnType::Float => "write a number, nan, inf or -inf",
         ColumnType::Bytes => "write base64 with padding; `base64 -w0 FILE` encodes a file",
         ColumnType::Decimal => {
-            "write digits, up to 28 of them after the point, without an exponent; limit 96 bits"
+            "write a number without an exponent, with up to 28 digits after the point; its digits must fit in 96 bits"
         }
         ColumnType::Timestamp => match text.parse::<Timestamp>() {
             Err(cause) if cause.kind() == ValueErrorKind::TimestampOutOfRange => {
@@ -177,7 +177,8 @@ fn no_scalar(text: &str) -> Failure {
         "is a list that holds a list or an object"
     };
     bad(text, what.to_owned())
-        .hint("a value must be a scalar or a flat list: --type json or `dhlrs import ADDRESS -` makes bag nodes of it, --type text stores it unchanged")
+        .hint("a value must be a scalar or a flat list. To store this as a bag, use --type json or `dhlrs import \
+         ADDRESS -`; to store it unchanged, use --type text")
 }
 
 // Builds the error for an invalid value. Long input is truncated in the message.

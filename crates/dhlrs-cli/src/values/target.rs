@@ -199,7 +199,7 @@ fn in_path(text: &str, path: &str, cause: ParsePathError) -> Failure {
              of a label; write a star that belongs to a label as \\*",
         ),
         ParsePathErrorKind::HashInPattern => {
-            failure.hint("specify the bag nodes by label, or use a path without * for # steps")
+            failure.hint("a pattern cannot contain # steps: specify the bag nodes by label, or use a path without *")
         }
         ParsePathErrorKind::Slash => {
             failure.hint("dots separate the steps of a path: '//main/orders.o1'")

@@ -58,10 +58,10 @@ pub(crate) async fn add(
 fn not_added(cause: Error) -> Failure {
     let hint = match cause.refusal() {
         _ if cause.outcome_unknown() => {
-            "the add may have been applied, and a retry would add the amount again: read the value first"
+            "the amount may have been added, and a retry would add the amount again: read the value first"
         }
         _ if cause.refusal_cause() == Some(RefusalCause::AddToFloat) => {
-            "replicas would round a float differently: set the number again with --type decimal"
+            "replicas could round a sum of floats differently: set the number again with --type decimal"
         }
         _ if cause.refusal_cause() == Some(RefusalCause::AddToText) => {
             "if the text is a number, set it again with --type int or --type decimal"
@@ -70,7 +70,7 @@ fn not_added(cause: Error) -> Failure {
             "`dhlrs policy list '//STORE'` shows the bindings; a counter needs a path without a policy"
         }
         Some(RefusalKind::Invalid) if !cause.is_failed_check() => {
-            "an add needs a bag node that is missing, null or a number; `dhlrs get` shows the current value"
+            "`add` works only if the bag node is missing, null or a number; `dhlrs get` shows the current value"
         }
         Some(RefusalKind::ThroughScalar) => {
             "remove the value above ADDRESS, or add at another path"

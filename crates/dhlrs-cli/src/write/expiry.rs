@@ -181,7 +181,7 @@ impl<W: Fn() -> F, F: Future<Output = Result<Revision, Failure>>> KeptEntry<'_, 
                 remark(
                     "written_again",
                     &format!("{path} had expired or was removed"),
-                    "the entry is written again",
+                    "the entry has been written again",
                     self.json,
                 );
                 Ok(true)

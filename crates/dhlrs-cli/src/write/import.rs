@@ -114,7 +114,7 @@ fn open(path: &FilePath) -> Result<(Input, Option<u64>), Failure> {
     let cannot = |cause: io::Error| {
         Failure::new(FailureKind::File, format!("cannot be read: {cause}"))
             .at(path.display())
-            .hint("specify a JSON, YAML, TOML, CSV or XML file that you may read, or - for standard input")
+            .hint("specify a JSON, YAML, TOML, CSV or XML file that is readable, or - for standard input")
             .caused_by(cause)
     };
     let file = File::open(path).map_err(cannot)?;
@@ -191,8 +191,8 @@ fn print(
     Err(Failure::new(
             FailureKind::CheckFailed,
             match skipped {
-                1 => "1 node was skipped".to_owned(),
-                many => format!("{many} nodes were skipped"),
+                1 => "1 bag node was skipped".to_owned(),
+                many => format!("{many} bag nodes were skipped"),
             },
         )
         .hint("correct them in the file, or remove conflicting bag nodes with `dhlrs rm`; then import the file again: bag nodes that are already there are merged"))
@@ -216,8 +216,8 @@ fn note_lines(notes: &ReadNotes) -> Vec<String> {
         (
             notes.spaces,
             "left out",
-            "run of spaces between XML elements, before the first text",
-            "runs of spaces between XML elements, before the first text",
+            "stretch of whitespace between XML elements, before any text in the parent element",
+            "stretches of whitespace between XML elements, before any text in the parent element",
         ),
     ];
     (said.into_iter().filter(|(count, ..)| *count > 0))

@@ -28,7 +28,7 @@ pub(crate) fn check_removal(args: &RemoveArgs) -> Result<(), Failure> {
         ),
         WatchTarget::Pattern(_) if has_revision || args.locked.if_locked.is_some() => (
             FailureKind::Usage,
-            "--where cannot be combined with a revision or a lock",
+            "--where cannot be combined with a revision or lock precondition",
             "omit the precondition: each match is removed only if it is unchanged",
         ),
         WatchTarget::Path(_) if args.choice != ChoiceArgs::default() => (

@@ -50,9 +50,11 @@ pub(crate) async fn transaction(
         lines.push(number);
     }
     if lines.is_empty() {
-        return Err(
-            Failure::new(FailureKind::BadInput, "standard input has no step").hint(STEP_HINT),
-        );
+        return Err(Failure::new(
+            FailureKind::BadInput,
+            "standard input contains no transaction steps",
+        )
+        .hint(STEP_HINT));
     }
     let store = client.store(&args.target.store);
     let driver = DocumentDriver {

@@ -320,7 +320,7 @@ fn a_restore_names_the_removal_the_time_and_replaced_content() {
         &["insert pens.p5;", "remove pens", "--at 1 is"],
     );
     let fresh = restore("pens --at 1 --to drawer");
-    says(&fresh, 0, &["rules react"]);
+    says(&fresh, 0, &["rules will react"]);
     assert!(!fresh.err.contains("former content"));
     assert!(fresh.ok().contains("from revision 1 of 2"));
     says(&restore("pens --to box"), 0, &["former content of box"]);

@@ -53,7 +53,7 @@ fn a_lost_majority_is_recovered_from_the_survivor() {
     assert!(
         recovered
             .err
-            .contains("writes that this member lacks are lost")
+            .contains("writes that this member had not received are lost")
             && recovered.code == 0,
         "{recovered:?}"
     );

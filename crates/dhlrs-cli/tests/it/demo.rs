@@ -250,7 +250,7 @@ fn detects_the_losses_of_a_process_that_skips_its_log() {
     assert!(!stdout.contains("\nok\n"), "{stdout}");
     for what in [
         "acknowledged writes are missing",
-        " of 500 records are there",
+        " of 500 records were found",
     ] {
         assert!(stderr.contains(what), "{what:?} is not in\n{stderr}");
     }

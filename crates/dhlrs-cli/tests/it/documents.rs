@@ -116,7 +116,7 @@ const CASES: [Case; 23] = [
     Case {
         name: "spaced.xml",
         document: "<s><q><b>Ola</b> <i>Lee</i></q></s>",
-        said: "left out: 1 run of spaces between XML elements, before the first text\n",
+        said: "left out: 1 stretch of whitespace between XML elements, before any text in the parent element\n",
         exported: Some("<s><q><b>Ola</b><i>Lee</i></q></s>"),
         ..CASE
     },
@@ -129,7 +129,7 @@ const CASES: [Case; 23] = [
     Case {
         name: "late-text.xml",
         document: "<s>\n<q><b>Ola</b>\n<i>Lee</i>, hello</q>\n<q/>\n</s>",
-        said: "left out: 1 run of spaces between XML elements, before the first text\n",
+        said: "left out: 1 stretch of whitespace between XML elements, before any text in the parent element\n",
         exported: Some("<s><q><b>Ola</b><i>Lee</i>, hello</q><q/></s>"),
         ..CASE
     },
@@ -244,7 +244,7 @@ fn an_export_says_what_it_changed() {
     let import = ["import", "//main", text(&file), "--key", "id"];
     server.dhlrs(&world, &import).ok();
     let done = server.dhlrs(&world, &["export", "//main"]);
-    let said = "changed: boats: it is written as an object, and each record has its label in a field; --key FIELD writes a list\n";
+    let said = "changed: boats: it is written as an object, and each record has its label in a field; to export it as a list, add --key FIELD\n";
     assert_eq!(done.err, said);
     let done = server.dhlrs(&world, &["export", "//main", "--json"]);
     let told: serde_json::Value = serde_json::from_str(&done.err).unwrap();
@@ -362,7 +362,10 @@ fn a_label_that_is_too_long_is_skipped_and_named() {
         words.extend(key.into_iter().flat_map(|key: &str| ["--key", key]));
         let done = server.dhlrs(&world, &words);
         assert!(done.err.contains(&format!("skipped: {place}")), "{done:?}");
-        assert!(done.fails(1).contains("2 nodes were skipped"), "{done:?}");
+        assert!(
+            done.fails(1).contains("2 bag nodes were skipped"),
+            "{done:?}"
+        );
         let kept = server.dhlrs(&world, &["get", &format!("{target}.a")]);
         assert_eq!(kept.ok(), "1\n", "{name}");
     }

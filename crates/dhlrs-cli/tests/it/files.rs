@@ -199,7 +199,10 @@ fn a_row_whose_key_is_too_long_is_named_and_the_others_are_there() {
     let files = Files::new();
     let table = format!("id,n\na,1\n{},2\nb,3\n", "x".repeat(256));
     let (target, done) = files.import("long-key.csv", table.as_bytes(), &["--key", "id"]);
-    assert!(done.fails(1).contains("3 nodes were skipped"), "{done:?}");
+    assert!(
+        done.fails(1).contains("3 bag nodes were skipped"),
+        "{done:?}"
+    );
     assert!(
         done.err.contains("skipped: line 3: the key: `xxx"),
         "{done:?}"

@@ -117,7 +117,7 @@ fn a_follower_tells_of_a_node_that_comes_back_without_the_store_or_with_another_
     until_note("has no store main");
     server.kill();
     let server = world.serve(&["--name", "m/q", "--listen", &url]);
-    until_note("the node is called m/q now");
+    until_note("the node is now called m/q");
     server.kill();
     let server = world.serve(&["--name", "m/p", "--listen", &url]);
     server.dhlrs(&world, &["set", "//main/a", "1"]).ok();

@@ -38,7 +38,7 @@ fn numbered_records_that_collide_with_others_are_reported() {
     let server = world.serve::<&str>(&[]);
     let told = |count: &str| {
         format!(
-            "note: {count} with the same number; to match records by a field, use --key FIELD from the first import on\n"
+            "note: {count} with the same number; to match records by a field instead, use --key FIELD in every import, including the first\n"
         )
     };
     let boats = r#"[{"boat":"Mira"},{"boat":"Ola"},{"boat":"Ida"}]"#;

@@ -35,7 +35,7 @@ fn a_value_takes_256_kib_in_every_kind_of_store() {
         server.dhlrs(&world, &import).ok();
         world.file("larger.json", format!(r#"{{"in":"{full}x","b":1}}"#));
         let import = ["import", &format!("//{store}"), "larger.json"];
-        refuses(&world, &server, &import, "", 1, "1 node");
+        refuses(&world, &server, &import, "", 1, "1 bag node");
     }
 }
 

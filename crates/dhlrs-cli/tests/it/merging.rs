@@ -271,7 +271,7 @@ fn a_binding_that_names_records_gets_a_note() {
         let ran = node.dhlrs(&world, &["policy", "set", &pattern, "first"]);
         ran.err
     };
-    assert!(note("seats.*").contains("if seats.* will match records"));
+    assert!(note("seats.*").contains("if seats.* is meant to match records"));
     node.dhlrs(&world, &["set", "//field/seats.s1.guest", "7"])
         .ok();
     assert!(note("seats.*").contains("seats.s1 is a bag"));

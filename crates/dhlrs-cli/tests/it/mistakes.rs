@@ -545,7 +545,7 @@ fn refusals_of_a_node_are_reported() {
             "a,\u{7}\n1,2\n",
             None,
             "control character",
-            "each column needs a name",
+            "column names and labels must be",
         ),
         ("e.csv", "a,b\n1,2,3\n", None, "line 2", "correct the file"),
         (

@@ -42,6 +42,10 @@ fn a_wrong_line_is_named_and_nothing_is_sent() {
     let desk = Desk::new();
     let steps = "{\"op\":\"set\",\"path\":\"a\",\"value\":1}\n{\"op\":\"put\",\"path\":\"b\"}\n";
     says(&desk.feed("transaction", steps), 2, &["line 2", "put"]);
-    says(&desk.feed("transaction", "\n"), 2, &["no step"]);
+    says(
+        &desk.feed("transaction", "\n"),
+        2,
+        &["no transaction steps"],
+    );
     assert_eq!(desk.json("//main"), "{}");
 }

@@ -301,7 +301,10 @@ fn nodes_that_cannot_be_merged_are_skipped_and_reported() {
         format!("{{\"a\":{{\"b\":1}},\"c\":2,\"large\":\"{large}\",\"d\":{{\"e\":3}}}}"),
     );
     let done = server.dhlrs(&world, &["import", "//main", text(&file)]);
-    assert!(done.fails(1).contains("3 nodes were skipped"), "{done:?}");
+    assert!(
+        done.fails(1).contains("3 bag nodes were skipped"),
+        "{done:?}"
+    );
     assert!(done.err.contains("large:"), "{done:?}");
     assert_eq!(done.out, "3 nodes imported, revision 2\n");
     assert_eq!(
@@ -322,7 +325,7 @@ fn an_import_of_which_nothing_could_be_sent_says_so() {
     let large = "x".repeat(300_000);
     let file = world.file("large.json", format!("{{\"v\":\"{large}\"}}"));
     let done = server.dhlrs(&world, &["import", "//main/at", text(&file)]);
-    assert!(done.fails(1).contains("1 node was skipped"), "{done:?}");
+    assert!(done.fails(1).contains("1 bag node was skipped"), "{done:?}");
     assert_eq!(done.out, "0 nodes imported\n");
     let done = server.dhlrs(&world, &["import", "//main/at", text(&file), "--json"]);
     let told: serde_json::Value = serde_json::from_str(&done.out).unwrap();

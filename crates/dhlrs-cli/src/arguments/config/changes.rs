@@ -37,7 +37,9 @@ impl StartupConfig {
     /// Reads the file again, and logs the changed options or the reason why the file is invalid. Applies nothing.
     pub(crate) fn log_changes(&self) {
         if let Err(cause) = self.compare(&grouped()) {
-            tracing::warn!("{cause}; the node keeps its options, but a restart would fail");
+            tracing::warn!(
+                "{cause}; the node keeps running with its current options, but a restart would fail"
+            );
         }
     }
 

@@ -171,7 +171,7 @@ impl Camp {
     }
 
     fn too_slow(&self, what: &str) -> Failure {
-        let mut text = format!("{what}: not done after {} s", PATIENCE.as_secs());
+        let mut text = format!("{what}: timed out after {} s", PATIENCE.as_secs());
         for serving in self.running.values() {
             let last_words = serving.last_words();
             if !last_words.is_empty() {

@@ -49,7 +49,7 @@ pub(super) async fn judge(client: &Client, contested: &[Contested]) -> Result<()
         let found = reading.and_then(|reading| reading.value().cloned());
         if found.as_ref() != Some(later) {
             return Err(check_failed(format!(
-                "{}/{path} is {found:?}, and the later of two writes was {later:?}",
+                "{}/{path} is {found:?}, but the later of the two writes was {later:?}",
                 client.store.address()
             )));
         }

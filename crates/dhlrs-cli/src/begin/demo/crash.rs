@@ -133,7 +133,7 @@ impl Aftermath {
             || revision_after.number < self.revision_before
         {
             complaints.push(format!(
-                "the revision is {revision_after}, and was {}/{}",
+                "the revision is {revision_after}, but it was {}/{} before the crash",
                 self.before.incarnation, self.revision_before
             ));
         }
@@ -141,7 +141,7 @@ impl Aftermath {
         // Each write creates exactly one revision, even if it is retried after the restart.
         if complaints.is_empty() && grown != verdict.applied() {
             complaints.push(format!(
-                "{} writes are there, but revisions have grown by {grown}",
+                "{} writes were applied, but the revision number increased by {grown}",
                 verdict.applied()
             ));
         }

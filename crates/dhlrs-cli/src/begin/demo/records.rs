@@ -146,7 +146,7 @@ impl Records {
                 let file = File::open(path).map_err(|cause| {
                     Failure::new(FailureKind::File, format!("cannot be read: {cause}"))
                         .at(path.display())
-                        .hint("--input needs a JSON file that you may read")
+                        .hint("--input needs a readable JSON file")
                         .caused_by(cause)
                 })?;
                 Box::new(BufReader::new(file))
@@ -163,7 +163,7 @@ impl Records {
         };
         match kind {
             FormatErrorKind::MissingKey | FormatErrorKind::DuplicateKey => failure.hint(
-                "choose a --key that each record has, with a different value in each; without --key, the labels are 0, 1, 2, …",
+                "set --key to a field that has a unique value in every record; without --key, the labels are 0, 1, 2, …",
             ),
             _ => failure.hint("--input needs a JSON list of objects, or an object of objects"),
         }
@@ -195,7 +195,7 @@ async fn write(
     match written.first_skipped.first() {
         None => Ok(written.revision),
         Some(refusal) => Err(check_failed(format!(
-            "{} refused {} nodes, the first because: {}",
+            "{} refused {} bag nodes; the first error was: {}",
             store.address(),
             written.skipped,
             refusal.message()

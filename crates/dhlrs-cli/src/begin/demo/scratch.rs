@@ -20,7 +20,7 @@ impl Scratch {
             Failure::new(
                 FailureKind::File,
                 format!(
-                    "cannot get random bytes from the system for the name of a directory: {cause}"
+                    "cannot get random bytes from the system to name a temporary directory: {cause}"
                 ),
             )
             .hint("check that /dev/urandom exists")

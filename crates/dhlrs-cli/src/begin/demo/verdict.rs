@@ -30,7 +30,7 @@ impl There {
         ]
         .into_iter()
         .filter(|(_, before, now)| before != now)
-        .map(|(what, before, now)| format!("{now} of {before} {what} are there"))
+        .map(|(what, before, now)| format!("{now} of {before} {what} were found"))
         .collect()
     }
 }
@@ -99,7 +99,7 @@ impl Verdict {
             (&self.refused, "writes were refused".to_owned()),
             (
                 &self.strange,
-                "writes are there that nobody made".to_owned(),
+                "writes were found that no client had sent".to_owned(),
             ),
         ]
         .into_iter()
@@ -183,7 +183,7 @@ mod tests {
             [
                 "1 writes were applied twice (a)",
                 "1 writes were refused (b: no)",
-                "1 writes are there that nobody made (x)",
+                "1 writes were found that no client had sent (x)",
             ]
         );
     }

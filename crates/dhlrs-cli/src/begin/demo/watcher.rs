@@ -51,7 +51,7 @@ impl Watcher {
             Ok(seen) => seen.ended.clone(),
             Err(_) => None,
         };
-        let why = why.unwrap_or_else(|| "its task is gone".to_owned());
+        let why = why.unwrap_or_else(|| "its task stopped unexpectedly".to_owned());
         Err(check_failed(format!(
             "the watch of {} has ended: {why}",
             self.store
@@ -76,7 +76,7 @@ impl Watcher {
         match often.first() {
             None if missed == 0 => Ok(()),
             None => Err(check_failed(format!(
-                "the watch of {} was too slow for {missed} revisions",
+                "the watch of {} fell behind and missed {missed} revisions",
                 self.store
             ))),
             Some(first) => Err(check_failed(format!(

@@ -30,7 +30,8 @@ impl Capacity {
         );
         if links.unwrap_or(0) + streams.unwrap_or(0) > files / 10 * 9 {
             tracing::warn!(
-                "the process may open {files} files, which is too few for its stores, --links-max and --streams-max together: raise `ulimit -Hn`, or LimitNOFILE of systemd"
+                "the process may open {files} files, which is too few for its stores, --links-max and --streams-max \
+                 together: raise the limit with `ulimit -Hn`, or with LimitNOFILE in systemd"
             );
         }
         Self {

@@ -123,7 +123,7 @@ fn check_names(args: &ServeArgs) -> Result<(), Failure> {
     {
         return usage(
             format!("--function-options specifies {} twice", twice.name),
-            "join its options with commas",
+            "list all options of the function in one flag, separated by commas",
         );
     }
     if !cfg!(unix)

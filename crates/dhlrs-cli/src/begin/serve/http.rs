@@ -41,9 +41,9 @@ impl Server {
         {
             return Err(Failure::new(
                 FailureKind::Usage,
-                "--access and --http-tokens must be different files, or public keys would be access tokens",
+                "--access and --http-tokens must be different files, or public keys would be accepted as access tokens",
             )
-            .hint("give the access tokens a file of their own"));
+            .hint("put the access tokens in a separate file"));
         }
         let mut options = options(args, files);
         if args.access.is_some() {

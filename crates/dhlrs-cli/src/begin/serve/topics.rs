@@ -30,8 +30,8 @@ pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<Nod
         && args.data.is_none()
         && args.member.cluster.is_none()
     {
-        let why = "--publish and --consume need --data: a store in memory is empty after each start, and would empty \
-                   its topics too";
+        let why = "--publish and --consume need --data: an in-memory store is empty after each start, so a restart \
+         would clear its topics too";
         return Err(Failure::new(FailureKind::Usage, why)
             .hint("specify a directory with --data DIR, which is created if it is missing"));
     }

@@ -136,7 +136,7 @@ impl Batches<'_> {
             .enumerate()
         {
             let more = match index + 1 == FIRST_SKIPPED_MAX {
-                true => "; further bags of this revision are not listed",
+                true => "; other bags replaced in this revision are not listed",
                 false => "",
             };
             remark_replaced(

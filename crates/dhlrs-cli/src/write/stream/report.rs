@@ -89,7 +89,7 @@ impl<'a> Report<'a> {
         };
         let failure = Failure::from(cause)
             .at(format_args!("the lines after {last_sent} were not sent"))
-            .hint("send the rest again when the node is back; --timeout 1h waits out a restart");
+            .hint("send the rest again when the node is back; to keep going across a restart, use --timeout 1h");
         self.refused(failure);
         false
     }

@@ -179,19 +179,19 @@ fn a_push_needs_one_source_shows_its_removals_and_asks_at_a_terminal() {
     says(
         &site.dhlrs(&words("access push")),
         0,
-        &["copies the list of"],
+        &["copies the access list of"],
     );
 
     site.world.file("a", line.replace("shop", "shop/open"));
     says(
         &site.dhlrs(&words("access push")),
         3,
-        &["whose lists differ"],
+        &["whose access lists differ"],
     );
     let push = ["access", "push", "--timeout", "60s", "--via", &url];
     let shown = site.world.answering(&push, "n");
     assert!(
-        shown.contains(&format!("copies the list of {source}")),
+        shown.contains(&format!("copies the access list of {source}")),
         "{shown}"
     );
     for member in [&b, &c] {

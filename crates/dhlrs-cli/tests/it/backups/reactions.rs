@@ -64,7 +64,7 @@ fn restored_matches_count_as_handled_unless_they_are_to_react() {
         let host = after_a_wrong_removal(options);
         for more in ["--dry-run", ""] {
             let done = host.run(&format!("{RESTORE} {more}"));
-            says(&done, 0, &["as handled: desk/bill"]);
+            says(&done, 0, &["as already handled: desk/bill"]);
             assert!(!done.err.contains("desk/ring"), "{options}");
         }
         bills_only_new_visits(&host);

@@ -22,7 +22,7 @@ fn a_drained_leader_has_handed_its_vote_to_a_learner() {
     crate::desk::says(
         &site.dhlrs(&["cluster", "drain", &url]),
         0,
-        &["no member could take its vote"],
+        &["no other member could replace this one as a voter"],
     );
     let other = members
         .iter()

@@ -109,7 +109,7 @@ fn a_path_that_no_shell_has_expanded_is_written_out() {
         "import //main $HOME/x",
         "attach //main/a ${HOME}/x",
     ] {
-        says(&desk.run(line), 2, &["no shell has expanded", &meant]);
+        says(&desk.run(line), 2, &["the shell did not expand", &meant]);
     }
     says(&desk.world.dhlrs(&["verify", "~/x"]), 1, &[&meant]);
     desk.world
