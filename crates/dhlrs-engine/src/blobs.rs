@@ -106,7 +106,7 @@ impl Blobs {
             Err(refusal) => Err(refusal),
             Ok(_) => Err(Refusal::new(
                 RefusalKind::Unavailable,
-                "the disk lost the blob",
+                "the blob is missing from the disk",
             )),
         };
         match job {
@@ -378,7 +378,7 @@ impl Blobs {
                 };
                 router.peers.count_refused();
                 router.out.push(Output::Warning(format!(
-                    "{from}{by_way} sent {what}: blob {} of store {store} is fetched from other nodes",
+                    "{from}{by_way} sent {what}: blob {} of store {store} will be fetched from other nodes",
                     id.hash
                 )));
             }

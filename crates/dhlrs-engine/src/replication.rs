@@ -209,8 +209,8 @@ impl Replication {
             && !std::mem::replace(&mut link.is_reported_outdated, true)
         {
             router.warn(format!(
-                "store {store}: {} runs an earlier version, which shows counters and values under a policy as bags of \
-                 shares. It passes them on, and merges them after an upgrade",
+                "store {store}: {} runs an earlier version, which shows counters and values under a policy as bags \
+                 with one entry per writer. It still relays them, and will merge them once it is upgraded",
                 peer.name
             ));
         }

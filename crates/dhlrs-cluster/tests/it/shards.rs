@@ -48,7 +48,7 @@ async fn a_query_of_one_shard_names_the_others() {
     let (client, first) = lab.client(&[0]).await;
     let second = client.store("shop/any/shop-1").await.unwrap();
     let note =
-        ["the store shop is one shard, and further keys are in shop-1, shop-2: query each shard"];
+        ["the store shop is only one shard, and more keys are in shop-1, shop-2: query each shard"];
     for pattern in ["maps.spread.*", "maps.*.*", "**"] {
         assert_eq!(first.search(pattern).await.unwrap().notes, note);
     }

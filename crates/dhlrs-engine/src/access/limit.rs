@@ -65,7 +65,7 @@ impl Limit {
             AnyRequest::Read(read) if matches!(&read.tree, ReadTree::Reduced(name) if views::shows_sources(name.as_str())) => {
                 require(
                     scope.has_all_stores(),
-                    "read all stores, whose content this answer can show",
+                    "read all stores, which is required because this answer can show data from any of them",
                 )
             }
             _ => require(!facts.writes_resolver(), "write a resolver"),
@@ -109,7 +109,7 @@ impl Limit {
             // forward permanently.
             if may_meet_rules && intent.origin() == WriteOrigin::Caller {
                 return Err(
-                    "keep rules from reacting: that needs the right to write the whole store and all rule stores. \
+                    "suppress rule reactions: that needs the right to write the whole store and all rule stores. \
                      A restore with the option `react` lets them react",
                 );
             }

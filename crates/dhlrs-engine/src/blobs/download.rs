@@ -266,7 +266,8 @@ impl Download {
         let Some(kept) = self.kept else { return };
         let pieces = outline.piece_count();
         for request in self.wants_pieces.split_off(&pieces).into_values().flatten() {
-            let message = format!("the blob has {pieces} pieces");
+            let message =
+                format!("the requested piece is out of range: the blob has {pieces} pieces");
             let refusal = Refusal::new(RefusalKind::Invalid, message);
             steps.push(Step::Answer(request, Err(refusal)));
         }

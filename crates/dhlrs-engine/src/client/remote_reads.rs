@@ -134,7 +134,7 @@ impl RemoteReads {
             }
             Some(_) => {
                 let message = format!(
-                    "{} has more than {RESOLVED_NODES_MAX} nodes or {RESOLVED_BYTES_MAX} bytes",
+                    "{} has more than {RESOLVED_NODES_MAX} bag nodes or {RESOLVED_BYTES_MAX} bytes",
                     reading.address
                 );
                 let result = Err(ResolveError::new(ResolveErrorKind::TooLarge, &message));

@@ -123,7 +123,7 @@ impl Watches {
                 let result = result.and_then(|_| {
                     Err(Refusal::new(
                         RefusalKind::Unsupported,
-                        "the peer did not begin the watch",
+                        "the peer did not start the watch",
                     ))
                 });
                 router.out.push(Output::Answer { call, result });

@@ -117,7 +117,7 @@ impl SendQueues {
         if let Some(id) = queue.unanswered.pop_first() {
             let refusal = Refusal::new(
                 RefusalKind::Timeout,
-                "the answer was dropped: too many messages waited for the link",
+                "the answer was dropped: the link's send queue was full",
             );
             return Some(Envelope::answer(id, Err(refusal.with_unknown_outcome())));
         }

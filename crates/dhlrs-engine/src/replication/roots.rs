@@ -93,7 +93,10 @@ impl Replication {
         let message = format!(
             "nothing is exchanged with {node}, because the store has {theirs} there and {ours} here"
         );
-        router.warn(format!("store {name}: {message}. All replicas need the same root=KEY in --store, from their first start on"));
+        router.warn(format!(
+            "store {name}: {message}. All replicas need the same root=KEY in --store when they are \
+            first started"
+        ));
         if let Some(link) = self
             .link_ids
             .get(node)

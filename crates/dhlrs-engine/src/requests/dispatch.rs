@@ -290,7 +290,7 @@ impl Router<'_> {
             .collect();
         let message = match known.as_slice() {
             _ if target.process() == ANY => format!(
-                "no route to {target} from {}: it reaches no member of the cluster {} that has a leader",
+                "no route to {target} from {}: no reachable member of the cluster {} has a leader",
                 self.node(),
                 target.machine()
             ),

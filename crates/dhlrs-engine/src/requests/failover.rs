@@ -145,7 +145,10 @@ impl Router<'_> {
     fn fail_over(&mut self, target: &NodeName, peer: &Arc<Peer>, route: NextHop) {
         let message = format!("{} does not answer for {target}", peer.name);
         if self.peers.next_hop(target) == Some(peer) {
-            self.warn(format!("{message}: requests go to {}", route.via));
+            self.warn(format!(
+                "{message}: requests are now routed through {}",
+                route.via
+            ));
             self.peers.routes_mut().switch(target, route);
         }
         for id in self.open_requests(target, peer) {

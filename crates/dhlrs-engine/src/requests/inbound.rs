@@ -28,7 +28,7 @@ impl Router<'_> {
             .is_some()
         {
             // With two requests under one number, their answers could not be told apart.
-            let why = "the neighbour has used a request number twice";
+            let why = "the neighbour has reused a request ID";
             return self.peers.refuse_message(self.now, peer, why, self.out);
         }
         let (trust, is_of_neighbour) = (self.peers.trust(peer), message.source == peer.name);

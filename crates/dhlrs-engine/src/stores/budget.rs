@@ -117,7 +117,7 @@ impl Budget {
             (MemoryPressure::Normal, _) => return None,
             (_, MemoryLimit::Advisory(_)) => (
                 ProblemKind::MemoryLow,
-                "that this machine can spare, and only --memory-max would limit them",
+                "that this machine can spare, and no limit is enforced without --memory-max",
             ),
             (MemoryPressure::Low, _) => (ProblemKind::MemoryLow, "that they may use"),
             (MemoryPressure::Full, _) => (

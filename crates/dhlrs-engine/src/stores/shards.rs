@@ -61,7 +61,7 @@ fn note(stores: &Table, name: &StoreName, search: &Search) -> Option<Note> {
     let others = Vec::from_iter(others.map(|(other, _)| other.as_str())).join(", ");
     (!others.is_empty()).then(|| {
         let message = format!(
-            "the store {name} is one shard, and further keys are in {others}: query each shard"
+            "the store {name} is only one shard, and more keys are in {others}: query each shard"
         );
         Note::new(
             NoteKind::OtherShards,

@@ -140,6 +140,6 @@ fn each_form_of_a_query_says_that_it_has_read_one_shard() {
         get(""),
         get("?limit=3"),
     ] {
-        assert!(told.contains("shop is one shard"), "{told}");
+        assert!(told.contains("shop is only one shard"), "{told}");
     }
 }
