@@ -270,7 +270,7 @@ impl Administration {
             AdminRequest::Enrol { .. } | AdminRequest::EnrolAgain { .. } => {
                 return Err(Refusal::new(
                     RefusalKind::Invalid,
-                    "the new key has not signed its enrolment",
+                    "the enrolment request is not signed by the new key",
                 )
                 .into());
             }
@@ -293,7 +293,7 @@ impl Administration {
 
     /// Returns whether the file has changed.
     async fn replace(&mut self, rights: KeyRights) -> Result<bool, Refusal> {
-        const AUTHOR: &str = "a push of another member";
+        const AUTHOR: &str = "a push from another member";
 
         let awaited = self.file.as_mut().filter(|file| file.is_awaited);
         let is_new = awaited.is_some();
@@ -320,7 +320,8 @@ impl Administration {
         self.file()?.reload().await.map_err(invalid)?;
         if self.file()?.text.rights().lines.is_empty() {
             return Err(invalid(format!(
-                "{} lists no key, so its push would remove all keys: push at another member, or use `dhlrs access rm`",
+                "the access file of {} lists no key, so pushing it would remove all keys from the other members: \
+                 push from another member, or remove keys with `dhlrs access rm`",
                 self.stores.node.name()
             )));
         }
@@ -470,8 +471,9 @@ impl Administration {
         let offered: Vec<KeyLine> = self.file()?.text.of_key(invitation).cloned().collect();
         if let Some(store) = self.stores.revoked_in(key, &offered).await? {
             let message = format!(
-                "the key of this directory is revoked permanently in {store}: if the directory has a replica of it, upgrade \
-                 this program and repeat `--join`, which keeps the unsent writes; otherwise join with an empty directory"
+                "the key of this data directory is revoked permanently in {store}. If the directory has a replica \
+                 of that store, upgrade this program and repeat `--join`, which keeps the unsent writes. Otherwise, \
+                 join with an empty directory"
             );
             return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }

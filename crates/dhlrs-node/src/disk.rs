@@ -177,14 +177,15 @@ impl<V: Vfs> Disks for VfsDisks<V> {
         let dir = DataDir::open(self.vfs.clone(), dir)?;
         if let Some(step) = dhlrs_storage::unexpanded_step(dir.dir()) {
             tracing::warn!(
-                "the data is in a directory that is called `{step}`, because no shell has expanded {}: move the data, and write its full path",
+                "the data is in a directory that is called `{step}`, because no shell has expanded {}: move the \
+                 data, and specify its full path",
                 dir.dir().display()
             );
         }
         if !dir.syncs_names() {
             warn!(
                 dir = %dir.dir().display(),
-                "this file system cannot sync directories: a power cut can remove files that were created shortly before"
+                "this file system cannot sync directories: a power cut can lose recently created files"
             );
         }
         for store in dir.stores_without_log()? {

@@ -207,8 +207,8 @@ impl TopicTask {
                 .any(|step| step == PatternStep::AnyDepth)
         {
             self.warn_once(&format!(
-                "the topic has {} partitions, so readers may get a change of a bag node after a later change below it; use a \
-                 topic with one partition, or a pattern without **",
+                "the topic has {} partitions, so readers may receive the changes of a bag node and of its \
+                 descendants out of order: use a topic with one partition, or a pattern without **",
                 topic.partitions()
             ));
         }

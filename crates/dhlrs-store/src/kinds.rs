@@ -327,7 +327,7 @@ impl Kind {
                 room,
             ),
             Self::Ruled(_) if Extra::adds(extras).next().is_some() => {
-                let message = "rules produce the nodes of this store: apply the add in a store that the rules read";
+                let message = "cannot add to a value in a rule store: apply the add in a store that the rules read";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
             Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision, room),

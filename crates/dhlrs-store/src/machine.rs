@@ -164,8 +164,8 @@ impl Store {
         }
         let replication = config.replication.as_ref();
         if replication.is_some_and(|own| own.retains_all && own.keeps_control_log()) {
-            let what = "the node with the root key compacts the store's history: open the store with retain=all on \
-                        another node";
+            let what = "retain=all cannot be used on the node with the root key, because that node compacts the \
+                store's history: use the option on another node";
             return Err(StoreError::new(StoreErrorKind::Config, what));
         }
         let mut derivations = Derivations::default();

@@ -103,7 +103,7 @@ fn an_absent_original_makes_no_not_true_and_reactions_wait_for_it() {
             let status = rules_status(&world, &desk, "//due");
             is_due
                 && status.starts_with("degraded")
-                && status.contains("reactions wait: the store bank is ")
+                && status.contains("reactions wait: the data of the store bank is ")
         });
         set(&desk, &format!("//shop/orders.{unpaid}.sum"));
         set(&desk, &format!("//shop/orders.{paid}.sum"));

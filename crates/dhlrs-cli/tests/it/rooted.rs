@@ -206,7 +206,7 @@ fn mistakes_with_a_root_are_reported() {
     fails(
         &[&kept[..], &["--store", "field=replicated,retain=all"]].concat(),
         2,
-        "retain=all on another node",
+        "retain=all cannot be used on the node",
     );
     let base = keeper(&world, "base/main", &[]);
     assert_eq!(base.terminate().code, 0);

@@ -81,8 +81,12 @@ impl Comparison {
                 Answer::Rights(theirs) | Answer::Released(theirs) => {
                     let author = format!("the member {member}");
                     let refusal = file.take_removals(&author, &theirs).await.err();
-                    let why = refusal
-                        .map(|why| format!("its removals apply here, but could not be saved in the access file: {why}"));
+                    let why = refusal.map(|why| {
+                        format!(
+                            "its key removals are in effect here, but could not be saved in the \
+                            access file: {why}"
+                        )
+                    });
                     (why, theirs)
                 }
                 Answer::Awaits => continue,

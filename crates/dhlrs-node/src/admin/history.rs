@@ -27,11 +27,21 @@ pub(crate) async fn tend_history(shared: Arc<Shared>, dirs: Vec<PathBuf>, keep: 
         });
         let Ok(round) = round.await else { return };
         let (bytes, problem) = match (round, keep) {
-(Ok(0) | Err(_), None) => (None, None),
-(Ok(bytes), None) => (Some(bytes), Some("the stores have a history, which is neither extended nor deleted without --keep-history".to_owned())),
-(Ok(bytes), Some(_)) => (Some(bytes), None),
-(Err(error), Some(_)) => (None, Some(format!("cannot delete old history: {}", Cause(&error)))),
-};
+            (Ok(0) | Err(_), None) => (None, None),
+            (Ok(bytes), None) => (
+                Some(bytes),
+                Some(
+                    "the stores have history on disk, but --keep-history is not set, so that \
+                     history is neither extended nor deleted"
+                        .to_owned(),
+                ),
+            ),
+            (Ok(bytes), Some(_)) => (Some(bytes), None),
+            (Err(error), Some(_)) => (
+                None,
+                Some(format!("cannot delete old history: {}", Cause(&error))),
+            ),
+        };
         let pause = PAUSE_MIN.max(began.elapsed() * PAUSE_FACTOR);
         shared
             .report_problem(ProblemKind::HistoryStuck, String::new(), problem)

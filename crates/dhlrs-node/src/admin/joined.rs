@@ -122,7 +122,7 @@ impl Joined {
                 || options.root.is_some() && options.root != *root
             {
                 let message = format!(
-                    "store {name} is a replica from {}, but the options give it another kind or root key",
+                    "store {name} was joined as a replica from {}, but its options specify another kind or root key",
                     self.url.clone().without_key()
                 );
                 return Err(NodeError::new(NodeErrorKind::Config, message));

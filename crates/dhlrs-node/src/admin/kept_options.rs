@@ -74,7 +74,7 @@ impl KeptOptions {
             };
             for option in before.words().difference(&now.words()) {
                 tracing::warn!(
-                    "store {name} loses the option {option}, because this start configures the store without that option"
+                    "store {name} loses the option {option}, because the node was started with the store configured without it"
                 );
             }
             in_force.insert(name, now);

@@ -51,7 +51,8 @@ impl ListedKeys {
         let is_deleted = |(key, _): &NamedKey| lines.of(*key).is_empty() && !noted.contains(key);
         if self.path.is_none() && self.present.iter().any(is_deleted) {
             tracing::warn!(
-                "a restart forgets the keys that were deleted by hand: the node has no data directory"
+                "the node has no data directory, so after a restart it will not remember which keys were deleted \
+                 from the access file by hand"
             );
         }
         self.former.append(&mut self.present);

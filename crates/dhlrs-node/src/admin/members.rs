@@ -35,7 +35,9 @@ pub(super) async fn update(node: &NodeHandle, update: Update, change: &mut Acces
         let member = row.name.map_or(row.id, |name| name.to_string());
         change.has_changed |= matches!(answer, Ok(true));
         if let Err(error) = &answer {
-            tracing::warn!("the member {member} lacks a change of the access file: {error}");
+            tracing::warn!(
+                "the member {member} did not apply a change to the access file: {error}"
+            );
         }
         change.members.push(MemberOutcome {
             member,

@@ -33,7 +33,7 @@ pub(super) async fn of_edit(
             {
                 note(
                     format!(
-                        "a key has no claims, so {place} is interpreted as a label with braces"
+                        "a key has no JWT claims, so {place} is interpreted as a label with braces"
                     ),
                     "remove that scope, and name the label itself; claims belong in the --http-jwt file",
                 );

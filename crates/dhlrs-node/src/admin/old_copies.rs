@@ -129,7 +129,7 @@ pub(crate) async fn on_thread<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, NodeError> + Send + 'static,
 ) -> Result<T, NodeError> {
     tokio::task::spawn_blocking(work).await.map_err(|error| {
-        let what = "the work on the data directory was interrupted";
+        let what = "an operation on the data directory was interrupted";
         NodeError::caused_by(NodeErrorKind::Storage, what, error)
     })?
 }

@@ -238,7 +238,7 @@ impl RunningStores {
                 .await
                 .is_ok()
         {
-            tracing::warn!(store = %replica.name, "the forked control log continues with the records of this node");
+            tracing::warn!(store = %replica.name, "the control log had forked, and now continues from this node's records");
         }
     }
 

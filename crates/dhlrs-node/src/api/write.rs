@@ -268,7 +268,7 @@ impl SetBuilder {
             Some(Action::Save(..)) if attributes.is_some() => {
                 return Err(Refusal::new(
                     RefusalKind::Invalid,
-                    "a write with a base cannot replace attributes",
+                    "a write that uses `base` cannot replace attributes",
                 )
                 .into());
             }
@@ -569,7 +569,8 @@ impl WriteBuilder {
     pub async fn sum_and_outcome(mut self) -> Result<(Value, WriteOutcome), Error> {
         let edits = self.edits?;
         if !self.atomic || Extra::adds(&self.envelope.extras).next().is_none() {
-            let message = "only an add, or a transaction with an add, has a sum";
+            let message =
+                "this write returns no sum: only an add, or a transaction with an add, has a sum";
             return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }
         // Only the answer to a write with an idempotency key contains a receipt.

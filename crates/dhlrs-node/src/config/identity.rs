@@ -96,7 +96,8 @@ fn load(path: &Path, is_new: bool) -> Result<Option<Identity>, NodeError> {
             path.display()
         ),
         Readers::Unknown => warn!(
-            "every user with access to the directory can read the identity file {}: its file system has no modes",
+            "every user with access to the directory can read the identity file {}: its file system does not \
+             support file permissions",
             path.display()
         ),
         _ => {}
@@ -112,8 +113,8 @@ fn unreadable(path: &Path, error: io::Error) -> NodeError {
 fn others_may_read(path: &Path, mode: u32) -> NodeError {
     let file = path.display();
     let what = format!(
-        "other users can read the identity file {file} (mode {mode:o}): chmod 600 {file}, and if somebody has \
-         read it, remove it for a new key"
+        "other users can read the identity file {file} (mode {mode:o}): run `chmod 600 {file}`. If someone may have \
+         read it, delete the file, and a new key will be generated"
     );
     NodeError::new(NodeErrorKind::Identity, what)
 }

@@ -47,7 +47,8 @@ impl StoreOptions {
         let parsed = Pattern::parse(records).ok().filter(is_valid);
         if parsed.is_none() {
             let message = format!(
-                "cannot keep the records {records:?}: write a pattern without a store and without `**`, such as `orders.*`; the forward's pattern {pattern:?} must match those records, as `orders.**` does"
+                "cannot keep the records {records:?}: expected a pattern without a store and without `**`, such as \
+                 `orders.*`. The forward's pattern {pattern:?} must match those records, as `orders.**` does"
             );
             options
                 .mistake

@@ -142,7 +142,7 @@ impl Worker {
         let text = Cause(error);
         match error.kind() {
             StorageErrorKind::Missing | StorageErrorKind::Corrupt { .. } => format!(
-                "{text}; put the files back, and restart this node if they are an older copy. Before you stop the \
+                "{text}; put the files back. If you put back an older copy, restart this node. Before you stop the \
                  node, save the data that is still in memory: dhlrs export '//{store}' --typed --output \
                  {store}.json"
             ),
@@ -248,8 +248,8 @@ impl Worker {
                 %store,
                 %error,
                 "a damaged part of the log was skipped. The tree is complete, but the changes in the log's first \
-                 {covers} batches are lost: a watch that resumes there ends as compacted, and a forward does not send \
-                 its unsent changes from there. Compare the targets of forwards"
+                 {covers} batches are lost: a watch that resumes in that range ends as compacted, and forwards skip \
+                 the unsent changes in it. Compare the target of each forward with this store"
             );
         }
     }

@@ -79,7 +79,7 @@ fn directory_of(path: &Path) -> Option<File> {
 fn check_size(text: &str) -> io::Result<()> {
     match text.len() as u64 > TEXT_BYTES_MAX {
         true => Err(io::Error::other(format!(
-            "it has more than the limit of {TEXT_BYTES_MAX} bytes"
+            "it exceeds the limit of {TEXT_BYTES_MAX} bytes"
         ))),
         false => Ok(()),
     }

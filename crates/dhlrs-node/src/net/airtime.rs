@@ -27,7 +27,8 @@ pub(crate) async fn report_airtime(linker: Linker, url: TransportUrl) {
                 needed_bytes,
             } = airtime;
             let problem = budget_bytes.filter(|bytes| *bytes < needed_bytes).map(|bytes| {
-                format!("a budget of {bytes} B/h is too small to carry changes: announces, keepalives, a handshake and one packet need {needed_bytes} B/h")
+                format!("a budget of {bytes} B/h is too small to carry changes: announcements, keepalives, a \
+                    handshake and one packet need {needed_bytes} B/h")
             });
             if let Some(problem) = problem.as_ref().filter(|_| !has_warned) {
                 warn!("{problem}");

@@ -145,7 +145,8 @@ impl Finder {
         } else {
             if self.candidates.is_left_out(Instant::now(), &url) {
                 let message = format!(
-                    "this node has reached its limit of links, and no link replicates its stores to {url}: add that URL with --connect"
+                    "this node has reached its limit of links, so its stores are not replicated to {url}: add that \
+                     URL with --connect"
                 );
                 self.refuse(url.clone(), message).await;
             }

@@ -29,7 +29,8 @@ pub(super) fn check_member(
         .iter()
         .any(|options| options.kind.cluster().is_some() && !options.topics.is_empty())
     {
-        "only the replicas of a replicated store can sync through a topic: let the strong store publish or consume"
+        "only the replicas of a replicated store can sync through a topic: a strong store can only publish to a \
+         topic or consume from it"
     } else if has_root_key || stores.iter().any(|options| options.root.is_some()) {
         "the members of a cluster share one key, so a member cannot hold a replicated store with a root key: run that store in \
          another process"
@@ -81,7 +82,8 @@ pub(super) fn check_rules(
         let wrong = |what| NodeError::new(NodeErrorKind::Config, format!("store {name}: {what}"));
         if options.pace.is_some() && ruling.reactions_max.is_some() {
             return Err(wrong(
-                "rules can have a brake or a pace, but not both".to_owned(),
+                "a rule store can have the option `brake` or the option `pace`, but not both"
+                    .to_owned(),
             ));
         }
         let leader_of = leader_of.as_ref();
@@ -258,7 +260,8 @@ fn subscription(
         other.0 == store && matches!(other.3, TopicUse::Messages) && are_nested(&other.1, &pattern)
     };
     let mistake = match used_for {
-        TopicUse::Commands { .. } if others.iter().any(is_nested) => Some(format!("the records of {pattern} and of another --consume contain each other, so their messages would erase each other: consume each into its own bag")),
+        TopicUse::Commands { .. } if others.iter().any(is_nested) => Some(format!("{pattern} overlaps the pattern \
+            of another --consume, so their messages would erase each other: consume each into its own bag")),
         TopicUse::Commands { .. } if others.iter().any(is_same) => Some("it is specified twice for one pattern".to_owned()),
         TopicUse::Commands { .. } => TopicMap::new(&pattern, &url).err(),
         _ => Some("MQTT keeps no log, so a store can only consume from it; send commands with a --function".to_owned()),

@@ -111,7 +111,7 @@ pub async fn join_with<E: From<NodeError>>(
             Ok(Some(welcome)) => {
                 let name = welcome.name.ok_or_else(|| {
                     unusable(
-                        "the key of this directory is listed at the inviting node, but has no name",
+                        "the key of this data directory is listed at the inviting node, but has no name",
                     )
                 })?;
                 let mut joined = Joined {

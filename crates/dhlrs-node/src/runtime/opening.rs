@@ -226,7 +226,7 @@ fn has_lost_changes(
     store: &StoreName,
 ) -> Result<bool, NodeError> {
     if data.map(|data| data.is_backup(store)).transpose()? == Some(true) {
-        tracing::warn!(%store, "the store is a backup, and begins a new incarnation, as with --restored");
+        tracing::warn!(%store, "the store comes from a backup, and begins a new incarnation, as with --restored");
         return Ok(true);
     }
     let missing = data.map(|data| data.missing_log_file(store)).transpose()?;

@@ -164,7 +164,7 @@ impl Driver {
                     let mut cache = cache.lock_owned().await;
                     let run = tokio::task::spawn_blocking(move || work.run_with(&mut cache));
                     let worked = run.await.unwrap_or_else(|error| {
-                        tracing::warn!(%store, %error, "a read of the history has failed");
+                        tracing::warn!(%store, %error, "reading the history failed");
                         None
                     });
                     worked.map(|worked| Input::Worked { store, worked })

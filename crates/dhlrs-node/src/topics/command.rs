@@ -77,7 +77,7 @@ impl Command {
             // A shell sends an empty body for a variable that is not set.
             Some(body) if body.is_empty() => {
                 return Err(
-                    "its body is empty: send JSON, or a removal as docs/guides/brokers.md shows it"
+                    "its body is empty: send JSON, or a removal as described in docs/guides/brokers.md"
                         .to_owned(),
                 );
             }
@@ -99,7 +99,7 @@ impl Command {
             Some(revision) => {
                 let revision: RevisionFrom = revision.parse().map_err(|_| {
                     format!(
-                        "its condition {revision:?} is neither missing, nor present, nor a revision"
+                        "its condition {revision:?} is invalid: expected `missing`, `present` or a revision"
                     )
                 })?;
                 let condition = Precondition::Revision(revision.number);
@@ -121,7 +121,8 @@ pub(super) fn check_entry(record: &Record) -> Result<(), String> {
     let mut names = record.headers.iter().map(|(name, _)| name.as_ref());
     match names.find(|name| record.body.is_none() && !KNOWN_HEADERS.contains(name)) {
         Some(name) => Err(format!(
-            "it has the field `{name}`, but no field `data`: write the value there, or leave `{name}` out to remove the bag node"
+            "it has the field `{name}`, but no field `data`: put the value in `data`, or leave `{name}` out to \
+             remove the bag node"
         )),
         None => Ok(()),
     }

@@ -123,7 +123,7 @@ impl<'a> Session<'a> {
             Some(Err(error)) => {
                 return Err(End::Stopped(format!(
                     "the store's attribute ?{noted_as} is not a position in the topic: {error}. Remove the attribute \
-                     to consume all commands that the topic has"
+                     to consume all commands in the topic"
                 )));
             }
         };

@@ -235,8 +235,8 @@ impl<'a> Session<'a> {
             match record.header("source") {
                 None if is_new => {
                     return Err(End::Stopped(
-                        "another program has written to the topic, and the topic's values that are not in the \
-                         store would be removed: publish to another topic, then restart this node"
+                        "another program has written to the topic, and publishing would remove the topic's values \
+                         that are not in the store: publish to another topic, then restart this node"
                             .to_owned(),
                     ));
                 }
@@ -384,7 +384,7 @@ impl<'a> Session<'a> {
     /// restored.
     async fn skip_repeated(&mut self, last: u64) -> Result<(), End> {
         self.task.warn_once(
-            "the broker refuses changes as duplicates: the topic gets the current values instead",
+            "the broker refuses changes as duplicates: the current values are published instead",
         );
         self.note(TopicFinding::Gap(GapCause::RestoredSource))
             .await?;

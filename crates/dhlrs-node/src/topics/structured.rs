@@ -25,7 +25,7 @@ pub(super) fn unpacked(record: &Record) -> Result<Option<(Record, Option<Content
         Some("+json") => {}
         Some(_) => {
             return Err(format!(
-                "it is {media_type}: send one event as {STRUCTURED}+json, or in binary mode"
+                "its media type {media_type} is not supported: send one event as {STRUCTURED}+json, or in binary mode"
             ));
         }
     }
@@ -74,7 +74,7 @@ pub(super) fn unpacked(record: &Record) -> Result<Option<(Record, Option<Content
 pub(super) fn check_subject(record: &Record) -> Result<(), String> {
     match unpacked(record)?.map(|(event, _)| event.key) {
         Some(subject) if subject != record.key => {
-            Err("its `subject` is not its key: send the event to TOPIC.SUBJECT".to_owned())
+            Err("its `subject` differs from its key: send the event to TOPIC.SUBJECT".to_owned())
         }
         _ => Ok(()),
     }

@@ -186,8 +186,8 @@ async fn a_damaged_checkpoint_costs_old_changes_and_nothing_else() {
     };
     for said in [
         "The tree is complete",
-        "a watch that resumes there ends as compacted",
-        "a forward does not send its unsent changes",
+        "a watch that resumes in that range ends as compacted",
+        "forwards skip the unsent changes",
     ] {
         assert!(warning.contains(said), "{warning}");
     }

@@ -196,7 +196,7 @@ async fn a_log_that_was_deleted_under_a_running_node_is_noticed() {
         until_async("the store to say so", || async { !status().await.durable }).await;
         let state = status().await.state;
         assert!(state.contains("not found"), "{state}");
-        let restart = "restart this node if they are an older copy";
+        let restart = "If you put back an older copy, restart this node";
         assert!(state.contains(restart), "{state}");
         let refused = here.set("x", 2).await.unwrap_err();
         assert_eq!(

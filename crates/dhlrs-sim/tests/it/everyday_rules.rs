@@ -411,7 +411,7 @@ fn only_the_reactions_that_depend_on_a_stopped_rule_wait() {
         [
             site.calls(),
             site.count(a, "second", "fired.any"),
-            site.warnings("rule unknown waits").len()
+            site.warnings("rule unknown is paused").len()
         ],
         [1; 3]
     );

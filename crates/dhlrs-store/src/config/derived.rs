@@ -151,7 +151,8 @@ impl<'a> Inputs<'a> {
             names_it && pattern.matches_path(&place)
         };
         if !self.from.iter().any(covers) {
-            let message = format!("it reads {path:?}, which its definition does not declare");
+            let message =
+                format!("the derived value reads {path:?}, which its definition does not declare");
             return Err(DeriveError::new(DeriveErrorKind::Undeclared, message));
         }
         Ok(self.tree.get(path))

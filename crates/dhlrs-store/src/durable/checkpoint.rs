@@ -98,8 +98,7 @@ impl Checkpointing {
         }
         let message = format!(
             "there is a checkpoint of revision {newest}, and no newer one can be written yet: the store still keeps \
-             earlier changes for resuming watches and for forwards. Try again after further writes have replaced \
-             these changes, or after a restart"
+             earlier changes for resuming watches and for forwards. Try again after more writes, or after a restart"
         );
         Some(Err(Refusal::new(RefusalKind::Overloaded, message)))
     }

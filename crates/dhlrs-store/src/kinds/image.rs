@@ -120,7 +120,7 @@ impl ImageReader {
             return Ok(());
         };
         let Some(nodes) = &mut self.nodes else {
-            let what = "a checkpoint is missing its head";
+            let what = "a checkpoint is missing its header";
             return Err(StoreError::new(StoreErrorKind::Corrupt, what));
         };
         let placed = nodes.push(row);

@@ -162,7 +162,7 @@ pub(crate) fn ask(state: &mut State, id: RequestId, request: &KindRequest, out: 
         KindRequest::Feeds { .. } => not_replicated("feeds"),
         KindRequest::Drafts(_) => not_replicated("drafts"),
         KindRequest::Read(read) if let ReadTree::Reduced(name) = &read.tree => {
-            not_replicated(views::subject(name).unwrap_or("events of other kinds"))
+            not_replicated(views::subject(name).unwrap_or("custom events"))
         }
         KindRequest::Read(_) => not_replicated("earlier trees to read"),
         KindRequest::History(_)

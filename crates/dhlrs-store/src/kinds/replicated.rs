@@ -284,8 +284,8 @@ impl Replicated {
         if believed && !self.believes_clock {
             let ahead_ms = now.wall_ms.saturating_sub(clock.known_ms().unwrap_or(0));
             out.push(Output::Warning(format!(
-                "this node's clock is not trusted: it is {} years ahead of the latest time that the store knows. New \
-                 changes continue from that time until the clock is set",
+                "this node's clock is not trusted: it is {} years ahead of the latest time that the store knows. \
+                 New changes get timestamps that continue from that time until the clock is corrected",
                 ahead_ms / YEAR_MS
             )));
         }

@@ -106,8 +106,8 @@ impl Strong {
     ) -> Result<(Ordered, Decided), Refusal> {
         let mut edits = intent.edits.iter();
         if edits.any(|edit| matches!(edit.edit, Edit::Materialise { .. })) {
-            let message = "a strong store cannot materialise, because resolved values belong to each member: read the \
-                           value, and set it";
+            let message = "a strong store cannot materialise a resolved value, because each member resolves it \
+                separately: read the value, then set it";
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
 

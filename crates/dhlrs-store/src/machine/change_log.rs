@@ -93,7 +93,7 @@ impl Store {
         if self.kind.replica().is_some() {
             return refuse(
                 RefusalKind::Unsupported,
-                "the store is replicated, so its history consists of events",
+                "a replicated store has no history of revisions: read its history of events instead",
             );
         }
         let Some(log) = reads.files.clone() else {

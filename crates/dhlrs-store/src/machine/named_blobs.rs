@@ -42,7 +42,8 @@ impl Store {
             return Ok(named);
         };
         if replica.awaits_events() || is_returning {
-            let message = "the store is catching up with a peer, and changes that are still to come may refer to files";
+            let message = "the store is catching up with a peer, and changes that it has not received yet may refer \
+                to attachments";
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         }
         let (reducer, blob) = (&replica.reducer, Cell::Attribute(blob));

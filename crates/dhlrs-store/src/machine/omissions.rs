@@ -41,7 +41,7 @@ impl Omission {
                 "is a list, and is published as an object: the URL option `?lists` publishes an array"
             }
             Self::EqualValue => {
-                "was set to an equal value, which adds no record to a `?history` topic: use --stamp to publish \
+                "was set to the value that it already had, which adds no record to a `?history` topic: use --stamp to publish \
                  every reading"
             }
         }

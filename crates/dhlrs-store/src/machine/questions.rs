@@ -149,12 +149,14 @@ impl Store {
         let why = match &self.kind {
             _ if !self.is_open() => return Some(self.state.why_unavailable()),
             Kind::Mirror(_) if !self.is_complete() => "is a mirror without a complete copy",
-            Kind::Ruled(_) if !self.is_complete() => "has rules that have not begun",
+            Kind::Ruled(_) if !self.is_complete() => "has rules that have not started yet",
             Kind::Strong(_) if !self.is_complete() => "waits for its first members",
             Kind::Ruled(_) if has_stopped_rule(&self.state.published.tree) => {
                 "has a rule that is stopped"
             }
-            _ if self.is_behind(question) => "is behind its mirror, as after a backup was restored",
+            _ if self.is_behind(question) => {
+                "is behind its mirror, for example because a backup was restored"
+            }
             _ => &self.why_not_current(now, question)?,
         };
         Some(format!("{address} {why}"))

@@ -323,7 +323,7 @@ impl Store {
         for record in records {
             let next = state.head.next_revision();
             if let Some(found) = record.changes_to().filter(|found| *found != next) {
-                let what = format!("revision {found} was found instead of revision {next}");
+                let what = format!("expected revision {next}, but found revision {found}");
                 return Err(StoreError::new(StoreErrorKind::Corrupt, what));
             }
             let (head, kind) = (&mut state.head, &mut Kind::Owned);

@@ -72,7 +72,7 @@ impl Store {
             match currency {
             Currency::Current => None,
             Currency::FilledAt(filled) if filled <= revision => None,
-            Currency::FilledAt(_) | Currency::Refilling => Some("is refilling from another replica"),
+            Currency::FilledAt(_) | Currency::Refilling => Some("is still fetching its data from another replica"),
             Currency::Unproven => has_other_copy.then_some(
                 "is new to the mirror, and has not caught up with another replica: connect it to another replica. \
                  If no other replica exists, write to it, restart its node, and wait 30 s",
@@ -90,7 +90,7 @@ impl Store {
             .map(str::to_owned),
             Kind::Ruled(_) => {
                 let Some(basis) = self.published_basis() else {
-                    return Some("has rules that have not begun".to_owned());
+                    return Some("has rules that have not started yet".to_owned());
                 };
                 if basis.lineage.at(&question.path)?.is_frozen {
                     return Some("depends on a rule that is stopped".to_owned());
@@ -101,7 +101,7 @@ impl Store {
                      }| {
                         let Some(revision) = revision else {
                             return Some(format!(
-                                "has rules that have not begun: they wait for the mirror {store}"
+                                "has rules that have not started yet: they wait for the mirror {store}"
                             ));
                         };
                         let why = doubt(

@@ -304,7 +304,7 @@ impl Resolving<'_> {
                 None => match self.state.config.bindings.of(&target, true) {
                     Some(binding) => {
                         let message = format!(
-                            "the resolver of {} runs for existing nodes only, and {target} is missing",
+                            "the resolver of {} runs only for existing bag nodes, and {target} is missing",
                             binding.pattern()
                         );
                         Refusal::new(RefusalKind::Missing, message)

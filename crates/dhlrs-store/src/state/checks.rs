@@ -46,7 +46,7 @@ impl Checks {
     pub(crate) fn problem(&self, now: Time) -> Option<Problem> {
         let Unseen { count, last, .. } = self.recent(now)?;
         let message = format!(
-            "changes of forwards, rules and triggers that checks have refused: {count}. The last: {last}"
+            "changes from forwards, rules and triggers that failed a check: {count}. The last: {last}"
         );
         Some(Problem::new(ProblemKind::ChangesRefused, message))
     }

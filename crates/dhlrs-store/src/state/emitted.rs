@@ -63,7 +63,8 @@ impl Emitted {
     pub(crate) fn problem(&self, now: Time) -> Option<Problem> {
         let (count, last_ms) = self.refused;
         (count > 0 && now.monotonic_ms < last_ms + REPORTED_MS).then(|| {
-            let message = format!("writes of triggers that a full store has refused: {count}");
+            let message =
+                format!("trigger writes that were refused because the store was full: {count}");
             Problem::new(ProblemKind::TriggerRefused, message)
         })
     }

@@ -18,7 +18,8 @@ pub(crate) fn obstacle(
 ) -> Option<Refusal> {
     let group = group.filter(|_| Extra::ttls(extras).next().is_some())?;
     let is_first = !head.deadlines.was_used && head.keys.is_empty();
-    let message = "a member of the cluster may run a version without expiry: all members must be upgraded, and must have been in contact";
+    let message = "a member of the cluster may run a version without expiry: all members must be upgraded, and must \
+        have contacted the leader";
     (group.has_old_member || group.has_unheard_member && is_first)
         .then(|| Refusal::new(RefusalKind::Unsupported, message))
 }

@@ -64,7 +64,9 @@ impl Guards<'_> {
         if found.and_then(|found| found.as_text()) == Some(position) {
             return Ok(());
         }
-        Err(failed("the previous command was not executed".to_owned()))
+        Err(failed(
+            "the previous command from the topic was not executed".to_owned(),
+        ))
     }
 
     fn check_revision(&self, incarnation: Option<Incarnation>, number: u64) -> Result<(), Refusal> {

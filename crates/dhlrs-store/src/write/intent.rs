@@ -111,7 +111,7 @@ pub(crate) fn check_envelope(intent: &Intent, extras: &[Extra]) -> Result<(), Re
         return refuse(
             RefusalKind::Loop,
             format!(
-                "a loop of subscribers, more than {CAUSE_MAX} in a chain: {}",
+                "a loop of subscribers was detected, with more than {CAUSE_MAX} in a chain: {}",
                 chain.join(" -> ")
             ),
         );

@@ -108,7 +108,10 @@ impl<G: Ground> EditReview<'_, G> {
         };
         let mut sought = self.edits.edits.iter().take(SOUGHT_EDITS_MAX);
         (sought.any(takes_content) && !self.edits.is_update_of(path)).then(|| {
-            let message = format!("the revision of `{path}` does not cover changed values in it, so they were not checked");
+            let message = format!(
+                "the revision of `{path}` does not cover changes to the values inside it, so \
+                those values were not checked"
+            );
             Note::new(NoteKind::FieldsUnchecked, path, message)
         })
     }
@@ -222,7 +225,7 @@ impl<G: Ground> EditReview<'_, G> {
         };
         let path = (old.stored_value() == new.value.as_ref()).then(|| old.path())?;
         let message =
-            format!("`{path}` has lost its {what}, because the bag around it was replaced");
+            format!("`{path}` has lost its {what}, because the bag that contains it was replaced");
         Some(Note::new(NoteKind::MetadataDropped, &path, message))
     }
 }

@@ -157,7 +157,7 @@ fn a_removal_holds_at_a_member_that_cannot_write_its_file() {
         1,
         &["some members have not received"],
     );
-    c.says("its removals apply here");
+    c.says("its key removals are in effect here");
     assert!(!admits_kim(&site, &c));
 
     site.world.file("c", line.replace("read", "write"));

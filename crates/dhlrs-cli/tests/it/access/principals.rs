@@ -346,5 +346,5 @@ fn check_says_why_a_name_has_no_principal() {
 fn a_claim_in_the_place_of_a_key_gets_a_note() {
     let office = Office::new();
     let add = format!("access add {} read main/{{team}}.plan", office.key("ida"));
-    assert!(office.run(&add).err.contains("no claims"));
+    assert!(office.run(&add).err.contains("no JWT claims"));
 }

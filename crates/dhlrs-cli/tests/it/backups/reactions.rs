@@ -125,7 +125,7 @@ fn only_a_key_that_may_write_the_rules_keeps_them_from_reacting() {
         says(
             &host.run(&restore),
             3,
-            &["may not keep rules", "the option `react`"],
+            &["may not suppress rule reactions", "the option `react`"],
         );
     }
     host.run("dhlrs access add clerk write desk").ok();

@@ -118,7 +118,11 @@ fn options_that_mqtt_cannot_serve_stop_the_start() {
             "main/in.**.a=mqtt://127.0.0.1:1/t",
             "last step",
         ),
-        ("--function", "f=mqtt://127.0.0.1:1/t/x{id}", "whole level"),
+        (
+            "--function",
+            "f=mqtt://127.0.0.1:1/t/x{id}",
+            "whole topic level",
+        ),
     ] {
         let words_of_node = [
             "serve",

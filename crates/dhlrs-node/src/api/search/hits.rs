@@ -81,7 +81,7 @@ impl Hits {
             None => "set a `limit`",
         };
         format!(
-            "the query ends after {} records, and further records match: read them with `all`, or {remedy}",
+            "the query ends after {} records, but more records match: read them with `all`, or {remedy}",
             self.records.len()
         )
     }

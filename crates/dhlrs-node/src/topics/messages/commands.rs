@@ -47,7 +47,7 @@ pub(crate) fn function(
     if message_broker(registry, &url).is_none() || levels.is_empty() || !levels.iter().all(is_whole)
     {
         return Err(wrong(
-            "write mqtt://HOST/TOPIC, in which a whole level can be {ARGUMENT}".to_owned(),
+            "invalid URL: expected mqtt://HOST/TOPIC; a placeholder such as {ARGUMENT} must be a whole topic level".to_owned(),
         ));
     }
     let (options, expiry_ms) = options.for_commands(EXPIRY_MS);

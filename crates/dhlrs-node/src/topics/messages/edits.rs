@@ -64,7 +64,7 @@ fn content_of(payload: &[u8], warn: impl FnOnce(&str)) -> Result<Content, String
         Err(error) if error.kind() == FormatErrorKind::Syntax => {
             if text.starts_with("{\"") {
                 warn(
-                    "a message begins like JSON, but is invalid, for example because of NaN; such messages are stored as text",
+                    "a message looks like JSON, but is invalid, for example because of NaN; such messages are stored as text",
                 );
             }
             Ok(text.into())

@@ -21,7 +21,8 @@ impl<'a> TopicMap<'a> {
             levels.first().map(String::as_str),
             Some("$share" | "$queue")
         ) {
-            return Err("a shared subscription would give the store only some of the messages: write the topic itself".to_owned());
+            return Err("a shared subscription would give the store only some of the messages: specify the topic \
+                without `$share` or `$queue`".to_owned());
         }
         let mut steps = pattern
             .steps()
@@ -40,7 +41,7 @@ impl<'a> TopicMap<'a> {
             });
         }
         if levels.is_empty() || pattern.query().is_some() {
-            return Err("write a pattern of bag nodes and a topic, as in 'main/devices.*=mqtt://HOST/zigbee2mqtt'".to_owned());
+            return Err("expected a pattern of bag nodes and a topic, as in 'main/devices.*=mqtt://HOST/zigbee2mqtt'".to_owned());
         }
         Ok(Self {
             pattern,
@@ -61,7 +62,7 @@ impl<'a> TopicMap<'a> {
         }
         if path.is_root() || !self.pattern.matches_path(&path) {
             return Err(format!(
-                "its topic is not that of a record of {}",
+                "its topic does not map to a record of {}",
                 self.pattern
             ));
         }
@@ -72,7 +73,7 @@ impl<'a> TopicMap<'a> {
 /// Returns the decoded levels of a URL's path. A slash at the end adds none.
 pub(super) fn levels_of(url: &TransportUrl) -> Result<Vec<String>, String> {
     if url.key().is_some() || url.lists() || url.history() {
-        return Err("an MQTT URL has no options".to_owned());
+        return Err("an MQTT URL cannot have options".to_owned());
     }
     let level = |text: &str| {
         let level = percent_decode_str(text)

@@ -43,9 +43,10 @@ impl<'a> Session<'a> {
     async fn begin(task: &'a TopicTask, progress: &mut Progress) -> Result<Self, End> {
         let topics = TopicMap::new(&task.pattern, &task.url).map_err(End::Stopped)?;
         let broker = message_broker(&task.registry, &task.url)
-            .ok_or_else(|| End::Stopped("the URL is not that of an MQTT broker".to_owned()))?;
+            .ok_or_else(|| End::Stopped("the URL does not refer to an MQTT broker".to_owned()))?;
         if topics.filter.ends_with('#') {
-            task.warn_once("with `**`, a message replaces those of the topics below its own; if both carry messages, consume each into its own bag");
+            task.warn_once("with `**`, a message to a topic overwrites the stored messages of its subtopics. If a \
+                topic and its subtopics both carry messages, consume each into its own bag");
         }
         let client = client_id(&[
             &task.node().to_string(),

@@ -277,7 +277,7 @@ impl Mirror {
             .sum::<u64>();
         if collected.bytes > ANSWER_BYTES_MAX {
             return Err(format!(
-                "the answer has more than the limit of {ANSWER_BYTES_MAX} bytes: mirror a part of the store"
+                "the source's answer exceeds the limit of {ANSWER_BYTES_MAX} bytes: mirror a part of the store"
             ));
         }
         self.health.note_rows(rows.len());

@@ -99,7 +99,7 @@ impl Replicated {
         });
         if let Err(error) = &written {
             out.push(Output::Warning(format!(
-                "no control record could be written: {error}"
+                "cannot write a control record: {error}"
             )));
         }
         written.is_ok()

@@ -52,7 +52,8 @@ impl Replicated {
                 "the root key has revoked this node, so it cannot write them again"
             }
             true => {
-                "they are written again as soon as the root-key node has answered, unless other nodes have changed the same data"
+                "they will be written again as soon as the root-key node has answered, unless other nodes have \
+                 changed the same data"
             }
             false => {
                 "`dhlrs drafts apply` writes them again, overwriting later writes of other nodes"

@@ -19,7 +19,7 @@ impl Growth {
         let dropped = replica.reducer.dropped_conflicts();
         if std::mem::replace(&mut self.dropped_conflicts, dropped) < dropped {
             return Some(format!(
-                "there was no room for the oldest open conflicts: compaction has dropped {dropped} so far. Resolve \
+                "there are too many open conflicts, so compaction drops the oldest: it has dropped {dropped} so far. Resolve \
                  the conflicts that `dhlrs conflicts` lists"
             ));
         }
@@ -33,8 +33,8 @@ impl Growth {
         }
         self.warned_bytes = bytes;
         Some(format!(
-            "the history uses about {} GiB of memory, and grows with each write: only a store with a root key drops history; \
-             export the store, and import it into a store created with `serve --root-key FILE`",
+            "the history uses about {} GiB of memory, and grows with each write: only a store with a root key \
+             compacts its history. Export this store, and import it into a store created with `serve --root-key FILE`",
             bytes >> 30
         ))
     }

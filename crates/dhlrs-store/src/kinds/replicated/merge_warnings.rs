@@ -35,12 +35,12 @@ impl MergeWarnings {
         };
         let others = match others.len() {
             0 => String::new(),
-            count => format!(", like {count} more,"),
+            count => format!(" (and {count} more)"),
         };
         self.due.push(format!(
             "{first}{others} was cleared and rewritten, because the change exceeds a limit or the grant, or moves \
-             list items. This bypasses the policies in it, and a concurrent add can double a counter there: write \
-             its fields one by one"
+             list items. This bypasses the merge policies of its fields, and a concurrent add can double a counter \
+             among them. To avoid this, write its fields one by one"
         ));
     }
 
@@ -50,8 +50,8 @@ impl MergeWarnings {
         self.outranked_copies += 1;
         if self.outranked_copies.is_power_of_two() {
             self.due.push(format!(
-                "a policy keeps the value of {path} and ignores a forwarded value, so this store differs from the \
-                 sender there. Ignored writes since the start: {}",
+                "a policy keeps the value of {path} and ignores a forwarded value, so this store and the sender \
+                 differ at that path. Ignored writes since the start: {}",
                 self.outranked_copies
             ));
         }

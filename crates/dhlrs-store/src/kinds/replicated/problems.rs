@@ -43,7 +43,7 @@ impl Replicated {
         if self.is_returning() {
             add(
                 ProblemKind::JoinIncomplete,
-                "the writes of the old replica wait until the new replica has received its grant and the inviting \
+                "the old replica's writes are on hold until the new replica has received its grant and the inviting \
                  node's state",
             );
         }

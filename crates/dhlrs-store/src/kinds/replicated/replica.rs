@@ -333,7 +333,7 @@ impl Replica {
                 self.drop_drafts();
                 return Ok(None);
             }
-            _ => return Err(misplaced("a record of the core")),
+            _ => return Err(misplaced("an internal record")),
         };
         head.revision = meta.revision;
         let changes = Changes {
@@ -387,7 +387,7 @@ impl Replica {
         let run = own.writer.replay_seal(record).map_err(|error| {
             StoreError::with_source(
                 StoreErrorKind::Corrupt,
-                "a signature of local events",
+                "a signature of this node's own events is invalid",
                 error,
             )
         })?;
@@ -423,8 +423,9 @@ impl Replica {
         let Feeds::Reading(set) = &mut self.feeds else {
             return Err(misplaced("events of other replicas"));
         };
-        let control =
-            |error| StoreError::with_source(StoreErrorKind::Corrupt, "the control log", error);
+        let control = |error| {
+            StoreError::with_source(StoreErrorKind::Corrupt, "the control log is invalid", error)
+        };
         match part {
             Merged::Run { feed, bytes } => match set.restore(&feed, &bytes) {
                 Ok(accepted) => incoming.take(accepted),

@@ -56,7 +56,7 @@ impl Replicated {
         };
         if !self.has_withdrawn && !self.replica.drafts.is_empty() {
             out.push(Output::Warning(format!(
-                "drafts wait for a decision ({}): compare `dhlrs drafts list` with the tree, then apply or drop them",
+                "drafts need a decision ({}): compare `dhlrs drafts list` with the tree, then apply or drop them",
                 self.replica.drafts.len()
             )));
         }

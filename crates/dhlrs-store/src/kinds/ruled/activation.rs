@@ -57,7 +57,7 @@ impl Ruled {
         if id.is_some_and(|id| id != self.id) {
             concluded.warnings.push(format!(
                 "the cluster's leader runs the reactions from now on, without this node's records of earlier \
-                 reactions: current matches react again, own facts start afresh, and {} pending calls are dropped",
+                 reactions: current matches react again, facts stored by the rules are reset, and {} pending calls are dropped",
                 nodes::count(tree.root(), nodes::PENDING)
             ));
         }
@@ -488,7 +488,7 @@ impl Ruled {
                 .is_some_and(|status| status.halted.is_none())
             {
                 problems.push(format!(
-                    "rule {rule} waits, because it depends on a stopped rule of another store"
+                    "rule {rule} is paused, because it depends on a stopped rule of another store"
                 ));
             }
         }

@@ -148,7 +148,8 @@ impl MirrorAge<'_> {
     fn problem(&self) -> String {
         let [age, limit] = [self.age_ms, self.limit_ms].map(|ms| ms as f64 / 1_000.0);
         format!(
-            "reactions wait: the store {} is {age:.1} s old, and the limit is {limit} s; rules that do not depend on it keep running",
+            "reactions wait: the data of the store {} is {age:.1} s old, and the limit is {limit} s; rules that do \
+             not depend on it keep running",
             self.store
         )
     }

@@ -55,10 +55,10 @@ pub(super) fn evaluate(
 
 fn given_facts(rules: &Rules, json: &str, single: Option<&str>) -> Result<Changes, Refusal> {
     const SHAPE: &str =
-        r#"write {"TYPE":[{"FIELD":VALUE}]}, or one fact with the option fact=TYPE"#;
+        r#"expected {"TYPE":[{"FIELD":VALUE}]}, or one fact with the option fact=TYPE"#;
     if json.len() > EVALUATION_BYTES_MAX {
         return Err(too_large(&format!(
-            "the facts have more than the limit of {EVALUATION_BYTES_MAX} bytes"
+            "the facts exceed the limit of {EVALUATION_BYTES_MAX} bytes"
         )));
     }
     let content = content_from_json(json.as_bytes()).map_err(|error| invalid(error.to_string()))?;
@@ -166,7 +166,7 @@ fn answer(step: Step, only: Option<&FactType>) -> Result<Shown, Refusal> {
                 .sum::<usize>();
         if bytes > ANSWER_BYTES_MAX {
             return Err(too_large(&format!(
-                "the conclusions have more than the limit of {ANSWER_BYTES_MAX} bytes"
+                "the conclusions exceed the limit of {ANSWER_BYTES_MAX} bytes"
             )));
         }
         let place: usize = *counts

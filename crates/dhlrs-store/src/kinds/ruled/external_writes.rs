@@ -63,7 +63,7 @@ impl Ruled {
                 if let Some(leading) = self.leading.as_ref().filter(|own| !own.reacts()) =>
             {
                 let message = format!(
-                    "this member does not react: remove records at the leader of {}, which `dhlrs status` shows",
+                    "this member does not run the reactions: remove records at the leader of {}, which `dhlrs status` shows",
                     leading.store
                 );
                 Err(Refusal::new(RefusalKind::Invalid, message))
@@ -247,9 +247,9 @@ pub fn rules_read(rules: &Rules) -> BTreeSet<StoreName> {
 }
 
 fn refusal() -> Refusal {
-    let message = "only the rules write to this store: change the facts that they read, or write a new rule text to `rules`. A \
-     client can only remove a whole own fact, or remove a record such as `fired.RULE.KEY` to let its match react \
-     again";
+    let message = "only the rules write to this store: change the facts that they read, or write a new rule text to \
+        `rules`. A client can only remove a whole fact that a rule has stored, or a record such as `fired.RULE.KEY` \
+        so that the rule reacts to that match again";
     Refusal::new(RefusalKind::Invalid, message)
 }
 

@@ -146,9 +146,9 @@ impl Ruled {
             }
             if seen.revision < *last && self.own.are_written {
                 gaps.warnings.push(format!(
-                    "{name} has lost its revisions after {}, but the own facts already include them: a counter or a \
-                     sum may count older values again. To lose no revisions in a power cut, open the source without \
-                     `sync=`",
+                    "{name} has lost its revisions after {}, but the facts that the rules have stored already \
+                     reflect them: a counter or a sum may count older values again. To avoid losing revisions in a \
+                     power cut, open the source without `sync=`",
                     seen.revision
                 ));
             }

@@ -77,7 +77,7 @@ impl Ruled {
             views::REACTIONS => self.show_reactions(&read, &mut shown)?,
             other => {
                 let message = format!(
-                    "unknown question {other} to the rules: expected one of why, why_not, status, trial and evaluate"
+                    "unknown rule query {other}: expected one of why, why_not, status, trial and evaluate"
                 );
                 return Err(Refusal::new(RefusalKind::Unsupported, message));
             }

@@ -131,7 +131,7 @@ impl Ruled {
         let tree = state.head.bag.snapshot();
         if let failed @ 1.. = nodes::count(tree.root(), nodes::FAILED) {
             problems.push(format!(
-                "`failed` has {failed} reactions that were given up: inspect them, and remove `failed.RULE`"
+                "`failed` has {failed} reactions that will not be retried: inspect them, then remove `failed.RULE`"
             ));
         }
         if let pending @ 1.. = nodes::count(tree.root(), nodes::PENDING)
@@ -146,7 +146,7 @@ impl Ruled {
             .map(|records| nodes::count(records, nodes::FAILED))
         {
             problems.push(format!(
-                "the leader has given up {failed} reactions: inspect them at the leader, and remove `failed.RULE`"
+                "the leader has stopped retrying {failed} reactions: inspect them at the leader, then remove `failed.RULE`"
             ));
         }
         let store = &state.config.name;
@@ -171,8 +171,8 @@ impl Ruled {
             .flat_map(BagNode::children)
         {
             problems.push(format!(
-                "the rules have missed {} of {}, so their own facts may be wrong: \
-                 check them, and run `dhlrs rm //{store}/missed`",
+                "the rules have missed {} of {}, so the facts that they have stored may be wrong. Check those \
+                 facts, then clear this problem with `dhlrs rm //{store}/missed`",
                 source.stored_value().cloned().unwrap_or_default(),
                 source.label()
             ));
@@ -180,7 +180,7 @@ impl Ruled {
         for rule in reasoner.slowed() {
             let due = reasoner.status(rule).map_or(0, |status| status.due);
             problems.push(format!(
-                "rule {rule} has reached its pace, and {due} of its reactions wait"
+                "rule {rule} has reached its rate limit (pace=N), and {due} of its reactions are waiting"
             ));
         }
         problems.extend(self.sources.problem());

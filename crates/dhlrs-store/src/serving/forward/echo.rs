@@ -126,8 +126,8 @@ impl Forwards {
                 .outlets()
                 .all(|outlet| outlet.sender.route(route).is_none());
         (returns && !std::mem::replace(&mut self.has_warned_of_replica, true)).then(|| {
-            "changes that another replica of this store has forwarded come back here, and can undo newer writes: \
-             point the returning forward at the replica that sends them"
+            "changes that another replica of this store has forwarded are being forwarded back to this replica, and \
+             can undo newer writes: point the returning forward at the replica that sends them"
                 .to_owned()
         })
     }

@@ -55,7 +55,7 @@ impl Sending<'_> {
         }
         if !self.setting.reports_gaps {
             return self.stop_for_good(format!(
-                "stopped: compacted: the log begins after changes up to revision {upto} that {} has not answered",
+                "stopped: compacted: the log no longer has the changes up to revision {upto}, which {} has not acknowledged",
                 self.running.forward.to
             ));
         }

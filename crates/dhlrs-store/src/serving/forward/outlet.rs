@@ -17,8 +17,7 @@ use crate::serving::forward::named;
 use crate::state::State;
 use crate::state::head::Head;
 
-pub(super) const FOREIGN: &str =
-    "the target has bag nodes that the source lacks, from an earlier source or another writer";
+pub(super) const FOREIGN: &str = "the target has bag nodes that the source lacks; they come from an earlier source or another writer";
 
 #[derive(Debug)]
 pub(crate) struct Outlet {
@@ -222,7 +221,7 @@ pub(super) const fn describe(cause: GapCause) -> &'static str {
         GapCause::Overflow => "the backlog was full, and its oldest changes were dropped",
         GapCause::Missing => "a part of the backlog is missing or damaged, and was skipped",
         GapCause::RestoredTarget => {
-            "the target was restored or has started afresh, and may lack changes that it had"
+            "the target was restored or has started afresh, and may lack changes that it had received"
         }
         GapCause::RestoredSource => {
             "the source was restored, and the target may have later changes"

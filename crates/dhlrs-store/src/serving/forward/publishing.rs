@@ -367,8 +367,8 @@ impl Forwarding<'_> {
             ));
         }
         if !self.state.config.logged && !publications.is_empty() {
-            let what = "a store in memory is empty after each start, and would empty its topics: keep it in a data \
-                        directory";
+            let what = "a store in memory cannot publish, because it is empty after each start, and would empty its \
+                topics: keep it in a data directory";
             return wrong(what.to_owned());
         }
         let bytes_max = self.state.config.limits.forward_log_bytes_max;

@@ -95,7 +95,7 @@ impl Forwards {
             Condition::Stopped(why) => (
                 ProblemKind::ForwardStopped,
                 format!(
-                    "{why}. `dhlrs forward repair //{store}` continues with the present values"
+                    "{why}. `dhlrs forward repair //{store}` resumes it with the current values"
                 ),
             ),
             Condition::Refused(refusal) => (ProblemKind::ForwardWaiting, refusal.to_string()),
@@ -121,9 +121,9 @@ impl Forwards {
                 "{repair} removes the keys that this store lacks from the topic, and {dismiss} keeps them"
             )
         } else if kind == ProblemKind::TopicGap {
-            format!("The topic gets the current values; {dismiss} clears this problem")
+            format!("The current values are published to the topic; {dismiss} clears this problem")
         } else if is_repairing(&gaps) {
-            "A repair follows the backlog".to_owned()
+            "No action is needed: a repair will run once the queued changes are sent".to_owned()
         } else if is_exact {
             format!(
                 "{repair} makes the target match this store, and removes all other data there; {dismiss} leaves the target unchanged"

@@ -108,7 +108,7 @@ fn make_room(state: &mut State) -> Result<(), Refusal> {
     let (publication, _) = dismissed.ok_or_else(|| {
         Refusal::new(
             RefusalKind::Overloaded,
-            format!("the store lists {GAPS_MAX} gaps already"),
+            format!("the store has reached its limit of {GAPS_MAX} reported gaps"),
         )
     })?;
     state.log_and_replay(Record::TopicEnded { publication });
@@ -152,11 +152,13 @@ impl IncomingGap {
             ..
         } = self;
         let remedy = if self.is_repairing {
-            "The source is repairing it".to_owned()
+            "The source is repairing the gap".to_owned()
         } else if self.mark.is_some() {
-            "The source repairs it when it next reports".to_owned()
+            "The source will repair the gap when it next contacts this store".to_owned()
         } else {
-            format!("`dhlrs forward repair //{store} --to TARGET` lets the source repair it")
+            format!(
+                "`dhlrs forward repair //{store} --to TARGET` asks the source to repair the gap"
+            )
         };
         Problem::new(
             ProblemKind::ForwardGap,

@@ -304,7 +304,7 @@ impl Sending<'_> {
         if cursor.and_then(|cursor| cursor.session.take()).is_some() {
             let to = &self.running.forward.to;
             self.out.push(Output::Warning(format!(
-                "{to} no longer knows this forward: unacknowledged changes are sent again"
+                "{to} no longer knows this forward's session: unacknowledged changes are sent again"
             )));
             self.running.mending.probe_by(self.now.monotonic_ms);
         }

@@ -81,7 +81,7 @@ pub(crate) fn number_note(tree: &Tree, path: &Path<'_>, needs_item: bool) -> Opt
                     Some(format!("`{named}` is the item at position {index}"))
                 }
                 None if needs_item && position < bag.len() => {
-                    Some(format!("`{named}` is no item of the list"))
+                    Some(format!("`{named}` is not an item of the list"))
                 }
                 _ => None,
             };

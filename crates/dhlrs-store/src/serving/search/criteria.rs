@@ -115,7 +115,7 @@ impl Criteria {
         values.iter_mut().for_each(cut_text);
         if values.iter().map(Value::encoded_bytes).sum::<usize>() > SORT_BYTES_MAX {
             let message = format!(
-                "the sort values of {} have more than the limit of {SORT_BYTES_MAX} bytes: sort by a shorter field",
+                "the sort values of {} exceed the limit of {SORT_BYTES_MAX} bytes: sort by a shorter field",
                 record.path()
             );
             return Err(Refusal::new(RefusalKind::TooLarge, message));

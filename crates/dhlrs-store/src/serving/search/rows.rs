@@ -103,7 +103,7 @@ impl Rows {
             rows.into_iter().for_each(|row| self.add_to_page(row));
         } else if self.pages.is_empty() {
             let message = format!(
-                "the record {path} has more than the limit of {RESULT_BYTES_MAX} bytes: choose some of its fields"
+                "the record {path} exceeds the limit of {RESULT_BYTES_MAX} bytes: select only some of its fields"
             );
             return Err(Refusal::new(RefusalKind::TooLarge, message));
         }

@@ -110,7 +110,7 @@ impl Replica {
             Standing::Writes(feed) => feed,
             _ if self.replication.keeper.is_some() && !self.keeps_control() => {
                 let message = format!(
-                    "a backup was restored, or the root key was moved here: this process writes nothing until its \
+                    "a backup was restored, or the root key was moved here: this process cannot write until its \
                      control log is adopted. `dhlrs control show '//{store}'` prints its last record; if no other node \
                      has a later one, run `dhlrs control adopt '//{store}'`"
                 );
@@ -295,7 +295,10 @@ pub(crate) fn not_allowed(
     };
     let share = op.and_then(dhlrs_reducer::Reducer::as_share);
     let place = match (op, share) {
-        (_, Some((_, holder))) => format!("the shares one step below {}", path_of(bag, holder)),
+        (_, Some((_, holder))) => format!(
+            "the per-writer entries one step below {}",
+            path_of(bag, holder)
+        ),
         (Some(node), _) if node.is_root() => "the root of the store".to_owned(),
         (Some(node), _) => path_of(bag, node),
         (None, _) => "this kind of event".to_owned(),
@@ -308,11 +311,11 @@ pub(crate) fn not_allowed(
         let names: Vec<_> = kind.names().collect();
         format!("it has no right to {}", names.join(" and "))
     } else if op.is_some_and(|node| node.depth() > depth_max) {
-        format!("it covers only nodes that were created at most {depth_max} steps deep")
+        format!("it covers only bag nodes created at most {depth_max} steps deep")
     } else if op.is_some_and(|node| node.begins_with(&capability.prefix)) {
-        format!("nodes that were created below {prefix} have to stay there")
+        format!("bag nodes created below {prefix} cannot be moved out of it")
     } else {
-        format!("it covers only nodes that were created below {prefix}")
+        format!("it covers only bag nodes created below {prefix}")
     };
     let message = format!("the grant of {writer} does not cover {place}: {why}");
     Refusal::new(RefusalKind::NotGranted, message)

@@ -174,7 +174,7 @@ impl Replica {
                             .to_owned(),
                     )
                 } else if draft.is_uncertain() {
-                    Some("the compacted history may have this write already".to_owned())
+                    Some("this write may already be part of the compacted history".to_owned())
                 } else {
                     draft.events.iter().find_map(|event| scales.obstacle(event))
                 };

@@ -94,7 +94,7 @@ impl Replicated {
             let (replayed, why) = match kept {
                 Some(kept) => (
                     kept.history_upto(stamp, &reducer)?,
-                    "the kept history begins later, or has a gap there",
+                    "the retained history begins after that time, or has a gap at it",
                 ),
                 None => (None, "it was compacted, and this replica keeps no history"),
             };
