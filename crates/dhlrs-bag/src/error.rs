@@ -118,8 +118,7 @@ impl fmt::Display for EditError {
             ),
             EditErrorKind::TooLarge => write!(
                 f,
-                "too large: a value is limited to {VALUE_BYTES_MAX} bytes, a node with its \
-                 attributes to {NODE_BYTES_MAX}"
+                "too large: a value is limited to {VALUE_BYTES_MAX} bytes, a bag node with its attributes to {NODE_BYTES_MAX} bytes"
             ),
             EditErrorKind::TooDeep => write!(f, "too deep, limit {DEPTH_MAX}"),
             EditErrorKind::PathTooLong => write!(f, "path too long, limit {PATH_BYTES_MAX} bytes"),
@@ -130,12 +129,12 @@ impl fmt::Display for EditError {
                 f.write_str("has a resolver; replace or remove it in the same edit")
             }
             EditErrorKind::UnderOverlay => {
-                f.write_str("is resolved or derived; materialise it before writing there")
+                f.write_str("is resolved or derived, not stored; materialise it (store its content) before writing there")
             }
             EditErrorKind::BadPath => f.write_str(self.misuse()),
             EditErrorKind::Limit => write!(
                 f,
-                "exceeds a limit: {BRANCH_NODES_MAX} nodes per branch, {SORT_TERMS_MAX} sort terms"
+                "exceeds a limit: {BRANCH_NODES_MAX} bag nodes per branch, or {SORT_TERMS_MAX} sort terms"
             ),
         }
     }
@@ -174,7 +173,7 @@ pub struct CommitError;
 
 impl fmt::Display for CommitError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the bag has changed since the draft began; begin again")
+        f.write_str("the bag has changed since the draft began; start a new draft")
     }
 }
 
@@ -281,10 +280,16 @@ impl fmt::Display for BranchError {
             BranchErrorKind::DuplicateLabel => {
                 f.write_str("the label already exists in the parent bag")
             }
-            BranchErrorKind::DepthSkipped => f.write_str("its depth skips a level"),
-            BranchErrorKind::BelowValue => f.write_str("the row above it holds a value"),
+            BranchErrorKind::DepthSkipped => {
+                f.write_str("it is more than one level deeper than the previous row")
+            }
+            BranchErrorKind::BelowValue => {
+                f.write_str("its parent row holds a value, and cannot have children")
+            }
             BranchErrorKind::TooDeep => write!(f, "too deep, limit {DEPTH_MAX}"),
-            BranchErrorKind::TooManyNodes => write!(f, "too many nodes, limit {BRANCH_NODES_MAX}"),
+            BranchErrorKind::TooManyNodes => {
+                write!(f, "too many bag nodes, limit {BRANCH_NODES_MAX}")
+            }
         }
     }
 }
@@ -405,7 +410,7 @@ impl fmt::Display for ImageError {
         write!(f, "row {} of the image: ", self.row)?;
         f.write_str(match self.kind {
             ImageErrorKind::Root => "the root must come first, and only once",
-            ImageErrorKind::Depth => "its depth does not follow from the row before it",
+            ImageErrorKind::Depth => "its depth is invalid after the previous row",
             ImageErrorKind::DuplicateLabel => "the label already exists in the parent bag",
             ImageErrorKind::BadId => "its id is already in use or reserved",
             ImageErrorKind::Counter => "its id exceeds the id counter",

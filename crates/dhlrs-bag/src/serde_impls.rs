@@ -274,7 +274,7 @@ impl<'de> Deserialize<'de> for Timestamp {
             type Value = Timestamp;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("nanoseconds, or a time as RFC 3339 spells it")
+                f.write_str("nanoseconds, or a time in RFC 3339 format")
             }
 
             fn visit_newtype_struct<D: Deserializer<'de>>(

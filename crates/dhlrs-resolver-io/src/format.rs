@@ -294,6 +294,6 @@ mod tests {
         let japanese = "text/plain;charset=iso-2022-jp";
         assert_eq!(read(japanese, b"\x1b$B$\"\x1b(B"), Ok(Content::from("あ")));
         let error = read("text/plain; charset=x-none", b"S\xe3o").unwrap_err();
-        assert!(error.contains("in windows-1252"), "{error}");
+        assert!(error.contains("as windows-1252"), "{error}");
     }
 }

@@ -59,7 +59,7 @@ impl Assembly {
         {
             return Err(FormatError::new(
                 Kind::TooLarge,
-                "too many attributes for one node",
+                "too many attributes for one bag node",
             ));
         }
         self.dress(ROOT_SLOT, own, None);
@@ -92,7 +92,7 @@ impl Assembly {
         let depth = usize::from(depth);
         self.limits.check_depth(depth)?;
         if depth >= self.loader.depth() {
-            let detail = format!("node {number} has no valid position");
+            let detail = format!("bag node {number} has no valid position");
             return Err(FormatError::new(Kind::BadShape, detail));
         }
         self.path_bytes.truncate(depth);
@@ -121,7 +121,7 @@ impl Assembly {
             true => Ok(()),
             false => Err(FormatError::new(
                 Kind::DuplicateLabel,
-                format!("node {number}: the label already exists in the parent bag"),
+                format!("bag node {number}: the label already exists in the parent bag"),
             )),
         }
     }
@@ -181,7 +181,7 @@ fn check_node(row: &Row) -> Result<(), FormatError> {
         return Err(FormatError::new(
             Kind::TooLarge,
             format!(
-                "`{}`: node too large: {bytes} bytes, limits {VALUE_BYTES_MAX} per value and {NODE_BYTES_MAX} in total",
+                "`{}`: bag node too large: {bytes} bytes; the limits are {VALUE_BYTES_MAX} per value and {NODE_BYTES_MAX} in total",
                 row.label
             ),
         ));

@@ -13,5 +13,5 @@ pub fn bytes_of_base64(text: &str) -> Result<Bytes, &'static str> {
     STANDARD
         .decode(text)
         .map(|bytes| Bytes::new(&bytes))
-        .map_err(|_| "this is not padded base64")
+        .map_err(|_| "expected base64 with padding")
 }

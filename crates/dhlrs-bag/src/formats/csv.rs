@@ -259,8 +259,8 @@ impl<R: Read> CsvReader<R> {
         match (self.record.len(), self.record.get(0)) {
             (1, Some(cell)) if is_header_too && is_quoted(cell) => {
                 let detail = format!(
-                    "`{}` is the only cell of its row, in quotes. If the quotes enclose a whole row, remove these \
-                     quotes, and replace each `\"\"` in it with `\"`. If it really is one cell, write a separator \
+                    "`{}` is the only cell of its row, and is quoted. If it is meant to be several cells, remove \
+                     the outer quotes, and replace each `\"\"` in it with `\"`. If it really is one cell, write a separator \
                      after it",
                     shortened(cell)
                 );
@@ -367,7 +367,7 @@ impl<R: Read> CsvReader<R> {
                 FormatError::new(
                     Kind::TooLarge,
                     format!(
-                        "the row has more than {CSV_ROW_BYTES_MAX} bytes; is a quote not closed?"
+                        "the row has more than {CSV_ROW_BYTES_MAX} bytes; is a closing quote missing?"
                     ),
                 )
             }

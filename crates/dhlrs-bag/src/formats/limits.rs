@@ -57,7 +57,7 @@ impl ReadLimits {
         }
         Err(FormatError::new(
             Kind::TooDeep,
-            format!("nested deeper than a tree may be, limit {limit}"),
+            format!("nested deeper than the maximum depth of a tree, limit {limit}"),
         ))
     }
 }

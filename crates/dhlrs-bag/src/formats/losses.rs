@@ -119,10 +119,10 @@ impl fmt::Display for Loss {
             LossKind::Type => "the type is lost",
             LossKind::Characters => "characters were replaced",
             LossKind::Keyed => {
-                "it is written as an object, and each record has its label in a field"
+                "it is written as an object, with the label of each record in a field"
             }
-            LossKind::Element => "its element has another name",
-            LossKind::Label => "it gets another label when it is read",
+            LossKind::Element => "its XML element has a name that differs from its label",
+            LossKind::Label => "it will get a different label when the file is read back",
             LossKind::Space => "white space was added",
             LossKind::Unkeyed => "the key field is missing or differs from the label",
         };

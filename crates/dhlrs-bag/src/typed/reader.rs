@@ -139,8 +139,8 @@ impl<'de> Deserializer<'de> for NodeReader<'_> {
                 visitor.visit_enum(Variant { node })
             }
             _ => Err(de::Error::invalid_type(
-                Unexpected::Other("a bag of another size"),
-                &"a bag with one child, the variant",
+                Unexpected::Other("a bag with no child or several children"),
+                &"a bag with one child that names the enum variant",
             )),
         }
     }
@@ -318,7 +318,9 @@ impl<'a, 'de, I: Iterator<Item = BagNode<'a>>> MapAccess<'de> for Children<'a, I
     ) -> Result<S::Value, TypedError> {
         match self.value.take() {
             Some(node) => read(seed, node),
-            None => Err(de::Error::custom("a value was asked for before its key")),
+            None => Err(de::Error::custom(
+                "a map value was requested before its key",
+            )),
         }
     }
 

@@ -78,11 +78,12 @@ impl Rows {
     fn push(&mut self, parent: usize, key: &str) -> Result<usize, TypedError> {
         let depth = self.rows.get(parent).map_or(0, |row| row.depth) + 1;
         if usize::from(depth) > DEPTH_MAX {
-            let detail = format_args!("nested deeper than a tree may be, limit {DEPTH_MAX}");
+            let detail =
+                format_args!("nested deeper than the maximum depth of a tree, limit {DEPTH_MAX}");
             return Err(TypedError::new(Kind::TooLarge, detail));
         }
         if self.rows.len() > BRANCH_NODES_MAX {
-            let detail = format_args!("more than {BRANCH_NODES_MAX} nodes");
+            let detail = format_args!("the value needs more than {BRANCH_NODES_MAX} bag nodes");
             return Err(TypedError::new(Kind::TooLarge, detail));
         }
         let at = self.rows.len();
@@ -449,7 +450,9 @@ impl ser::SerializeMap for Children<'_> {
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), TypedError> {
         match self.key.take() {
             Some(label) => self.rows.child(self.at, &label, value),
-            None => Err(ser::Error::custom("a value came before its key")),
+            None => Err(ser::Error::custom(
+                "a map value was serialized before its key",
+            )),
         }
     }
 

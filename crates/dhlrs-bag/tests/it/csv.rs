@@ -297,7 +297,7 @@ fn rows_quoted_as_a_whole_are_reported() {
     refuses_saying("id,name\n\"1,Ana\"\n", 2, "`1,Ana` is the only cell");
     for separator in [",", ";"] {
         let text = "\"id,name\"\n\"1,\"\"Ana\"\"\"\n".replace(',', separator);
-        refuses_saying(&text, 2, "remove these quotes");
+        refuses_saying(&text, 2, "remove the outer quotes");
     }
     has("\"name, first\"\nAna\n", &["0: name, first=Ana"]);
     has("id,name\n\"1,Ana\",\n", &["0: id=1,Ana name="]);

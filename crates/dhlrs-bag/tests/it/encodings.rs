@@ -200,20 +200,30 @@ fn another_encoding_is_named_with_the_line_as_it_reads_then() {
         latin,
         None,
         2,
-        "not UTF-8; in windows-1252 it reads `João;São Pedro`",
+        "not UTF-8; decoded as windows-1252, it reads `João;São Pedro`",
     );
     let far = [b"a,b\n".repeat(50_000).as_slice(), latin].concat();
     refuses(&far, None, 50_002, "João;São Pedro");
     let japanese = b"\x96\xbc\x91O,\x8f\x5a\x8f\x8a\n\x93\x8c\x8b\x9e,\x91\xe5\x8d\xe3\n";
-    refuses(japanese, None, 1, "in Shift_JIS it reads `名前,住所`");
+    refuses(
+        japanese,
+        None,
+        1,
+        "decoded as Shift_JIS, it reads `名前,住所`",
+    );
     refuses(
         b"item,price\ntea,\xa35\n",
         None,
         2,
-        "in windows-1252 it reads `tea,£5`",
+        "decoded as windows-1252, it reads `tea,£5`",
     );
     let polish = b"Miasto;Ulica\n\xa3\xf3d\x9f;D\xb3uga\nGda\xf1sk;\xa3\xb9kowa\n";
-    refuses(polish, None, 2, "in windows-1250 it reads `Łódź;Długa`");
+    refuses(
+        polish,
+        None,
+        2,
+        "decoded as windows-1250, it reads `Łódź;Długa`",
+    );
     refuses(b"a\n\x81", Some("shift_jis"), 2, "not valid Shift_JIS");
     refuses(b"a\n\0\xff\0", None, 2, "zero bytes");
 }

@@ -162,7 +162,7 @@ fn records_with_a_key_are_a_list_again_with_the_key_and_listed_without() {
     );
     assert_eq!(
         losses,
-        ["orders: it is written as an object, and each record has its label in a field"]
+        ["orders: it is written as an object, with the label of each record in a field"]
     );
 }
 
@@ -234,9 +234,9 @@ fn a_prefix_without_a_namespace_and_a_gap_in_numbers_are_listed() {
     );
     let listed: Vec<String> = losses.first.iter().map(ToString::to_string).collect();
     let wanted = [
-        "x:a: its element has another name",
+        "x:a: its XML element has a name that differs from its label",
         "x:a: attributes are left out",
-        "p_2: it gets another label when it is read",
+        "p_2: it will get a different label when the file is read back",
     ];
     assert_eq!(listed, wanted);
 }

@@ -244,7 +244,7 @@ fn an_export_says_what_it_changed() {
     let import = ["import", "//main", text(&file), "--key", "id"];
     server.dhlrs(&world, &import).ok();
     let done = server.dhlrs(&world, &["export", "//main"]);
-    let said = "changed: boats: it is written as an object, and each record has its label in a field; to export it as a list, add --key FIELD\n";
+    let said = "changed: boats: it is written as an object, with the label of each record in a field; to export it as a list, add --key FIELD\n";
     assert_eq!(done.err, said);
     let done = server.dhlrs(&world, &["export", "//main", "--json"]);
     let told: serde_json::Value = serde_json::from_str(&done.err).unwrap();

@@ -233,7 +233,7 @@ fn files_in_other_encodings() {
         &[],
         &[
             "line 2",
-            "in windows-1252 it reads `1;São João`",
+            "decoded as windows-1252, it reads `1;São João`",
             "--encoding",
         ],
     );
@@ -330,12 +330,12 @@ fn tables_in_another_dialect_and_other_files_are_reported() {
         (
             "rows.csv",
             "id,name,n\n\"1,Ana,5\"\n\"2,Eva,6\"\n",
-            ["line 2", "remove these quotes"],
+            ["line 2", "remove the outer quotes"],
         ),
         (
             "lines.csv",
             "\"id;name\"\n\"1;Ana\"\n",
-            ["line 2", "remove these quotes"],
+            ["line 2", "remove the outer quotes"],
         ),
         (
             "backslash.csv",

@@ -209,7 +209,7 @@ async fn files_are_read_in_their_encoding_and_form() {
     let error = read(Format::Csv, "c.csv", b"id,town\nP1,S\xe3o\n").await;
     let error = error.unwrap_err();
     assert_eq!(error.kind(), IoErrorKind::BadContent);
-    assert!(error.to_string().contains("in windows-1252"), "{error}");
+    assert!(error.to_string().contains("as windows-1252"), "{error}");
 }
 
 #[tokio::test]

@@ -31,7 +31,7 @@ pub(super) fn what_it_is(raw: &[u8], at: usize, told: Option<&'static Encoding>)
     .concat();
     let (shown, _) = likely.decode_without_bom_handling(&line);
     format!(
-        "not UTF-8; in {} it reads `{}`",
+        "not UTF-8; decoded as {}, it reads `{}`",
         likely.name(),
         shown.trim()
     )

@@ -592,7 +592,7 @@ impl<R: Read> Steps for PlainJsonReader<R> {
     fn step(&mut self) -> Result<Step, FormatError> {
         if self.pending.is_full() {
             let message = format!(
-                "a record has more than {PENDING_ROWS_MAX} nodes before its key; put the key first"
+                "a record has more than {PENDING_ROWS_MAX} bag nodes before its key field; put the key field first"
             );
             return Err(self.reader.error(Kind::TooLarge, message));
         }

@@ -95,7 +95,7 @@ impl<R: Read> TypedJsonReader<R> {
                 Ok(())
             }
             _ => Err(self.wrong(
-                "the typed form must be {\"$bag\":[…],\"attrs\":{…}}; without the option `typed` any JSON is read",
+                "the typed form must be {\"$bag\":[…],\"attrs\":{…}}; to read plain JSON, omit the option `typed`",
             )),
         }
     }

@@ -365,7 +365,7 @@ fn resolver_fields<R: Read>(reader: &mut JsonTokens<R>) -> Result<ResolverRef, F
                 rest.0 = milliseconds(&text).ok_or_else(|| {
                     wrong(
                         reader,
-                        "expected seconds, with at most millisecond precision",
+                        "expected a number of seconds, with at most millisecond precision",
                     )
                 })?;
             }

@@ -351,7 +351,12 @@ impl Reader<'_> {
             let depth = u16::try_from(labels.len()).unwrap_or(u16::MAX);
             match nodes.get_mut(at) {
                 Some(node) if node.row.value.is_none() => node.children.push(own),
-                _ => return Err(wrong(Kind::BadShape, "its parent holds a value".to_owned())),
+                _ => {
+                    return Err(wrong(
+                        Kind::BadShape,
+                        "its parent holds a value, and cannot have children".to_owned(),
+                    ));
+                }
             }
             nodes.push(Node {
                 row: Row { depth, ..row },
