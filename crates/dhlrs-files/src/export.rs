@@ -215,7 +215,9 @@ impl Export {
                 key: options.key.clone(),
             },
             OutputFormat::Csv if top.value.is_some() => {
-                let message = format!("{address} is one value, but a table needs a bag of records");
+                let message = format!(
+                    "{address} is one value, but only a bag of records can be exported as a table"
+                );
                 return Err(FileError::new(FileErrorKind::NotATable, message));
             }
             OutputFormat::Csv => Form::Table(Style::of(&options)),

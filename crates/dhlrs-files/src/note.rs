@@ -111,7 +111,7 @@ impl fmt::Display for FileNote {
                 if *others > 0 {
                     write!(f, " (and {} in this way)", counted(*others, "other label"))?;
                 }
-                f.write_str(", because a replicated store keeps label~ID for its conflicts")
+                f.write_str(", because a replicated store reserves labels of the form label~ID for conflicts")
             }
             Self::RecordsMerged(1) => {
                 f.write_str("1 record was merged into the existing one with the same number")
@@ -132,16 +132,16 @@ impl fmt::Display for FileNote {
             ),
             Self::AttachmentsRemoved(count) => write!(
                 f,
-                "the file lacks {}, now removed from the bag",
+                "removed {} that the file does not contain",
                 counted(*count, "attachment")
             ),
             Self::SeveralRevisions => write!(
                 f,
                 "the changes do not fit one transaction, so they are written in several revisions"
             ),
-            Self::OtherIncarnation { .. } => {
-                f.write_str("this state is from another node, or from before a restored backup")
-            }
+            Self::OtherIncarnation { .. } => f.write_str(
+                "the earlier state is from another node, or from before a restored backup",
+            ),
             Self::LeftAlone(paths) => write!(
                 f,
                 "left unchanged: {}, such as {}",
@@ -153,7 +153,7 @@ impl fmt::Display for FileNote {
             ),
             Self::DeadlinesRenewed(paths) => write!(
                 f,
-                "renewed: {}, the first at {}",
+                "restarted the TTL for {}, the first at {}",
                 counted(paths.len() as u64, "past deadline"),
                 first_paths(paths, 1)
             ),
@@ -165,7 +165,7 @@ impl fmt::Display for FileNote {
             }
             Self::DeadlinesDropped(paths) => write!(
                 f,
-                "dropped: {}, the first at {}",
+                "dropped {} whose TTL is no longer in the log, the first at {}",
                 counted(paths.len() as u64, "past deadline"),
                 first_paths(paths, 1)
             ),

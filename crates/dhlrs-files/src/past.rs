@@ -58,7 +58,7 @@ pub(crate) fn data_dir(path: &FilePath) -> Result<DataDir<OsVfs>, FileError> {
         [only] => Ok(DataDir::beside(OsVfs::read_only(), only)?),
         _ => Err(not_usable(
             FileErrorKind::SeveralMembers,
-            "contains the directories of several members",
+            "contains the directories of several cluster members",
         )
         .with_choices(
             members
@@ -81,7 +81,7 @@ pub(crate) fn check_features(dir: &FilePath) -> Result<(), FileError> {
     if cfg!(feature = "cluster") || !is_of_member(dir) {
         return Ok(());
     }
-    let message = "the directory of a member needs the feature `cluster`";
+    let message = "reading the directory of a cluster member needs the feature `cluster`";
     Err(FileError::new(FileErrorKind::NeedsFeature, message).at(dir.display()))
 }
 
@@ -235,7 +235,7 @@ impl StoreFiles {
                 return Ok(state);
             }
             let message = format!(
-                "{} lacks the times of the changes after revision {}",
+                "{} has no timestamps for the changes after revision {}",
                 self.dir.display(),
                 state.revision().number
             );

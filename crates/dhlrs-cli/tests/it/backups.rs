@@ -171,7 +171,11 @@ fn a_restore_leaves_locks_alone_and_renews_past_deadlines() {
     let restored = host.run(&format!(
         "dhlrs lock //main/now.l -- dhlrs restore //main --from data --at {revision}"
     ));
-    says(&restored, 0, &["now.l, then.l", "renewed: 1 past deadline"]);
+    says(
+        &restored,
+        0,
+        &["now.l, then.l", "restarted the TTL for 1 past deadline"],
+    );
     assert!(!restored.err.contains("not held"));
     host.run("dhlrs get //main/then.l").fails(1);
     host.run("dhlrs wait //main/short --missing --timeout 60s")
@@ -264,7 +268,7 @@ fn a_restore_undoes_deadlines_and_guesses_no_time() {
             now()
         )),
         1,
-        &["lacks the times"],
+        &["has no timestamps for the changes"],
     );
     says(
         &host.run("dhlrs backup data data/stores/copy"),
@@ -286,7 +290,7 @@ fn an_expired_key_of_a_map_gets_its_time_to_live_anew() {
     let gone = format!("dhlrs wait {key} --missing --timeout 60s");
     let restored = host.run(&format!("{gone}; dhlrs restore {key} --from data"));
     if was_ahead {
-        says(&restored, 0, &["renewed: 1 past deadline"]);
+        says(&restored, 0, &["restarted the TTL for 1 past deadline"]);
         host.run(&gone).ok();
     }
 }

@@ -288,7 +288,7 @@ impl<S: Read + Write + Seek> TableWriter<S> {
 
     fn too_large(&self, what: &str) -> FileError {
         let record = self.above.first().map_or("", Label::as_str);
-        let message = format!("with the record `{record}`, the table has {what}");
+        let message = format!("the record `{record}` makes the table too large: it has {what}");
         FileError::new(FileErrorKind::TableTooLarge, message)
     }
 }

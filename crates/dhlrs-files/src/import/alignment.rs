@@ -214,7 +214,7 @@ impl<'a> Aligner<'a> {
             if is_due && stored.children.next(&self.source).await?.is_some() {
                 self.doubts.add(DoubtKind::ItemsKept, || {
                     format!(
-                        "the list `{}` keeps items that are not in the file",
+                        "the list `{}` still has existing items that are not in the file",
                         stored.children.path
                     )
                 });
@@ -263,7 +263,10 @@ impl<'a> Aligner<'a> {
                     .all(|row| row.value != cell.value)
             {
                 self.doubts.add(DoubtKind::ApostropheKept, || {
-                    format!("the cell {} is stored with its apostrophe", shown(text))
+                    format!(
+                        "the cell {} is stored with its leading apostrophe",
+                        shown(text)
+                    )
                 });
             }
             if cell

@@ -311,7 +311,7 @@ impl<'a> Writer<'a> {
                 .await;
             sent.map_err(|error| match index {
                 0 => error,
-                _ => error.at("after a part of the difference had been written"),
+                _ => error.at("the import failed after some of its changes had been written"),
             })?;
         }
         Ok(())

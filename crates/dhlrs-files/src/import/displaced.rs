@@ -73,7 +73,7 @@ impl Relabelled {
             self.chosen.insert(old, free);
         }
         Branch::from_rows(rows).map_err(|cause| {
-            let message = format!("a batch is invalid with its new labels: {cause}");
+            let message = format!("renaming reserved labels produced an invalid batch: {cause}");
             FileError::new(FileErrorKind::Bug, message)
         })
     }
@@ -97,7 +97,7 @@ impl Relabelled {
             let node = store.node();
             let status = tokio::time::timeout(timeout, node.status_of(Some(address.node()))).await;
             let status = status.unwrap_or_else(|_| {
-                let message = format!("{} has not sent its status", address.node());
+                let message = format!("timed out waiting for the status of {}", address.node());
                 Err(Refusal::new(RefusalKind::Timeout, message).into())
             });
             let stores = status?.stores;

@@ -92,7 +92,7 @@ pub(super) fn syntax_error(text: &str, line: usize, mut detail: String) -> Forma
 }
 
 pub(super) fn too_deep(line: usize) -> FormatError {
-    let detail = format!("nested deeper than a tree may be, limit {DEPTH_MAX}");
+    let detail = format!("nested deeper than the maximum depth of a tree, limit {DEPTH_MAX}");
     FormatError::new(FormatErrorKind::TooDeep, detail).on_line(line as u64)
 }
 

@@ -79,7 +79,7 @@ impl<'a> Written<'a> {
         let (text, rest) = inside.split_once(closes).ok_or("lacks its closing quote")?;
         let (trailer, after) = split_line(rest);
         if !is_comment_or_empty(trailer) {
-            return Err("continues after its closing quote, or lacks that quote");
+            return Err("continues after its closing quote, or the closing quote is missing");
         }
         Ok(Self {
             text,
@@ -145,7 +145,7 @@ impl Reader<'_> {
             (_, Some('\n' | '\r' | '\t')) if starts_with_drive(value) => {
                 Some("looks like a Windows path, but its backslash is read as an escape")
             }
-            (Some('"'), None) => Some("has an unknown escape, whose backslash is kept"),
+            (Some('"'), None) => Some("has an unknown escape sequence, so the backslash is kept"),
             (Some('\''), None) if next == Some('\\') => {
                 Some("keeps two backslashes that python-dotenv would read as one")
             }

@@ -114,7 +114,7 @@ pub(super) fn of_other_assignments(
         return cause;
     }
     let remedy = if has_sections {
-        "if this is an INI file, which is not supported, put each string in double quotes"
+        "INI files are not supported; if this is one, put each string in double quotes to make it TOML"
     } else {
         "for a .env file add `InputFormat::Env`, and for a .properties file `InputFormat::Properties`"
     };

@@ -169,7 +169,9 @@ fn cut_json(
         .0
         .extend(reader.invalid_tags().map(|(first, others)| Doubt {
             kind: DoubtKind::InvalidTag,
-            message: format!("an invalid type tag is stored as an object: {first}"),
+            message: format!(
+                "an object with an invalid type tag is stored as an ordinary object: {first}"
+            ),
             others: *others,
         }));
     Ok(())

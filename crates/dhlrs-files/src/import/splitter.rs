@@ -131,7 +131,7 @@ impl<'a> Cutter<'a> {
             let labels = self.above.iter().chain([&row.label]);
             let path: Vec<&str> = labels.map(Label::as_str).collect();
             let why = format!(
-                "{}: {bytes} bytes of label, value and attributes, limits {} per value and {NODE_BYTES_MAX} in total",
+                "{}: {bytes} bytes of label, value and attributes; the limits are {} per value and {NODE_BYTES_MAX} in total",
                 path.join(" / "),
                 dhlrs_bag::VALUE_BYTES_MAX
             );

@@ -432,7 +432,7 @@ fn spelled(tag: &Tag) -> String {
 
 fn unread_tag(tag: &Tag, line: usize) -> FormatError {
     let remedy = match is_standard(tag) {
-        true => "put it in quotes with its tag",
+        true => "put the tag and the value in quotes to store them as text",
         false => "add `Import::keep_tags`",
     };
     refused(

@@ -89,7 +89,10 @@ fn restorable<'a>(
         return Err(FileError::new(FileErrorKind::PathByPosition, message));
     }
     past.tree().stored_node(from).ok_or_else(|| {
-        let message = format!("{from} is missing at revision {}", past.revision().number);
+        let message = format!(
+            "{from} did not exist at revision {}",
+            past.revision().number
+        );
         FileError::new(FileErrorKind::MissingThen, message)
     })
 }

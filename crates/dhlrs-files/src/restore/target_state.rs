@@ -68,7 +68,10 @@ impl Wanted {
             if self.top.starts_with(path) {
                 return Err(FileError::new(
                     FileErrorKind::HeldByProcesses,
-                    format!("{path} belongs to running processes, so it cannot be restored"),
+                    format!(
+                        "{path} cannot be restored: it holds live state of running processes, such as sessions, \
+                        locks or keep-alive entries"
+                    ),
                 ));
             }
             if self.present.node(path).is_some() && self.tree.node(path).is_none() {
