@@ -47,14 +47,16 @@ pub(crate) fn check_site(
     let host = host.unwrap_or_default();
     match options.callers {
         Callers::None => {
-            return Err(Failure::denied("this router accepts no caller")
-                .hint("set `tokens` or `trust_all_callers` in the router's options"));
+            return Err(
+                Failure::denied("this router is not configured to accept any caller")
+                    .hint("set `tokens` or `trust_all_callers` in the router's options"),
+            );
         }
         Callers::All if !is_known_host(options, host) => {
-            return Err(
-                Failure::denied("without tokens, `Host` must be a loopback name")
-                    .hint("use localhost or 127.0.0.1, or start the node with --http-tokens FILE"),
-            );
+            return Err(Failure::denied(
+                "the node has no access tokens, so the `Host` header must be a loopback name",
+            )
+            .hint("use localhost or 127.0.0.1, or start the node with --http-tokens FILE"));
         }
         _ => {}
     }
@@ -77,7 +79,7 @@ pub(crate) fn check_site(
     match origin.split_once("://") {
         Some(("http" | "https", authority)) if authority.eq_ignore_ascii_case(host) => Ok(None),
         _ => Err(
-            Failure::denied("pages of this origin may not call the node")
+            Failure::denied("web pages from this origin may not call the node")
                 .hint("start the node with --http-origin ORIGIN"),
         ),
     }
@@ -168,7 +170,7 @@ pub(crate) fn target(
     match target.is_here || principal.reaches_nodes() {
         true => Ok(target),
         false => Err(Failure::denied("the token is valid for this node only")
-            .hint("add the word `nodes` to the token's line")),
+            .hint("to reach other nodes, add the word `nodes` to the token's line")),
     }
 }
 
@@ -265,10 +267,10 @@ pub(crate) async fn check_edit(
     }
     match hashes.is_empty() {
         true => Ok(()),
-        false => Err(
-            Failure::denied("a token with scopes cannot refer to a new `blob`")
-                .hint("attach the file with PUT ?attachment"),
-        ),
+        false => Err(Failure::denied(
+            "a token with scopes cannot set the attribute `blob` to a new hash",
+        )
+        .hint("attach the file with PUT ?attachment")),
     }
 }
 

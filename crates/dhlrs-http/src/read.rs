@@ -180,7 +180,7 @@ pub(crate) async fn get(
         check_whole_store(
             principal,
             target,
-            "a bag node may have been moved from another path, so its past",
+            "a bag node may have been moved from another path, so reading its earlier state",
         )?;
     }
     let note = match (&target.selection, &search) {

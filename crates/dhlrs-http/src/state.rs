@@ -62,7 +62,8 @@ impl Api {
     pub(crate) fn new(node: NodeHandle, mut options: Options) -> Self {
         if node.requires_auth() && matches!(options.callers, Callers::All) {
             tracing::warn!(
-                "the node requires authentication, so its JSON API and inspector admit nobody without --http-tokens or --http-jwt"
+                "the node requires authentication, so its JSON API and inspector refuse all requests unless you \
+                 pass --http-tokens or --http-jwt"
             );
             options.callers = Callers::With(Tokens::none());
         }

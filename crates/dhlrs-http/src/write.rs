@@ -157,7 +157,7 @@ impl Writer<'_> {
         if path.is_root() {
             return Err(Failure::refused(
                 RefusalKind::Invalid,
-                format!("{bag} is too deep or too long to have a child"),
+                format!("cannot add a child to {bag}: its path would be too deep or too long"),
             ));
         }
         let edit = set(path.clone(), (Some(content), attributes));
@@ -315,7 +315,11 @@ impl Writer<'_> {
         let missing = match self.condition(header::IF_NONE_MATCH)? {
             None => None,
             Some("*") => Some(Precondition::Missing),
-            Some(_) => return Err(Failure::usage("`If-None-Match` of a write must be `*`")),
+            Some(_) => {
+                return Err(Failure::usage(
+                    "in a write request, `If-None-Match` must be `*`",
+                ));
+            }
         };
         match self.condition(header::IF_MATCH)? {
             Some("*") if missing.is_some() => Err(Failure::refused(
@@ -434,6 +438,7 @@ fn revision_of(tag: &str) -> Result<RevisionFrom, Failure> {
         .next()
         .unwrap_or_default()
         .parse();
-    revision
-        .map_err(|_| Failure::usage("`If-Match` must be `*`, or the `ETag` of one earlier answer"))
+    revision.map_err(|_| {
+        Failure::usage("`If-Match` must be `*`, or a single `ETag` from an earlier response")
+    })
 }

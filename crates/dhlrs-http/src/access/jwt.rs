@@ -137,7 +137,7 @@ impl Jwt {
             });
             tracing::info!(
                 target: "dhlrs::access",
-                "the rights or keys of JWTs have changed in {}",
+                "the JWT rights or keys have changed in {}",
                 file.display()
             );
         }
@@ -170,13 +170,14 @@ impl Jwt {
         let mut verified = Verified::new(&trust, &header, token)?;
         if verified.is_none() && trust.may_lack_key_of(&header) {
             if !self.wait_for_key(&header).await {
-                let message = "the JWT has an unknown key, and the issuer's keys cannot be fetched";
+                let message = "the JWT is signed with an unknown key, and the issuer's keys cannot be fetched";
                 return Err(Failure::refused(RefusalKind::Unavailable, message)
-                    .hint("try again in a moment; the status of the node has the cause"));
+                    .hint("try again in a moment; the node's status shows the cause"));
             }
             verified = Verified::new(&self.trust(), &header, token)?;
         }
-        verified.ok_or_else(|| invalid("is not signed with a key and an algorithm of the issuer"))
+        verified
+            .ok_or_else(|| invalid("is not signed with any of the issuer's keys and algorithms"))
     }
 
     /// Returns the principal of a token, and why each other line of rights does not apply. Instead of a token, `text` can

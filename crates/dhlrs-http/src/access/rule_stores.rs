@@ -40,7 +40,7 @@ impl RuleStores {
         Err(
             Failure::denied(format!("{name} is a rule store, and writing to it needs an explicit right, because rules call programs")).hint(
                 format!(
-                    "use a token that lists this store explicitly: a line `TOKEN write {name}` in --http-tokens FILE"
+                    "use a token that lists this store explicitly: add a line `TOKEN write {name}` to --http-tokens FILE"
                 ),
             ),
         )

@@ -212,7 +212,7 @@ fn entries_of(text: &str) -> Result<Entries, TokensError> {
         }
         if !matches!(words.peek(), Some(&("read" | "write"))) {
             return Err(wrong(
-                "`read` or `write` must follow the token, or its `name=NAME`",
+                "expected `read` or `write` after the token and its optional `name=NAME`",
             ));
         }
         let bare = words.clone().skip(1).filter(|word| Permit::is_right(word));
@@ -248,7 +248,7 @@ fn principals(entries: &Entries) -> HashMap<&blake3::Hash, &Principal> {
 /// The error quotes no scope, because any word may be a token.
 fn log_changes(old: &Entries, new: &Entries) {
     let log = |change: &str, entry: &Entry| {
-        tracing::info!(target: "dhlrs::access", "an edit of the file of access tokens has {change}: {}", entry.principal);
+        tracing::info!(target: "dhlrs::access", "an edit of the access token file has {change}: {}", entry.principal);
     };
     for (_, entry) in old.iter().filter(|(hash, _)| !new.contains_key(hash)) {
         log("removed", entry);

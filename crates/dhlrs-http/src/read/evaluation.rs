@@ -55,7 +55,7 @@ pub(crate) async fn evaluate(
     let conclusions = conclusions.map_err(|error| match error.refusal() {
         Some(RefusalKind::Unsupported) => Failure::refused(
             RefusalKind::Unsupported,
-            format!("{store} has no rules, or its node has an earlier version"),
+            format!("{store} has no rules, or its node runs an earlier version of dhlrs"),
         ),
         _ => error.into(),
     })?;

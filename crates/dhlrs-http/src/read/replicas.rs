@@ -54,14 +54,15 @@ pub(crate) async fn history(
     let whole_store = check_whole_store(
         principal,
         target,
-        "a bag node may have been moved from another path, so its history",
+        "a bag node may have been moved from another path, so reading its history",
     );
     let reads_whole_store = whole_store.is_ok();
     if filter.siblings {
         target.path()?;
     } else {
-        whole_store
-            .map_err(|failure| failure.hint("`?history&siblings` lists its concurrent values"))?;
+        whole_store.map_err(|failure| {
+            failure.hint("to list only its concurrent values, use `?history&siblings`")
+        })?;
         if store.has_change_log(None).await? {
             return change_log(api, store.filtered_change_log(filter).pages()?).await;
         }

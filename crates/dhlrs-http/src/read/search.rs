@@ -118,8 +118,10 @@ pub(crate) async fn remove(
     // `limit` is not allowed, because a retry would remove further records.
     parameters.only(&["where", "args", "reason"])?;
     if parameters.text("where").is_none() {
-        return Err(Failure::usage("the removal of matches needs `where`")
-            .hint("`where=true` removes all matches"));
+        return Err(
+            Failure::usage("deleting by pattern needs the option `where`")
+                .hint("`where=true` removes all matches"),
+        );
     }
     let removed = search.remove_with_reason(parameters.text("reason")).await?;
     Ok(format!(

@@ -51,7 +51,7 @@ impl Parameters {
         let hint = match known {
             [] => "this request accepts no options".to_owned(),
             _ => format!(
-                "known options: {}; an attribute is written PATH%3FNAME",
+                "known options: {}; to address an attribute, write PATH%3FNAME",
                 known.join(", ")
             ),
         };

@@ -100,7 +100,7 @@ const fn hint(kind: RefusalKind) -> Option<&'static str> {
             "an ancestor of this path holds a value: delete that value first"
         }
         RefusalKind::TooLarge => {
-            "send less at once; a value is limited to 256 KiB, and larger ones are attachments"
+            "send less data per request; a value is limited to 256 KiB, so store larger data as an attachment"
         }
         RefusalKind::Timeout | RefusalKind::Unavailable | RefusalKind::Overloaded => {
             "try again in a moment"

@@ -119,7 +119,8 @@ async fn write(
         ));
     }
     if WritePurpose::of(parameters.text("reason")) == WritePurpose::QuietRestore {
-        let why = "this reason keeps rules from reacting, and is reserved for `dhlrs restore`";
+        let why =
+            "this value of `reason` keeps rules from reacting, and is reserved for `dhlrs restore`";
         return Err(Failure::denied(why).hint("give another reason"));
     }
     // A trailing slash can come from an empty variable, or from a `#` that the client treated as a fragment. The write
@@ -163,7 +164,7 @@ async fn write(
             if let Some(search) = search::of(&writer.store, target, parameters, &["reason"])? =>
         {
             writer.refuse_conditions(
-                "omit the header: each match is removed only if it is unchanged",
+                "omit the header: each matching record is already checked for changes before it is removed",
             )?;
             Ok(json_answer(
                 StatusCode::OK,

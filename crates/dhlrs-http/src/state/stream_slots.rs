@@ -51,12 +51,12 @@ pub(crate) fn reserve(
     let user_max = USER_STREAMS_MAX.min(all_max.div_ceil(10));
     let mut places = lock(shared);
     let message = if places.taken >= all_max {
-        format!("{all_max} event streams are open, the limit of --streams-max")
+        format!("limit reached: {all_max} event streams are open (--streams-max)")
     } else if user.is_some() && places.by_token.get(&token) >= Some(&user_max) {
         format!("limit reached: {user_max} event streams of one user are open")
     } else if is_divided && places.by_token.get(&token) >= Some(&token_max) {
         format!(
-            "limit reached: {token_max} event streams of one token are open, nine tenths of --streams-max"
+            "limit reached: {token_max} event streams of one token are open (90% of --streams-max)"
         )
     } else {
         places.taken += 1;

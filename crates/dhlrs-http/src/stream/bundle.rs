@@ -90,7 +90,7 @@ fn parse(api: &Api, principal: &Principal, url: &str) -> Result<(Target, Paramet
         ["", "stores", _, ..] | ["", "nodes", _, _, "stores", _]
     ) {
         return Err(Failure::usage(
-            "a followed URL must begin with /v2/stores/STORE or /v2/nodes/MACHINE/PROCESS/stores/STORE",
+            "each subscribed URL must begin with /v2/stores/STORE or /v2/nodes/MACHINE/PROCESS/stores/STORE",
         ));
     }
     let target = access::target(principal, path, api.node.name())?;

@@ -71,7 +71,7 @@ impl Results {
         if last.is_some_and(|last| last.incarnation != revision.incarnation) {
             return Err(Failure::refused(
                 RefusalKind::Unavailable,
-                "the store has a new incarnation (revision history): subscribe again",
+                "the store's revision history has restarted (new incarnation): subscribe again",
             ));
         }
         let mut state = search::document(hits, &self.reader, Spool::new(&self.api.room))?;

@@ -169,7 +169,7 @@ impl Subscription {
             Some(at) if at.incarnation != revision.incarnation => {
                 return Err(Failure::refused(
                     RefusalKind::Unavailable,
-                    "the store has a new incarnation (revision history): subscribe again",
+                    "the store's revision history has restarted (new incarnation): subscribe again",
                 ));
             }
             Some(at) if revision.number < at.number => return Ok(None),

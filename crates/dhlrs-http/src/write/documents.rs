@@ -56,7 +56,7 @@ impl<'a> DocumentWriter<'a> {
         if may_split {
             // A retry would restart from the first part, when the precondition no longer holds.
             self.0.refuse_conditions(
-                "omit the header or `parts`: a write in parts is not a transaction",
+                "omit the header or `parts`: a write with `parts` is not atomic, so it cannot have a precondition",
             )?;
             parameters.only(&["reason", "parts", "files"])?;
         }
@@ -70,7 +70,8 @@ impl<'a> DocumentWriter<'a> {
         };
         match self.answer(path, action).await {
             Err(failure) if failure.is(RefusalKind::TooLarge) && !may_split => Err(failure.hint(
-                "PUT ?parts, or `set` with the option `parts`, writes a large document in several transactions; one value is limited to 256 KiB",
+                "to write a large document in several transactions, use PUT ?parts, or `set` with the option \
+                 `parts`; each value is still limited to 256 KiB",
             )),
             result => result,
         }

@@ -57,7 +57,7 @@ impl Patch {
         // One edit is reserved for a precondition.
         if self.0.len() + 1 >= EDITS_MAX {
             let message = format!(
-                "patch too large: it has {EDITS_MAX} members or more, the limit of a transaction"
+                "patch too large: it has {EDITS_MAX} members or more, which is too many for one transaction"
             );
             return Err(Failure::refused(RefusalKind::TooLarge, message));
         }

@@ -94,7 +94,9 @@ impl Jwt {
         self.shared.trust.send_if_modified(|trust| {
             let is_news = trust.settings.jwks.as_ref() == Some(jwks) && *trust.published != *keys;
             if is_news {
-                tracing::info!("the keys for JWTs have changed: {jwks} has {count}");
+                tracing::info!(
+                    "the keys for JWTs have changed: the number of keys at {jwks} is now {count}"
+                );
                 trust.published = keys.into();
             }
             is_news

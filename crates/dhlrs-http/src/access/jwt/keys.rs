@@ -103,9 +103,9 @@ pub(super) fn read(file: &Path) -> Result<Vec<Key>, String> {
 pub(super) fn parse(json: &[u8]) -> Result<Vec<Key>, String> {
     let set: Value =
         serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;
-    let all = set["keys"]
-        .as_array()
-        .ok_or("it has no list `keys`; a provider publishes the right URL as `jwks_uri`")?;
+    let all = set["keys"].as_array().ok_or(
+        "it has no list `keys`; use the URL that your identity provider publishes as `jwks_uri`",
+    )?;
     let keys = Vec::from_iter(all.iter().filter_map(Key::of_jwk));
     match keys.len() <= JWKS_KEYS_MAX {
         true => Ok(keys),

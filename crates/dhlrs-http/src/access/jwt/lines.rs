@@ -18,8 +18,9 @@ use crate::response::failure::Failure;
 
 /// The maximum number of scopes that a token's claims expand one scope into.
 const PLACES_MAX: usize = 1_024;
-const CONDITION_FIRST: &str = r#"write a condition first, and a colon before the right, as in `if "cook" in roles: write main/kitchen`"#;
-const ONE_LABEL: &str = "a claim must be a whole label of a path, as in main/users.{sub}";
+const CONDITION_FIRST: &str = r#"write the condition first, then a colon, then the access right, as in `if "cook" in roles: write main/kitchen`"#;
+const ONE_LABEL: &str =
+    "a claim placeholder must be a whole label of the path, as in main/users.{sub}";
 
 /// Why a line grants a token nothing.
 type Unmet = String;

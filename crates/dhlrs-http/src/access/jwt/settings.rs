@@ -48,9 +48,9 @@ impl Settings {
 
     pub(super) fn check_complete(&self) -> Result<(), TokensError> {
         let missing = if self.issuer.is_empty() {
-            "`issuer ISSUER`, with the claim `iss` of the tokens"
+            "`issuer ISSUER`, where ISSUER is the `iss` claim of the tokens"
         } else if self.audiences.is_empty() {
-            "`audience AUDIENCE`, with the claim `aud` of the tokens"
+            "`audience AUDIENCE`, where AUDIENCE is the `aud` claim of the tokens"
         } else if self.secrets.is_empty() && self.jwks.is_none() {
             "`secret SECRET` or `jwks URL`"
         } else {
@@ -96,7 +96,7 @@ impl Jwks {
             .authority()
             .is_some_and(|own| own.as_str().contains('@'))
         {
-            return Err("the URL cannot contain a login");
+            return Err("the URL cannot contain a login (user name or password)");
         }
         let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
         let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
@@ -141,10 +141,13 @@ mod tests {
             ("write main/{sub", "whole label"),
             ("write main/users/{sub}", "dots between labels"),
             ("write nodes main/{sub}", "cannot use claims"),
-            ("write main/kitchen if cook", "a condition first"),
-            ("if cook write main/kitchen", "a colon before the right"),
-            (r#"if role == "a: write main""#, "a colon before the right"),
-            ("if \"cook\" in my-app.roles: write main", "with a hyphen"),
+            ("write main/kitchen if cook", "the condition first"),
+            ("if cook write main/kitchen", "then a colon"),
+            (r#"if role == "a: write main""#, "then a colon"),
+            (
+                "if \"cook\" in my-app.roles: write main",
+                "contains a hyphen",
+            ),
             ("if cook: admin", "a JWT cannot be an admin"),
             ("if role = 1: write main", "`==`, which compares"),
             ("if $role == 1: write main", "without `$`"),

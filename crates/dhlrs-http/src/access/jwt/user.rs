@@ -175,9 +175,9 @@ fn refusal(kind: &ErrorKind) -> Failure {
             invalid("is not valid yet").hint("compare the clocks of the issuer and the node")
         }
         ErrorKind::InvalidIssuer => invalid("has a different issuer")
-            .hint("its claim `iss` must equal the line `issuer`, including any trailing slash"),
+            .hint("its claim `iss` must equal the `issuer` setting, including any trailing slash"),
         ErrorKind::InvalidAudience => invalid("is for another audience")
-            .hint("its claim `aud` must contain the value of a line `audience`"),
+            .hint("its claim `aud` must contain one of the `audience` settings"),
         ErrorKind::MissingRequiredClaim(name) | ErrorKind::InvalidClaimFormat(name) => {
             invalid(&format!("has no valid claim `{name}`"))
         }
