@@ -277,7 +277,7 @@ fn check_adds<'a>(
     });
     match is_in_the_way {
         true => Err(TransactionError::new(
-            "adds are applied last: put this step before the add to its bag node",
+            "`add` steps are applied last, so this step must come before the `add` that it affects",
         )),
         false => Ok(()),
     }

@@ -222,7 +222,7 @@ pub(crate) async fn free_space(store: &Handle) -> Result<Instruction> {
         if store.shared.with(|process| process.base.is_none()) {
             return Err(Failure::refused(
                 RefusalKind::Unavailable,
-                "freeing space needs a link to the server",
+                "cannot free space without a connection to the server",
             ));
         }
         match store

@@ -289,7 +289,7 @@ impl Reader<'_> {
         Err(Failure::refused(
             RefusalKind::Timeout,
             format!(
-                "the replica still lacks events that the token refers to after {REACH_MS_MAX} ms"
+                "timed out after {REACH_MS_MAX} ms: the replica still lacks events that the token refers to"
             ),
         ))
     }

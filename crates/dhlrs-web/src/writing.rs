@@ -27,7 +27,7 @@ pub(crate) struct Writer<'a> {
 impl Writer<'_> {
     pub(crate) async fn set(self) -> Result<Instruction> {
         if self.call.parts {
-            self.refuse_condition("a write in parts is not a transaction")?;
+            self.refuse_condition("a write with `parts` is not atomic")?;
         }
         if self.call.base {
             return self
@@ -92,7 +92,7 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn transaction(self) -> Result<Instruction> {
-        self.refuse_condition("each step has its own `if`")?;
+        self.refuse_condition("put an `if` on the individual steps instead")?;
         let steps: Vec<&RawValue> =
             serde_json::from_str(&self.call.body).map_err(Failure::bad_input)?;
         let steps = parse_steps(&steps).map_err(Failure::bad_input)?;
@@ -132,7 +132,8 @@ impl Writer<'_> {
     pub(crate) async fn write(self, path: Path<'static>, action: Action) -> Result<Instruction> {
         if self.needs_present_content(&action) && self.is_drafted(path.as_str()) {
             let message = format!(
-                "`{path}` has drafts, which this call cannot see: retry it when the server has given this replica a new feed"
+                "`{path}` has drafts (withdrawn local writes), which this call cannot see: retry after the server \
+                 has given this replica a new feed"
             );
             return Err(Failure::refused(RefusalKind::Unavailable, message));
         }

@@ -42,7 +42,7 @@ pub(super) fn check(
         return Ok(());
     }
     let message = format!(
-        "`{label}` describes a file that is not stored there: read the document again, or attach the file"
+        "`{label}` refers to a file that is not attached at that path: read the document again, or attach the file"
     );
     Err(Refusal::new(RefusalKind::Invalid, message))
 }

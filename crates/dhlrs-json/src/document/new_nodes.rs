@@ -121,8 +121,8 @@ impl<'a> Planter<'a> {
         let mut notes = Vec::new();
         if self.has_numbered {
             let message = format!(
-                "the records of a list in `{path}` are numbered, so they are merged with any records that another \
-                 replica writes there under the same numbers"
+                "the records of a list in `{path}` are numbered; if another replica writes records with the same \
+                 numbers there, the records are merged"
             );
             notes.push(Note::new(NoteKind::NumberedRecords, path, message));
         }

@@ -216,7 +216,7 @@ async fn a_change_of_a_field_that_is_stored_under_an_alias_is_refused() {
         assert!(
             error
                 .message()
-                .starts_with("t: a changed field is stored under a label that")
+                .starts_with("t: cannot update a field that is stored under")
         );
     }
     assert_eq!(value(&here, "t.remark").await, Some("old".into()));

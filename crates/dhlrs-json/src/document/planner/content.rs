@@ -85,7 +85,10 @@ impl<E: PlanError> Planner<'_, E> {
         base: &Base,
     ) -> Result<(), E> {
         if path.query().is_some() {
-            return Err(invalid("a write with a base needs a bag node, not an attribute").into());
+            return Err(invalid(
+                "a write with `base` needs the path of a bag node, not of an attribute",
+            )
+            .into());
         }
         let old = self
             .read(path, ALL)
@@ -95,7 +98,9 @@ impl<E: PlanError> Planner<'_, E> {
         self.options.files |= base.has_files();
         if let Some(see) = base.see {
             let seen = see(old.node()).ok_or_else(|| {
-                E::wrong_type(format!("`{path}` no longer has the type of the base"))
+                E::wrong_type(format!(
+                    "`{path}` no longer has the type that it had when it was read"
+                ))
             })?;
             let merged = base.merge(path, document, &seen)?;
             return self.update_typed(&merged, &Basis { old, seen, see }).await;
@@ -148,8 +153,8 @@ impl<E: PlanError> Planner<'_, E> {
             }
         }
         Err(E::wrong_type(format!(
-            "{}: a changed field is stored under a label that the type does not write, such as an alias: rename it \
-             in the store, or replace the whole value with `set_from`",
+            "{}: cannot update a field that is stored under a different name than it is serialized with, such as an \
+             alias. Rename it in the store, or replace the whole value with `set_from`",
             old.path
         )))
     }

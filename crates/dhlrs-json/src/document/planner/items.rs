@@ -56,7 +56,9 @@ impl<E: PlanError> Planner<'_, E> {
     ) -> Result<(), E> {
         let source = path.parent().filter(|_| path.query().is_none());
         let source = source
-            .ok_or_else(|| invalid("a move requires an item, not the root or an attribute"))?
+            .ok_or_else(|| {
+                invalid("a move requires the path of a list item, not the root or an attribute")
+            })?
             .into_owned();
         self.open_list(&source, false).await?;
         let path = placed(&mut self.plan, self.store, path).await?;

@@ -39,7 +39,7 @@ impl<E: PlanError> Planner<'_, E> {
             for (key, member) in members {
                 if self.plan.edits.len() >= EDITS_MAX {
                     return Err(too_large(format!(
-                        "the patch needs over {EDITS_MAX} edits, the limit of a transaction"
+                        "the patch needs over {EDITS_MAX} edits, which is the limit for one transaction"
                     ))
                     .into());
                 }
@@ -84,7 +84,7 @@ impl<E: PlanError> Planner<'_, E> {
                 && self.store.read(&field, 0).await?.is_none()
             {
                 let message = format!(
-                    "the key `{}` of the patch names one field, not a path, and changes nothing in `{inner}`",
+                    "the key `{}` of the patch is treated as one field name, not as a path, so it changes nothing in `{inner}`",
                     key.as_str()
                 );
                 self.plan

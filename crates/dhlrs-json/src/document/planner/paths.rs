@@ -62,7 +62,7 @@ pub(super) async fn placed<E: PlanError>(
             .is_some_and(|items| !items.is_empty())
         {
             let message = format!(
-                "`{}` is a list of scalars, which is one value: read, set or update all of it",
+                "`{}` is a list of scalars, which is stored as one value: read, set or update the whole list",
                 list.path
             );
             return Err(Refusal::new(RefusalKind::BadPosition, message).into());
@@ -196,7 +196,10 @@ fn no_item(list: &Path<'_>, label: &str) -> Refusal {
     let (kind, advice) = match marks::is_number(label) {
         true => (
             RefusalKind::BadPosition,
-            format!("`#{label}` names a place; name an item by its place, or append one"),
+            format!(
+                "`#{label}` names a place (an index) in the list; use it to address an item by its place, or \
+                append a new item"
+            ),
         ),
         false => (
             RefusalKind::Missing,

@@ -20,7 +20,8 @@ impl<E: PlanError> Planner<'_, E> {
             return Err(Refusal::new(RefusalKind::Missing, message).into());
         };
         if let Some(bag) = path.parent().filter(|_| record.is_inner) {
-            let message = format!("`{bag}` is gone too: restore or write it before `{path}`");
+            let message =
+                format!("`{bag}` is missing too: restore or write it before you restore `{path}`");
             let refusal = Refusal::new(RefusalKind::Missing, message);
             self.plan
                 .check(&bag, Precondition::Present, OnFailure::Refuse(refusal));
