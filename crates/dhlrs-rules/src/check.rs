@@ -75,7 +75,7 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
     }
     if let Some(rule) = tree.rules.get(RULES_MAX) {
         let message = format_args!(
-            "this is rule {} of the text, limit {RULES_MAX}; spread the rules over several rule stores",
+            "the text has at least {} rules, limit {RULES_MAX}; spread the rules over several rule stores",
             RULES_MAX + 1
         );
         let mistake = checker.mistake(MistakeKind::Limit, rule.name.at, message);
@@ -144,7 +144,8 @@ pub(crate) fn unknown_function(
     known.extend(fallbacks.filter(|name| Builtin::find(name).is_none()));
     known.extend(functions.names());
     let known = list(known.into_iter());
-    let message = format_args!("there is no function \"{name}\"; there are {known}");
+    let message =
+        format_args!("there is no function \"{name}\"; there are these functions: {known}");
     Mistake::new(MistakeKind::Name, text, at, message)
 }
 

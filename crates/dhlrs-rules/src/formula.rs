@@ -182,7 +182,7 @@ impl Formula {
                     (Some(name), _) => format!("in some records, a value computed from `{name}`"),
                     (None, _) => "a constant or an argument".to_owned(),
                 };
-                format!("{subject} has a type that does not fit its use: {mismatch}")
+                format!("{subject} has a type that the expression cannot use: {mismatch}")
             });
     }
 

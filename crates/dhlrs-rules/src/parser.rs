@@ -102,7 +102,9 @@ impl<'a> Parser<'a> {
         match self.spelling(0) {
             _ if self.record.is_some() => "",
             "=" => "; compare with `==`, and bind a variable or pass a value with `:`",
-            "for" => "; to wait until a match has lasted, write `after 5m` behind the rule's name",
+            "for" => {
+                "; to react only once a match has lasted 5 minutes, write `after 5m` after the rule's name"
+            }
             "or" => {
                 "; write `or` inside one pattern, as in `Tank(level < 2 or level > 9)`, or write two rules"
             }

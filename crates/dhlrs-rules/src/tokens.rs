@@ -195,7 +195,7 @@ fn number(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
             None => wrong(
                 text,
                 at,
-                "a duration must be between 1 ns and 292 years; write a smaller or larger number",
+                "a duration must be between 1 ns and 292 years; write a number in that range",
             ),
         };
     }

@@ -124,7 +124,7 @@ impl Agenda {
         };
         match self.outbox.retry(key, time, why.clone(), asked_ns) {
             None => self.warn(format!(
-                "rule {rule}: {named} has failed, and is retried {how_long} from `pending.{rule}.{key}`: {why}"
+                "rule {rule}: {named} has failed, and is retried {how_long} (see `pending.{rule}.{key}`): {why}"
             )),
             Some(since) if tries_left.is_none() && time.saturating_sub(since) >= FAILING_NS_MAX => {
                 self.give_up(now, key, &named, &why);
@@ -174,7 +174,7 @@ impl Agenda {
         let (rule, why) = (call.rule.clone(), cut(why, SHOWN_BYTES_MAX));
         self.note_error(&rule, Some(why.clone()));
         self.warn(format!(
-            "rule {rule}: {named} is given up, and recorded in `failed`: {why}"
+            "rule {rule}: {named} is given up (no more retries), and recorded in `failed`: {why}"
         ));
         let spelled = Spelled(&call.function, &call.arguments).to_string();
         let failure = Failure {

@@ -20,9 +20,9 @@ impl Agenda {
         rule.status.dropped_writes += count;
         if rule.status.dropped_writes == count {
             let line = format!(
-                "rule {}: a write to {store} is dropped, because the facts changed before its turn. If no change \
-                 may be lost, write an own fact instead (a type with a `key` and no `at`). `dhlrs rules status` \
-                 counts further drops",
+                "rule {}: a write to {store} is dropped, because the facts changed before it could run. To avoid \
+                 such losses, write to a fact type with a `key` and no `at`, which the rule store holds itself. \
+                 `dhlrs rules status` counts further drops",
                 rule.manner.name
             );
             self.warn(line);
@@ -35,7 +35,7 @@ impl Agenda {
         rule.status.missed_calls += 1;
         if rule.status.missed_calls == 1 {
             let line = format!(
-                "rule {}: a match makes no call, because it began and ended while a replica was catching up. `dhlrs \
+                "rule {}: a call was skipped, because its match began and ended while a replica was catching up. `dhlrs \
                  rules status` counts further cases",
                 rule.manner.name
             );

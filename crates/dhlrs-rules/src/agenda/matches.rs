@@ -465,10 +465,10 @@ impl Now<'_> {
 
     fn loop_warning(&self, rule: &str) -> Text {
         let why = match self.causes.len() >= CAUSES_MAX {
-            true => format!("a match does not react, because a chain of {CAUSES_MAX} rules or triggers has caused it"),
-            false => "its own write has led to a new match, which does not react unless the rule says `again`".to_owned(),
+            true => format!("the rule does not react to a match that was caused by a chain of {CAUSES_MAX} rules or triggers"),
+            false => "the rule does not react to a match that its own write caused, unless you add `again`".to_owned(),
         };
-        format!("rule {rule}: a loop is cut: {why}. `dhlrs rules status` counts further loops")
+        format!("rule {rule}: a loop was stopped: {why}. `dhlrs rules status` counts further loops")
             .into()
     }
 

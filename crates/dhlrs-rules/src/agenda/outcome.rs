@@ -114,7 +114,9 @@ impl Agenda {
     }
 
     fn refused(&mut self, now: &Now<'_>, key: Key, rule: &str, why: Text) {
-        self.warn(format!("rule {rule}: a reaction is given up: {why}"));
+        self.warn(format!(
+            "rule {rule}: a reaction has failed and is given up: {why}"
+        ));
         self.conclude(now, key, State::Failed, Some(why));
     }
 
@@ -161,8 +163,9 @@ impl Agenda {
                 // then be made again.
                 if let Some(long) = answer.as_mut().filter(|own| own.len() > VALUE_BYTES_MAX) {
                     *long = Text::new(&long[..long.floor_char_boundary(VALUE_BYTES_MAX)]);
-                    let line =
-                        format!("rule {name}: an answer was truncated at {VALUE_BYTES_MAX} bytes");
+                    let line = format!(
+                        "rule {name}: the answer to a call was truncated at {VALUE_BYTES_MAX} bytes"
+                    );
                     self.warnings.push(line.into());
                 }
                 group.answer.clone_from(&answer);

@@ -86,8 +86,8 @@ impl Agenda {
             }
             let name = &self.rules[rule].manner.name;
             self.warn(format!(
-                "rule {name}: {} matches are older than the rule, and wait in `old`; \
-                 `dhlrs rules status` says how to call or skip them",
+                "rule {name}: {} matches are older than the rule, so their calls are held in `old`; `dhlrs rules \
+                 status` shows how to run or skip them",
                 keys.len()
             ));
         }

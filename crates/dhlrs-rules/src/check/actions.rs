@@ -61,7 +61,7 @@ impl Checker<'_> {
             tree.again,
         ];
         if let Some(at) = reacts.into_iter().flatten().next() {
-            let message = "a conclusion lasts as long as its match; salience, per, after and again apply only to reactions";
+            let message = "salience, per, after and again apply only to reactions, not to a rule that emits a conclusion";
             return self.wrong(MistakeKind::Place, at, message);
         }
         let mut rows = Vec::new();
@@ -83,7 +83,10 @@ impl Checker<'_> {
         let row = self.row_of_type(tree, names)?;
         let fact = &self.types[row.fact];
         if fact.source.is_some() {
-            let message = format_args!("{} is read from a store; write it with `put`", fact.name);
+            let message = format_args!(
+                "{} is read from a store, so it cannot be emitted; write it with `put`",
+                fact.name
+            );
             return self.wrong(MistakeKind::Place, tree.name.at, message);
         }
         for key in &fact.key {
@@ -113,7 +116,8 @@ impl Checker<'_> {
         }
         let mut values = row.values.iter().flatten();
         if values.clone().any(has_now) {
-            let message = "a conclusion cannot use `now`, because it would change all the time; emit the time of a fact";
+            let message = "a conclusion cannot use `now`, because it would change all the time; emit a timestamp \
+                field of a fact instead";
             return self.wrong(MistakeKind::Place, tree.name.at, message);
         }
         let is_computed = |value: &Expression| {
@@ -243,7 +247,8 @@ impl Checker<'_> {
             .unwrap_or_default();
         let first = store.get_or_insert_with(|| written.clone());
         if first.is_empty() != written.is_empty() {
-            let message = "a rule can write either own facts or to a store; move this write to a rule of its own";
+            let message = "a rule cannot write both to its rule store (types with a `key`) and to another store; \
+                move this write to a rule of its own";
             return self.wrong(MistakeKind::Place, action.at, message);
         }
         if *first != written {
@@ -276,7 +281,7 @@ impl Checker<'_> {
         let name = &self.types[fact].name;
         if self.emitted.contains_key(&fact) {
             let message = format_args!(
-                "rules conclude {name}, so it cannot be written; write the facts that it follows from"
+                "rules conclude {name}, so it cannot be written; write the facts that it is derived from"
             );
             return self.wrong(MistakeKind::Place, word.at, message);
         }
@@ -321,7 +326,8 @@ impl Checker<'_> {
             .count();
         if stars != named {
             let message = format_args!(
-                "the path of a new {0} is not known; name each `*` in the `at` of `fact {0}`, as in `{{id}}`",
+                "cannot determine the path of a new {0}; in the `at` pattern of `fact {0}`, replace each `*` with a \
+                 name, as in `{{id}}`",
                 fact.name
             );
             return self.wrong(MistakeKind::Place, tree.name.at, message);
@@ -350,7 +356,8 @@ impl Checker<'_> {
         }
         let into = match into {
             Some(tree) if self.how == Use::Alone => {
-                let message = "without a tree, a call cannot produce a conclusion; insert the call's answer as a fact instead";
+                let message = "`into` needs a store, but these rules run without one; insert the call's answer as a \
+                    fact from your program";
                 return self.wrong(MistakeKind::Place, tree.name.at, message);
             }
             Some(tree) => Some(self.conclusion(

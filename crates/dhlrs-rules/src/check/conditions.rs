@@ -19,7 +19,8 @@ use crate::{
 pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> {
     if let Some(condition) = tree.conditions.get(CONDITIONS_MAX) {
         let message = format_args!(
-            "this is condition {} of the rule, limit {CONDITIONS_MAX}; emit a helper type and test that",
+            "the rule has at least {} conditions, limit {CONDITIONS_MAX}; move some to another rule that emits a \
+             helper type, and match that type here",
             CONDITIONS_MAX + 1
         );
         return checker.wrong(MistakeKind::Limit, condition.at, message);

@@ -207,7 +207,7 @@ impl Checker<'_> {
             .collect();
         let known = match known.is_empty() {
             true => "bind a fact in an earlier condition".to_owned(),
-            false => format!("there are {}", super::list(known.into_iter())),
+            false => format!("use one of {}, or bind it", super::list(known.into_iter())),
         };
         let message =
             format_args!("no earlier condition binds `{name}`; {known}, as in `{name}: Type()`");

@@ -133,7 +133,7 @@ impl Checker<'_> {
             fact.key.push(index);
         }
         if let Some(fresh) = line.fresh.filter(|_| !is_read) {
-            let message = "`fresh` limits the age of a source; add `at`, or remove `fresh`";
+            let message = "`fresh` applies only to facts that are read from a store; add `at`, or remove `fresh`";
             return self.wrong(MistakeKind::Place, fresh.at, message);
         }
         Ok(fact)
@@ -175,14 +175,14 @@ impl Checker<'_> {
         let path = match Path::parse(&from.text) {
             Ok(path) => path.into_owned(),
             Err(cause) => {
-                let message = format_args!("expected a path below the fact's node: {cause}");
+                let message =
+                    format_args!("expected a path relative to the fact's bag node: {cause}");
                 return self.wrong(MistakeKind::Syntax, from.at, message);
             }
         };
         let attributes = path.query().map_or(1, |query| query.names().count());
         if !path.labels_only() || attributes != 1 {
-            let message =
-                "write labels, and at most one attribute, as in \"place.lat\" or \"?unit\"";
+            let message = "this path may contain only labels and at most one attribute, as in \"place.lat\" or \"?unit\"";
             return self.wrong(MistakeKind::Syntax, from.at, message);
         }
         Ok(path)
@@ -196,7 +196,7 @@ impl Checker<'_> {
         fields: &mut Vec<FactField>,
     ) -> Checked<Source> {
         if self.how == Use::Alone {
-            let message = "there is no tree here: the program inserts facts; leave out `at`";
+            let message = "`at` needs a store, but these rules get their facts from your program; leave out `at`";
             return self.wrong(MistakeKind::Place, place.at, message);
         }
         let syntax =
@@ -255,8 +255,9 @@ impl Checker<'_> {
                 .position(|field| *field.name.text == *name);
             match declared {
                 Some(at) if line.fields[at].from.is_some() => {
-                    let message =
-                        format_args!("\"{name}\" is a step of the path; leave out its `= \"…\"`");
+                    let message = format_args!(
+                        "\"{name}\" already gets its value from the `at` pattern; leave out its `= \"…\"`"
+                    );
                     return self.wrong(MistakeKind::Place, line.fields[at].name.at, message);
                 }
                 Some(at) => {

@@ -41,8 +41,8 @@ pub(super) fn warn(checker: &mut Checker<'_>, rule: &Rule) {
     }
     let name = place.name.as_deref().unwrap_or("this fact");
     let message = format!(
-        "nothing joins `{name}` to the conditions before it, so each of its facts combines with each match; compare a \
-         field of both"
+        "nothing joins `{name}` to the conditions before it, so each of its facts is combined with every match of \
+         those conditions; compare one of its fields with a field of an earlier fact"
     );
     let warning = checker.mistake(MistakeKind::Warning, condition.at, message);
     checker.warnings.push(warning);

@@ -14,8 +14,8 @@ pub(super) enum Reach {
     Own,
 }
 
-const SHAPE: &str = "`now` must be alone on one side of `<`, `<=`, `>` or `>=`, or with a term added or subtracted, \
-                     as in `at > now - 3d`";
+const SHAPE: &str = "`now` is allowed only on one side of `<`, `<=`, `>` or `>=`, optionally plus or minus an \
+    offset, as in `at > now - 3d`";
 
 /// The engine must be able to compute when a test with `now` changes its result, so this function refuses all other
 /// uses of `now`. `own` is the position of the pattern's fact in the match.
@@ -56,7 +56,8 @@ pub(super) fn check_value(value: &Expression, own: usize) -> Result<(), &'static
         |part: &Expression| matches!(part, Expression::Field(field) if field.place as usize != own);
     if has_now(value) || value.any(&is_foreign) {
         return Err(
-            "a group can use only values of its own facts; use other values in an `if` after the group",
+            "`by` and `take` can use only values of the facts being grouped; use other values in an `if` after the \
+             `from` condition",
         );
     }
     Ok(())

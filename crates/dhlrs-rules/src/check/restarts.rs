@@ -51,13 +51,13 @@ pub(super) fn warn(checker: &mut Checker<'_>, rule: &Rule) -> Option<Text> {
     let variables = variables.join(", ");
     let message = if rule.waits() {
         format!(
-            "rule {name} may never react: its `after` starts again whenever {field} changes, because the reaction uses that value; \
-             add `per {variables}` before `after`"
+            "rule {name} may never react: its `after` delay restarts whenever {field} changes, because the reaction \
+             uses that value; add `per {variables}` before `after`"
         )
     } else {
         format!(
             "rule {name} calls again whenever {field} changes, because the call uses that value; to call once, \
-             add `per {variables}` behind the rule's name"
+             add `per {variables}` after the rule's name"
         )
     };
     if checker.warnings.len() < MISTAKES_MAX {

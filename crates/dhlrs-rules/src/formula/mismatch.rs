@@ -10,7 +10,7 @@ use crate::expression::{Expression, Operand, Operation};
 use crate::syntax::Comparison;
 use crate::value::{Builtin, Fallback};
 
-const CONVERSIONS: &str = "`float(…)`, `time(…)` and `text(…)` convert";
+const CONVERSIONS: &str = "convert with `float(…)`, `time(…)` or `text(…)`";
 
 /// A type mismatch. It prints its cause and a remedy.
 #[derive(Clone, Copy)]

@@ -36,7 +36,8 @@ impl Parser<'_> {
                 self.text,
                 self.at(),
                 format_args!(
-                    "this expression nests deeper than {EXPRESSION_DEPTH_MAX} levels; emit a part of it in another rule"
+                    "this expression nests deeper than {EXPRESSION_DEPTH_MAX} levels; compute a part of it in \
+                     another rule, and emit the result"
                 ),
             ));
         }

@@ -132,7 +132,8 @@ impl Parser<'_> {
                 return self.wrong(
                     at,
                     format_args!(
-                        "a check has no `{word}`; it has `$value`, `$label`, `$old`, `$removed` and `$attributes`"
+                        "a check has no `{word}`; the available variables are `$value`, `$label`, `$old`, \
+                         `$removed` and `$attributes`"
                     ),
                 );
             }
@@ -159,7 +160,11 @@ impl Parser<'_> {
             && self.is_sign(0, "-")
             && !self.text[..self.at()].ends_with([' ', ')'])
         {
-            return self.wrong(at, "write the name of a claim with a hyphen as field(\"resource_access.my-app.roles\")");
+            return self.wrong(
+                at,
+                "if the name of a claim contains a hyphen, write it like \
+                field(\"resource_access.my-app.roles\")",
+            );
         }
         let field = format!("{prefix}{field}");
         if let Some(record) = &mut self.record {

@@ -90,7 +90,7 @@ impl Reasoner {
     pub(super) fn reaction(&self, chosen: &Chosen) -> Result<Reaction, Text> {
         let rule = &self.rules.rules[chosen.rule];
         let Then::React(actions) = &self.actions[chosen.rule] else {
-            return Err(Text::new("the rule does not react"));
+            return Err(Text::new("the rule has no reaction"));
         };
         let view = self.network.view();
         let tuple = view.tuple(&chosen.slots);

@@ -84,7 +84,7 @@ impl Reasoner {
             return Err(refuse(
                 MistakeKind::Place,
                 format!(
-                    "rules conclude {fact}, so it cannot be inserted; insert the facts that it follows from"
+                    "rules conclude {fact}, so it cannot be inserted; insert the facts that it is derived from"
                 ),
             ));
         }

@@ -31,8 +31,8 @@ impl Reasoner {
             let contested = self.network.contested(*node);
             if let Some(label) = contested.iter().min() {
                 warnings.push(format!(
-                    "matches emit different values for {} of the keys of {name}, such as {label}. Only the greatest \
-                     values are kept: to keep all of them, add a field to the key", contested.len()));
+                    "several matches emit different values under the same key of {name} (affected keys: {}, such as \
+                     {label}). Only the greatest values are kept: to keep all of them, add a field to the key", contested.len()));
             }
             let table = &self.network.tables[self.network.table_of(*node) as usize];
             let Some(source) = fact.source().filter(|_| table.present().next().is_some()) else {

@@ -109,6 +109,6 @@ fn says_what_cannot_be_inserted() {
     assert_eq!(refuse("A", "y"), "A has no field \"y\"");
     assert_eq!(
         refuse("B", "x"),
-        "rules conclude B, so it cannot be inserted; insert the facts that it follows from"
+        "rules conclude B, so it cannot be inserted; insert the facts that it is derived from"
     );
 }

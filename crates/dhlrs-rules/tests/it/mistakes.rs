@@ -169,7 +169,7 @@ fn says_which_names_there_are() {
         (
             "rule \"r\" per v when w: Well() then log 1",
             14,
-            "there are w",
+            "use one of w",
         ),
         (
             "rule \"r\" when t: from Well() take n = total(level) then log 1",
@@ -274,17 +274,17 @@ fn refuses_misplaced_constructs() {
         (
             "rule \"r\" when v: Visit(at == now) then log 1",
             24,
-            "`now` must be alone on one side",
+            "`now` is allowed only on one side",
         ),
         (
             "rule \"r\" when Visit(at > now or at == null) then log 1",
             21,
-            "`now` must be alone",
+            "`now` is allowed only",
         ),
         (
             "rule \"r\" when Visit(at > now + (now - now)) then log 1",
             21,
-            "`now` must be alone",
+            "`now` is allowed only",
         ),
         (
             "rule \"r\" when w: Well() not Visit(at > now - w.level) then log 1",
@@ -314,7 +314,7 @@ fn refuses_misplaced_constructs() {
         (
             "rule \"r\" when w: Well() then put Visit(well: w.well)",
             34,
-            "name each `*`",
+            "replace each `*` with a name",
         ),
         (
             "rule \"r\" after 5s when w: Well() then emit Dry(well: 1, place: 2)",
@@ -349,7 +349,7 @@ fn refuses_misplaced_constructs() {
         (
             "rule \"r\" when t: from Well() take n = max(now) then log 1",
             43,
-            "values of its own facts",
+            "values of the facts being grouped",
         ),
     ] {
         refuses(text, column, Place, message);

@@ -66,7 +66,7 @@ fn a_field_that_no_fact_has_and_a_contested_key_warn() {
     .fact_warnings();
     assert_eq!(warnings.len(), 2);
     assert!(
-        warnings[0].contains("field at") && warnings[1].contains("keys of Out"),
+        warnings[0].contains("field at") && warnings[1].contains("same key of Out"),
         "{warnings:?}"
     );
 }

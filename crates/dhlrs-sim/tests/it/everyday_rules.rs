@@ -190,7 +190,7 @@ fn waiting_matches_act_and_a_rule_that_feeds_itself_acts_once() {
         ["halls.h.free", "halls.h.visits", "guests.g0.n"].map(shown),
         [0, 25, 1]
     );
-    let cut = site.warnings("a loop is cut");
+    let cut = site.warnings("a loop was stopped");
     assert!(
         cut.len() == 2 && cut.iter().all(|line| !line.contains("rule seat")),
         "{cut:?}"

@@ -306,7 +306,7 @@ fn a_replica_and_a_wrong_declaration_are_refused() {
         ("a.**", "true", "without `**`"),
         ("", "true", "pattern"),
         ("a.*", "n = 1", "`==`"),
-        ("a.*", "$new.n > 1", "it has `$value`"),
+        ("a.*", "$new.n > 1", "variables are `$value`"),
         ("a.*", "", "expected"),
     ] {
         let message = Check::parse(pattern, formula).unwrap_err().to_string();
