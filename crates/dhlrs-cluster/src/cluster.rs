@@ -72,7 +72,10 @@ impl Cluster {
             cluster
         };
         if looks_like_test && !cluster.is_leader() {
-            cluster.member.process.warn("this member has joined a running cluster, and shares its data. A test needs Cluster::for_test()");
+            cluster.member.process.warn(
+                "this member has joined a running cluster, and shares its data. In a test, use \
+                Cluster::for_test() to get an isolated cluster",
+            );
         }
         Ok(cluster)
     }

@@ -302,7 +302,8 @@ impl Discovery {
         };
         let status = self.process.member().status();
         let is_astray = status.size > 1 && !self.peers.iter().any(may_lead_here);
-        let message = format!("this member listens at {bound}, which is no address of its peers");
+        let message =
+            format!("this member listens at {bound}, which is not in its list of peer addresses");
         let remedy = "add that address to --peer at all members, or remove --listen, $DHLRS_LISTEN or `listen` in the configuration file";
         let problem = (is_astray && status.linked == 0).then(|| Problem {
             remedy: remedy.to_owned(),

@@ -210,7 +210,7 @@ impl LockBag {
         };
         if data.label().as_str().starts_with(LockRequest::LABEL_PREFIX) {
             let message = format!(
-                "{} is held by `lock`, so it cannot be a `dlock`: use one kind for each name",
+                "{} is held by `lock`, so it cannot be a `dlock`: use different names for the two kinds of lock",
                 self.path
             );
             return Err(ClusterError::new(ClusterErrorKind::BadValue, message));

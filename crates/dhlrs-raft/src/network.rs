@@ -134,7 +134,7 @@ impl Client {
         is_pre_vote: bool,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         if !self.shared.journal.floor().may_elect(request.last_log_id) {
-            return Err(Failed::from_string("this member has lost entries").into());
+            return Err(Failed::from_string("this member has lost log entries").into());
         }
         let call = Call::Vote {
             vote: (&request.vote).into(),
@@ -161,7 +161,7 @@ impl Client {
             return Err(unexpected());
         };
         let unreadable = |error| {
-            tracing::warn!(%error, "a checkpoint cannot be read for another member");
+            tracing::warn!(%error, "cannot read a checkpoint to send it to another member");
             Failed::new(&error)
         };
         if lock(&self.shared.links).to(self.to).is_none() {

@@ -172,8 +172,9 @@ impl Dispatcher {
                     CALL_TIME_MAX.as_secs()
                 );
                 if reported.replace(arrived) != Some(arrived) {
-                    self.process
-                        .warn(&format!("{message}; HostOptions::deadline would cancel it"));
+                    self.process.warn(&format!(
+                        "{message}; set HostOptions::deadline to cancel such calls"
+                    ));
                 }
                 problems.push(Problem::new(ProblemKind::ActorStuck, message));
             }
@@ -194,7 +195,10 @@ impl Dispatcher {
         {
             mailbox.close(None);
             if let Some(Running { method, .. }) = mailbox.running().filter(|_| is_leaving) {
-                self.process.warn(&format!("closing during the method {method} of the actor {id}: a longer drain timeout would let it finish"));
+                self.process.warn(&format!(
+                    "closing while the method {method} of the actor {id} is still running: a \
+                    longer drain timeout would let it finish"
+                ));
             }
         }
         if is_leaving {

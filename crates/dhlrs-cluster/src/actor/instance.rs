@@ -127,7 +127,9 @@ impl Instance {
         let method = state
             .dispatch(&call.method, &call.arguments)
             .ok_or_else(|| {
-                ClusterError::bad_value(Mismatch(refuse("does not exist at its host").to_string()))
+                ClusterError::bad_value(Mismatch(
+                    refuse("does not exist in the process that hosts the actor").to_string(),
+                ))
             })?;
         let deadline = self.hosted.options.deadline.unwrap_or(Duration::MAX);
         let Ok(result) = timeout(

@@ -123,7 +123,7 @@ impl State {
                 |running| format!("is still running {}", running.method),
             );
             let message = format!(
-                "{} has not begun, because the actor {} {cause}",
+                "the call of {} has not begun, because the actor {} {cause}",
                 letter.call.method, letter.call.to
             );
             letter.refuse(message);

@@ -102,7 +102,8 @@ async fn leave(process: &Process, hosts: &Hosts, tasks: &mut JoinSet<()>) {
     }
     tasks.shutdown().await;
     if process.claims.has_unreturned_jobs() {
-        process.warn("closing before this process's jobs have returned to their queues: each job uses up one try, and the job of a cancelled `pop` may be lost");
+        process.warn("closing before this process's jobs have returned to their queues: each of them loses one try, \
+            and the job of a cancelled `pop` may be lost");
     }
     process.session.send_replace(None);
     let last_calls = sleep(if has_hosted {

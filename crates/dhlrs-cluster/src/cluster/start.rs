@@ -87,8 +87,8 @@ impl Prepared {
         if config.disk.is_none() && settings.data.join(NODE_FOLDER).join(FORMAT).is_file() {
             let data = settings.data.display();
             return Err(ClusterError::config(format!(
-                "{data} is the directory of one member, but the data directory must be two levels higher: move it \
-                 to DATA/{name}/1, and specify DATA"
+                "{data} is the directory of one member, not a data directory: move it to DATA/{name}/1, and specify DATA \
+                 as the data directory"
             )));
         }
         let (parent, disk, wanted) = (
@@ -173,7 +173,8 @@ impl Prepared {
             };
             if let Some(pattern) = options.sent_patterns().find(covers_sessions) {
                 let warning = format!(
-                    "{store}: the pattern {pattern} would also send the sessions and locks of the members: match only the bags with your data"
+                    "{store}: the pattern {pattern} would also send the sessions and locks of the members: narrow it to \
+                     the bags with your data"
                 );
                 self.config.reporter.warn(&warning);
             }
@@ -239,7 +240,7 @@ impl Prepared {
             .find(|check| check.pattern().intersects_subtree(&sessions))
         {
             return Err(ClusterError::config(format!(
-                "the check `{check}` would also apply to the sessions of the members: match only the bags with your data"
+                "the check `{check}` would also apply to the sessions of the members: narrow its pattern to the bags with your data"
             )));
         }
         let mut node = builder.identity(self.identity).start().await?;

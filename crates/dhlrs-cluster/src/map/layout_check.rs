@@ -40,7 +40,7 @@ pub(crate) async fn check_sharded(process: &Process, name: &str) -> Result<(), C
     match map.and_then(|map| map.plain_key()) {
         None => Ok(()),
         Some(hidden) => Err(ClusterError::config(format!(
-            "the map {name:?} has keys of a plain map, so `sharded_map` would hide {hidden}: open it with `dhashmap`, and copy its \
+            "the map {name:?} is not sharded, so `sharded_map` would hide keys such as {hidden}: open it with `dhashmap`, and copy its \
              entries into a sharded map of another name"
         ))),
     }

@@ -86,7 +86,8 @@ pub(crate) async fn keep_session(process: Arc<Process>, store: StoreHandle) {
                 late_sessions += 1;
                 if late_sessions == LATE_SESSIONS_MAX {
                     process.warn(&format!(
-                        "cannot begin a session, so locks, queues and actors wait: {}. If writes are that slow, raise the session timeout",
+                        "cannot begin a session, so locks, queues and actors are blocked: \
+                         {}. If writes are that slow, raise the session timeout",
                         error.message()
                     ));
                 }
@@ -116,7 +117,10 @@ async fn begin(
     );
     let (tree, _) = process.first.copy()?;
     if tree.root().child(SESSIONS).is_some_and(|all| !all.is_bag()) {
-        process.warn("the value at `sessions` is replaced, because the members need a bag there: store your value under another name");
+        process.warn(
+            "the value at `sessions` is being overwritten, because the cluster stores its sessions \
+            there: store your value under another name",
+        );
     }
     drop(tree);
     let mut edit = set(session.path()?, None, Some(account(process, 0)?));

@@ -54,7 +54,7 @@ impl Shard {
             return Ok((tree, revision));
         }
         let reached = timeout(time_max, self.copy_at(written)).await;
-        let message = "the local replica lacks writes of this process, and cannot reach a leader";
+        let message = "the local replica has not caught up with this process's own writes, and cannot reach a leader";
         reached.unwrap_or_else(|_| Err(ClusterError::new(ClusterErrorKind::NoLeader, message)))
     }
 

@@ -62,7 +62,7 @@ impl QueueOptions {
             Retries {
                 delay, delay_max, ..
             } if delay > delay_max => {
-                "the first delay of a queue must not exceed its longest delay"
+                "the first retry delay of a queue must not exceed its longest delay"
             }
             _ if self.deadline == Some(Duration::ZERO) => {
                 "the deadline of a queue cannot be 0: omit the option for no deadline"

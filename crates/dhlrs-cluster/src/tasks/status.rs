@@ -167,10 +167,9 @@ fn side_problems(status: &MemberStatus) -> impl Iterator<Item = Problem> {
         let why = match stranger {
             Stranger::OtherGroup {
                 has_incarnation: true,
-            } => "belongs to another group of this name, which has data. Groups never merge",
+            } => "belongs to another group of this name, which has data. The two groups never merge",
             Stranger::OtherGroup { .. } => {
-                "belongs to another group of this name, which has shown no data yet. \
-                 Groups never merge"
+                "belongs to another group of this name, which has reported no data so far. The two groups never merge"
             }
             Stranger::OtherShards(shards) => {
                 &format!("cannot join this process, because it has {shards} shards")

@@ -111,7 +111,7 @@ async fn a_long_method_is_named_and_does_not_prolong_the_close() {
     assert_eq!(
         (
             cut.unwrap_err().kind(),
-            lab.reports("closing during the method add")
+            lab.reports("closing while the method add")
         ),
         (ClusterErrorKind::OutcomeUnknown, 1)
     );

@@ -86,7 +86,7 @@ async fn a_cycle_is_named_and_two_actors_that_wait_for_each_other_come_free() {
         r#"Cycle: an actor would wait for itself: Relay "b" calls Relay "c" calls Relay "b""#
     );
     let (one, other) = tokio::try_join!(a.pass(vec!['b']), b.pass(vec!['a'])).unwrap();
-    assert!((one + &other).contains("Overloaded: pass has not begun"));
+    assert!((one + &other).contains("Overloaded: the call of pass has not begun"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -182,7 +182,7 @@ impl<V: Vfs> OpenFiles<V> {
         }
         writer.finish()?;
         if let Err(error) = self.prune(covers) {
-            tracing::warn!(%error, "old log files stay until the next checkpoint");
+            tracing::warn!(%error, "old log files cannot be deleted now, and stay until the next checkpoint");
         }
         Ok(bytes)
     }

@@ -75,7 +75,8 @@ impl MemberLog {
         for store in stores {
             if dir.is_backup(store.as_str())? {
                 let message = format!(
-                    "{0} is a backup, and would contradict the later votes of its member. If the cluster runs, start with an empty directory; if it is lost, run `dhlrs cluster recover {0}`",
+                    "{0} is a backup, and a member cannot start from it, because it lacks the member's later votes. If \
+                     the cluster is running, start with an empty directory; if the cluster is lost, run `dhlrs cluster recover {0}`",
                     dir.dir().display()
                 );
                 return Err(RaftError::new(RaftErrorKind::Config, message));

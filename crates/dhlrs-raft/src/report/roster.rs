@@ -156,7 +156,7 @@ impl<'a> Roster<'a> {
         {
             add(
                 ProblemKind::DiskRolledBack,
-                "was rolled back: it had lost entries that it had acknowledged",
+                "was rolled back: the member had lost log entries that it had acknowledged",
             );
         }
         if info.has(|details| details.lacks_room) {
@@ -166,7 +166,7 @@ impl<'a> Roster<'a> {
         if let Some(seconds) = voting.and_then(|details| details.disk_needs_timeout_s) {
             add(
                 ProblemKind::MemberSlow,
-                &format!("syncs too slowly: it needs --election-timeout {seconds}s"),
+                &format!("syncs too slowly: use --election-timeout {seconds}s"),
             );
         }
     }
@@ -191,8 +191,8 @@ impl<'a> Roster<'a> {
         if never_votes && self.voters.contains(&info.id) {
             add(
                 ProblemKind::MemberOptions,
-                "votes despite --never-vote, until the leader runs this version and another member can take over \
-                 the vote",
+                "still votes despite --never-vote; it will stop once the leader runs this version and another member can \
+                 take over the vote",
             );
         }
         if never_votes || options.never_votes {
@@ -207,7 +207,7 @@ impl<'a> Roster<'a> {
         match details {
             None if options.outlets != 0 => add(
                 ProblemKind::MemberOptions,
-                "is too old for forwards and topics: they pause while it leads, and no new forward begins",
+                "runs a version without forwards and topics: they pause while it is the leader, and no new forward can start",
             ),
             Some(details) if details.outlets != options.outlets => {
                 add(
@@ -227,7 +227,7 @@ impl<'a> Roster<'a> {
             add(
                 ProblemKind::MemberSlow,
                 &format!(
-                    "is too far away: it needs --election-timeout {}s",
+                    "has too high a network latency: use --election-timeout {}s",
                     timeout_for_s(round_trip)
                 ),
             );

@@ -115,8 +115,8 @@ impl Departure {
                 is_handing_over: true,
                 ..
             } => Some(
-                "stopping before this member has handed over its vote or leadership: keep its directory, and start it again if \
-                 the other members have no quorum. --drain-timeout gives more time",
+                "stopping before this member has handed over its vote or leadership: keep its directory, and start it \
+                 again if the other members have no quorum. To allow more time, raise --drain-timeout",
             ),
             Self {
                 is_needed: true, ..

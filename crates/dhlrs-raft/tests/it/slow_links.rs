@@ -74,7 +74,7 @@ fn far_members_name_the_election_timeout_with_which_they_work() {
         for at in 0..3 {
             group.start(at).await.unwrap();
         }
-        let advice = "is too far away: it needs --election-timeout 4s";
+        let advice = "has too high a network latency: use --election-timeout 4s";
         until(advice, || {
             (0..3).find(|at| group.problems(*at).contains(advice))
         })

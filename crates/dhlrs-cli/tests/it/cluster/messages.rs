@@ -11,21 +11,21 @@ fn a_member_warns_of_its_own_store_and_of_a_listener_that_no_peer_dials() {
     let astray = crate::world::free_url();
     let member = site.spawn(site.serve(&["--store", "prices", "--listen", &astray]));
     member.says("the store prices belongs to this member alone");
-    member.says("which is no address of its peers");
+    member.says("which is not in its list of peer addresses");
     let status = || {
         site.world
             .dhlrs(&["status", "--timeout", "60s", "--via", &astray])
             .out
     };
     dhlrs_process_testkit::until("the status has it", || {
-        status().contains("no address of its peers")
+        status().contains("not in its list of peer addresses")
     });
 
     let listed = site.spawn(site.serve(&["--listen", &site.url(1)]));
     listed.says("2 of 3");
-    assert!(!listed.printed().contains("no address") && !listed.printed().contains("alone"));
+    assert!(!listed.printed().contains("not in its list") && !listed.printed().contains("alone"));
     dhlrs_process_testkit::until("a link clears it", || {
-        !status().contains("no address of its peers")
+        !status().contains("not in its list of peer addresses")
     });
 }
 
