@@ -125,7 +125,7 @@ impl EventPager {
             Selection::Path(path) => (path.clone(), None),
             Selection::Pattern(pattern) if filter.siblings => {
                 return Err(invalid(format!(
-                    "{pattern} is a pattern, but concurrent writes are listed for one path"
+                    "{pattern} is a pattern, but concurrent writes can be listed only for a single path"
                 )));
             }
             Selection::Pattern(pattern) => {

@@ -152,13 +152,14 @@ kinds! {
     /// The control log has forked. This separates the replica from a neighbour, or stops the root key from writing control
     /// records.
     ControlForked, "control_forked",
-        "each replica that does not sync with the root-key node must join again with a new invitation, from `dhlrs invite NAME` there";
+        "for each replica that does not sync with the root-key node, run `dhlrs invite NAME` at the root-key node, and \
+         join again with the new invitation";
     /// Reported by the root-key node: a replica is on a different branch of the control log.
     CopyCutOff, "copy_cut_off",
         "give that replica a new invitation under its existing name, with `dhlrs invite NAME`; the replica keeps its records";
     /// The root key's node writes nothing until its control log is adopted.
     AdoptionAwaited, "adoption_awaited",
-        "let the replicas that `dhlrs feeds '//STORE'` lists connect, then run `dhlrs control adopt '//STORE'`";
+        "wait until the replicas listed by `dhlrs feeds '//STORE'` have connected, then run `dhlrs control adopt '//STORE'`";
     /// A replica's feed was closed, and the replica is still waiting for a new feed.
     FeedAwaited, "feed_awaited",
         "connect this replica to the root-key node; if the problem persists, read the status of that node";
@@ -167,13 +168,14 @@ kinds! {
         "let each of the two nodes sync while the other is stopped; then replace one of them with an empty replica, which needs a new invitation under another name";
     /// A neighbour has a store of the same name with a different root key, so the two stores do not sync.
     RootMismatch, "root_mismatch",
-        "give the replica with the wrong root key a new invitation; or export its store, and import it into a new store with the right root=KEY";
+        "create a new invitation for the replica that has the wrong root key; or export its store, and import it into a new store with the right root=KEY";
     /// A replica has reached its feed limit, and accepts no new feeds.
     ReplicaFull, "replica_full",
         "export the store, and import it into a new store";
     /// The local clock is years away from the timestamps of a replica's changes.
     ClockWrong, "clock_wrong",
-        "check the clocks of this machine and of the other authors; to drop wrong dates, export the tree into a new store";
+        "check the clocks of this machine and of the other authors; to get rid of wrong timestamps, export the store and \
+         import it into a new one";
     /// A merge policy is bound to a path, but this process lacks the policy's function.
     PolicyWithoutFunction, "policy_without_function",
         "register the function in the program, or bind another policy with `dhlrs policy`";
@@ -236,7 +238,7 @@ kinds! {
         "set the clocks, preferably with NTP, before you restart a member: start-up, the keys of maps and delayed jobs depend on the wall clock";
     /// A member has lost entries that it had acknowledged.
     DiskRolledBack, "disk_rolled_back",
-        "the member catches up automatically; never start a member from a snapshot or a backup: use an empty directory";
+        "the member catches up automatically; in future, never start a member from a disk snapshot or a backup: use an empty directory";
     /// A member's disk is nearly full, with room only for removals and a checkpoint.
     DiskLow, "disk_low",
         "remove data from the store, or free up space on the disk; writes resume automatically";
@@ -257,7 +259,7 @@ kinds! {
         "raise ?budget=, or link this node to fewer nodes";
     /// A node of the radio mesh is in range, but no link to it can be established.
     MeshRefusal, "mesh_refusal",
-        "give each of the two nodes its own --name, and --allow with the key of the other; or use another ?mesh=";
+        "start the two nodes with different --name values, each with --allow for the other's key; or use another ?mesh=";
     /// A changed file with keys, tokens or a certificate could not be reloaded.
     FileRefused, "file_refused", "correct the file; until then, the node uses its previous content";
     /// Another cluster member grants a key different rights than this member does.
@@ -267,7 +269,7 @@ kinds! {
     /// A link between machines is not encrypted.
     LinkInClear, "link_in_clear", "upgrade the peer, or use wss://; --require-encryption refuses such links";
     /// A neighbour with read-only access to a replicated store has changes that this node refuses.
-    EventsRefused, "events_refused", "let the peer's key write with `dhlrs access add`, or export the peer's replica and replace it with an empty one";
+    EventsRefused, "events_refused", "give the peer's key write access with `dhlrs access add`, or export the peer's replica and replace it with an empty one";
     /// A neighbour has a replica of a replicated store, but lacks access to the whole store.
     CopyRefused, "copy_refused", "give the peer's key access to the store with `dhlrs access add`, or delete that replica while its node is stopped";
     /// A joining node cannot set up the stores that its inviter offers.
@@ -279,13 +281,14 @@ kinds! {
     /// The keys of an issuer of JWTs cannot be fetched.
     JwksFailing, "jwks_failing", "check the provider and the `jwks` line; this node uses the keys that it already has, and retries automatically";
     /// Within the last day, a JWT had an `exp` in milliseconds, and so never expires.
-    JwtNeverExpires, "jwt_never_expires", "make the issuer write `exp` in seconds, then replace its secret or key to invalidate the existing tokens";
+    JwtNeverExpires, "jwt_never_expires", "configure the issuer to set `exp` in seconds, then replace its secret or key to invalidate the existing tokens";
     /// A replica has little or no room for the open conflicts of compacted history.
     ConflictsFull, "conflicts_full", "resolve the conflicts that `dhlrs conflicts '//STORE'` lists; the next compaction frees their space";
     /// Another replica has removed records while this replica edited them.
-    EditsOverruled, "edits_overruled", "`dhlrs conflicts '//STORE'` lists the records; its options --restore and --dismiss settle them";
+    EditsOverruled, "edits_overruled", "`dhlrs conflicts '//STORE'` lists the records; resolve them with its option --restore or --dismiss";
     /// A replica removes only the parts of a record that it has seen, so a concurrent edit leaves part of the record.
-    PartialRemovals, "partial_removals", "upgrade that replica and connect it; a replica no longer counts once it is revoked or has been offline for 30 days";
+    PartialRemovals, "partial_removals", "upgrade that replica and connect it; the problem also clears once that replica \
+        is revoked or has been offline for 30 days";
     /// A replica that is configured to fetch all attachments cannot fetch some of them.
     AttachmentsMissing, "attachments_missing",
         "`dhlrs attachments missing '//STORE'` lists the files; connect a replica that has them, attach them again, or remove their bag nodes";
@@ -303,7 +306,7 @@ kinds! {
         "correct the writer or the check, then write the whole records again; for a forward, run `dhlrs forward repair`, because its later changes do not resend the refused fields";
     /// Stored records fail a check.
     RecordsFailing, "records_failing",
-        "correct or remove the records; until then, the store refuses each change after which one of them still fails the check";
+        "correct or remove the records; until then, the store refuses any change to such a record that leaves it failing the check";
     /// The cluster stores actors of a type that no member hosts.
     ActorsUnhosted, "actors_unhosted",
         "start a member that hosts this type; if it was renamed, give it #[actor(name = \"OLD\")]; if it is obsolete, remove that path";

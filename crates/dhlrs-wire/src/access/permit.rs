@@ -83,7 +83,8 @@ impl Permit {
 
     /// The error for a line such as `write sales read prices`. Accepting that line would grant write access to
     /// `prices`.
-    pub const ONE_RIGHT: &str = "a line can have only one right: add a line for each further right. If a store is named like a right, add a slash, as in `read/`";
+    pub const ONE_RIGHT: &str = "a line can have only one right: put each further right on its own line. If a store has \
+        the same name as a right, add a slash, as in `read/`";
 
     #[must_use]
     pub fn is_right(word: &str) -> bool {

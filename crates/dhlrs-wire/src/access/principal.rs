@@ -148,7 +148,7 @@ impl<'a> AccessScope<'a> {
                 Err(format!("{right} all of {store}, which this request needs"))
             }
             Some(path) if !path.labels_only() => Err(format!(
-                "{right} {store}/{path}: a `#` step needs the whole store"
+                "{right} {store}/{path}: a `#` step needs access to the whole store"
             )),
             Some(path) => Err(format!("{right} {store}/{path}")),
             None => Ok(()),

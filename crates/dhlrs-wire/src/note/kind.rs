@@ -49,9 +49,9 @@ kinds! {
     /// A key of a patch looks like a path, and has become one field.
     PathAsKey "path_as_key" "nest the objects of the patch, or patch the inner path",
     /// A revision was checked for a bag, but not for the values in it.
-    FieldsUnchecked "fields_unchecked" "`if_unchanged_since` checks the whole record",
+    FieldsUnchecked "fields_unchecked" "use `if_unchanged_since` to check the whole record",
     /// A write with a position found its bag node, and left it in place.
-    PositionIgnored "position_ignored" "`move_to` moves an existing bag node",
+    PositionIgnored "position_ignored" "use `move_to` to move an existing bag node",
     /// A merge policy has kept another value.
     Overruled "overruled" "to claim a path, write it with `if_missing`",
     /// An offline replica already had the value, and has written nothing.
@@ -65,9 +65,9 @@ kinds! {
     /// The key `0` has made a new bag read as a list.
     BagBecameList "bag_became_list" "to keep an object, write {} there before its first key",
     /// A number in a path names no item of a list, or not the item at that position.
-    NumberIsLabel "number_is_label" "`#N` names the item at position N",
+    NumberIsLabel "number_is_label" "use `#N` to address the item at position N",
     /// The records of a new list in a replica are labelled 0, 1, 2 …
-    NumberedRecords "numbered_records" "`unique_labels` keeps the records of both replicas",
+    NumberedRecords "numbered_records" "use `unique_labels` to keep records that different replicas add concurrently",
     /// A saved list does not show which of its rows a stored file belongs to.
     FileOwnerUnclear "file_owner_unclear" "give each row an `id`",
     /// The description of a file was stored as ordinary data.
@@ -87,11 +87,11 @@ kinds! {
     /// A read shows null for a value that no read has resolved yet.
     Unresolved "unresolved" "read that path itself to resolve it",
     /// A read of stored data leaves out a derived value.
-    DerivedLeftOut "derived_left_out" "read that path itself for its present value",
+    DerivedLeftOut "derived_left_out" "read that path directly to get its current value",
     /// The pattern of a watch ends in `*`, so it misses the changes inside records.
     FieldsUnwatched "fields_unwatched" "end the pattern in `**`",
     /// An export leaves out TTLs.
-    TtlLeftOut "ttl_left_out" "a backup keeps TTLs",
+    TtlLeftOut "ttl_left_out" "use a backup to preserve TTLs",
     /// An export shows one side of a conflict.
     OpenConflicts "open_conflicts" "`conflicts` lists the other values",
     /// The replicas are in sync, but no peer has some files of this node.
@@ -103,7 +103,7 @@ kinds! {
     /// A query sorts downwards, and begins with records that lack the field.
     UnsortedFirst "unsorted_first" "add `FIELD != null` to the filter",
     /// Other shards have further keys of the queried map.
-    OtherShards "other_shards" "a map of the cluster reads all shards",
+    OtherShards "other_shards" "to read all shards, use the cluster's map API",
     /// A note from a node of another version.
     Other "other" "check the request",
 }
@@ -113,12 +113,12 @@ impl NoteKind {
     pub(super) const fn remedy_for(self, interface: Interface) -> Option<&'static str> {
         let (command_line, json) = match self {
             Self::FieldsUnchecked => (
-                "--if-unchanged-since checks the whole record",
-                "a revision in `if` checks the whole record",
+                "use --if-unchanged-since to check the whole record",
+                "put a revision in `if` to check the whole record",
             ),
             Self::PositionIgnored => (
-                "`dhlrs mv` with --position moves an existing bag node",
-                "`move` moves an existing item",
+                "use `dhlrs mv` with --position to move an existing bag node",
+                "use `move` to move an existing item",
             ),
             Self::Overruled => (
                 "to claim a path, write it with --if-missing",
@@ -133,7 +133,7 @@ impl NoteKind {
                 "make the first append with the option `list` for a list, or with `keyed` for an object",
             ),
             Self::NumberedRecords => (
-                "--unique-labels keeps the records of both replicas",
+                "use --unique-labels to keep records that different replicas add concurrently",
                 self.remedy(),
             ),
             Self::FileOwnerUnclear => (
@@ -154,7 +154,7 @@ impl NoteKind {
             ),
             Self::TypeLost => (
                 r#"tag such a value, as in {"$dec":"1.50"}, or set only the changed fields"#,
-                "write the values with the types that a read gives, or patch only the changed fields",
+                "write the values with the same types that a read returns, or patch only the changed fields",
             ),
             Self::FilesOnlyHere => (
                 "keep this node until a peer has the files: run `dhlrs fetch` there, or give its store the option attachments=all",
