@@ -176,7 +176,7 @@ impl<'a> Counter<'a> {
         let listed: Vec<_> = listed.collect();
         let bytes = dhlrs_codec::encode(&(number, &listed), VALUE_BYTES_MAX).map_err(|_| {
             let message = format!(
-                "the counter has {} shares, too many to overwrite: their list exceeds {VALUE_BYTES_MAX} bytes; \
+                "cannot overwrite the counter: the list of its {} per-writer totals exceeds {VALUE_BYTES_MAX} bytes; \
                  remove the counter first",
                 listed.len()
             );

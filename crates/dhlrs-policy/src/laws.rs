@@ -60,14 +60,20 @@ impl BrokenLaw {
 impl fmt::Display for BrokenLaw {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self.law {
-            Law::BeginsAbsent => "an unwritten cell does not read as absent",
+            Law::BeginsAbsent => {
+                "a cell that was never written has a value, but must read as absent"
+            }
             Law::AnyOrder => "the same writes in another causal order give a different result",
             Law::Twice => "a duplicate write changes the result",
             Law::Unchanged => "`apply` reports no change, but the cell's value has changed",
             Law::Join => "a join gives a different result than applying the writes of both sides",
             Law::Compaction => "a compacted state gives a different result",
         };
-        write!(f, "{what} (history {})", self.seed)
+        write!(
+            f,
+            "the merge policy breaks a law: {what} (seed {})",
+            self.seed
+        )
     }
 }
 

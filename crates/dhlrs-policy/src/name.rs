@@ -31,7 +31,7 @@ impl FromStr for PolicyName {
     fn from_str(text: &str) -> Result<Self, PolicyError> {
         let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-');
         let message = if text == SUM {
-            "`sum` is not a policy: a counter needs no binding, only adds".to_owned()
+            "`sum` is not a policy: a counter needs no policy, just add to its value".to_owned()
         } else if !(1..=POLICY_NAME_BYTES_MAX).contains(&text.len())
             || !text.bytes().all(is_allowed)
         {

@@ -271,15 +271,17 @@ impl fmt::Display for IntentError {
             ),
             Refusal::Sort { children, bytes } => write!(
                 f,
-                "too much to sort: new positions for {children} children take {bytes} bytes, limit {SORT_BYTES_MAX}"
+                "too much to sort: reordering {children} children would write {bytes} bytes, limit {SORT_BYTES_MAX}"
             ),
             Refusal::TooDeep(bag) => write!(
                 f,
-                "{bag} cannot take new nodes: their home paths would exceed {DEPTH_MAX} steps"
+                "cannot create bag nodes in {bag}: counted from where that bag was first created, their paths would \
+                 exceed {DEPTH_MAX} steps"
             ),
             Refusal::Reserved(at, label) => write!(
                 f,
-                "label {label:?} at {at} is reserved: a `~` and an id at the end mark a displaced node"
+                "label {label:?} at {at} is reserved: labels that end in `~` and an id are given to bag nodes that lost \
+                 their label in a conflict"
             ),
             Refusal::Resolver(at) => {
                 write!(

@@ -350,7 +350,7 @@ impl ReducerReader {
             } => {
                 self.has_views = format == FORMAT;
                 if !self.has_views && format != FORMAT_WITHOUT_VIEWS {
-                    return Err(CheckpointError::image("written by another version"));
+                    return Err(CheckpointError::image("it was written by another version"));
                 }
                 self.head = Some((is_rooted, retains_all, held_until_ms));
             }

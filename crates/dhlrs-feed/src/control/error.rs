@@ -147,9 +147,9 @@ impl fmt::Display for Breach {
             Self::Revoked => "the author was revoked permanently",
             Self::NoOpenFeed => "the feed is not open",
             Self::NeverOpened => "the author never had a feed",
-            Self::BelowMark => "a compaction point lists later events of the feed",
+            Self::BelowMark => "the feed cannot end there, because a compaction point includes later events of it",
             Self::NoProgress => {
-                "a compaction point must list feeds in order; each must have advanced, but not beyond its end"
+                "a compaction point must list feeds in order, and each feed's position must advance without passing the feed's end"
             }
             Self::NoNonce => "a request for a feed must have a nonce above 0",
         })
@@ -172,7 +172,7 @@ impl fmt::Display for ControlError {
             Reason::NotReached => {
                 write!(
                     f,
-                    "events that control record {number} lists are missing here"
+                    "control record {number} refers to events that this replica does not have"
                 )
             }
             Reason::Pruned => write!(
@@ -182,7 +182,7 @@ impl fmt::Display for ControlError {
             Reason::NotAllowed(breach) => write!(f, "control record {number} refused: {breach}"),
             Reason::Full => write!(
                 f,
-                "control record {number} refused: limit {CONTROL_RECORDS_MAX} records, {CONTROL_FEEDS_MAX} feeds"
+                "control record {number} refused: the control log is full (limit {CONTROL_RECORDS_MAX} records, {CONTROL_FEEDS_MAX} feeds)"
             ),
             Reason::NotRoot => write!(
                 f,
@@ -194,11 +194,11 @@ impl fmt::Display for ControlError {
             ),
             Reason::OtherHead { head } => write!(
                 f,
-                "control log not adopted at record {number}: the newest record here is {head}"
+                "cannot adopt the control log at record {number}: the newest record here is {head}"
             ),
             Reason::Ended => write!(
                 f,
-                "control record {number} refused: the root key was used in two places"
+                "control record {number} refused: the control log has forked, because the root key was used in two places"
             ),
         }
     }

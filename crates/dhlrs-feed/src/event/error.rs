@@ -19,7 +19,10 @@ impl HomePathError {
 
 impl fmt::Display for HomePathError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "home path too deep: limit {DEPTH_MAX} steps")
+        write!(
+            f,
+            "the path at which the bag node was created is too deep: limit {DEPTH_MAX} steps"
+        )
     }
 }
 
@@ -118,7 +121,7 @@ impl fmt::Display for EventError {
             Reason::Decode(_) => f.write_str("invalid event encoding"),
             Reason::Transaction(following) => write!(
                 f,
-                "transaction too large: {following} more events follow, limit {TRANSACTION_EVENTS_MAX} in all"
+                "transaction too large: {following} events after this one, limit {TRANSACTION_EVENTS_MAX} events per transaction"
             ),
             Reason::Deps(deps) => write!(f, "too many dependencies: {deps}, limit {DEPS_MAX}"),
             Reason::Order => f.write_str(

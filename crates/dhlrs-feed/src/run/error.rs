@@ -112,24 +112,35 @@ impl fmt::Display for RunError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.reason {
             Reason::Bytes(length) => {
-                write!(f, "run too large: {length} bytes, limit {RUN_BYTES_MAX}")
+                write!(
+                    f,
+                    "event batch too large: {length} bytes, limit {RUN_BYTES_MAX}"
+                )
             }
             Reason::Part { bytes, most } => {
                 write!(f, "part of an event too large: {bytes} bytes, limit {most}")
             }
             Reason::Events(count) => {
-                write!(f, "run too long: {count} events, limit {RUN_EVENTS_MAX}")
+                write!(
+                    f,
+                    "event batch too long: {count} events, limit {RUN_EVENTS_MAX}"
+                )
             }
-            Reason::Malformed(at) => write!(f, "malformed run: byte {at}"),
-            Reason::Value { at, .. } => write!(f, "malformed value in a run: byte {at}"),
+            Reason::Malformed(at) => write!(f, "malformed event batch: error at byte {at}"),
+            Reason::Value { at, .. } => {
+                write!(f, "malformed value in an event batch: error at byte {at}")
+            }
             Reason::Encode(_) => f.write_str("cannot encode the value"),
             Reason::Event(_) => f.write_str("event refused"),
-            Reason::Signature(_) => f.write_str("run not signed by its author"),
+            Reason::Signature(_) => f.write_str("event batch not signed by its author"),
             Reason::StampNotRising => {
                 f.write_str("event refused: its timestamp is not later than the previous one")
             }
             Reason::OutOfPlace(seq) => {
-                write!(f, "logged events do not continue the feed: event {seq}")
+                write!(
+                    f,
+                    "event {seq} in the log does not follow the previous event of its feed"
+                )
             }
         }
     }

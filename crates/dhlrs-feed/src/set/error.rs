@@ -71,23 +71,26 @@ impl fmt::Display for FeedError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self.kind {
             FeedErrorKind::Refused => "refused",
-            FeedErrorKind::Unconnected => "not checked: the event before it is unknown",
+            FeedErrorKind::Unconnected => "cannot be verified: the event before it is unknown",
             FeedErrorKind::Full => {
                 "not accepted: the replica has reached authors_max, its limit of feeds"
             }
             FeedErrorKind::NoControl => {
-                "refused: its control record is from before the feed was opened, or the store has \
+                "refused: it refers to a control record that predates the feed, or the store has \
                  no root key"
             }
-            FeedErrorKind::ControlUnknown => "not checked: it refers to a later control record",
+            FeedErrorKind::ControlUnknown => {
+                "cannot be verified: it refers to a control record that has not arrived yet"
+            }
             FeedErrorKind::NotAdmitted => "refused: the root key has not opened the feed",
             FeedErrorKind::NotGranted => {
-                "refused: it exceeds the feed's grant, or refers to an older control record than \
-                 the run before it"
+                "refused: it exceeds the feed's grant, or refers to an older control record than the previous batch"
             }
-            FeedErrorKind::OutOfPlace => "not accepted: it does not continue the feed",
+            FeedErrorKind::OutOfPlace => {
+                "not accepted: it does not follow the last stored batch of the feed"
+            }
         };
-        write!(f, "run of {} {what}", self.feed)
+        write!(f, "event batch of {} {what}", self.feed)
     }
 }
 

@@ -368,7 +368,9 @@ impl<'de> Deserialize<'de> for Recents {
         let mut recents = Self::default();
         for (number, recent) in BTreeMap::<u64, Recent>::deserialize(deserializer)? {
             if !recents.push(number, recent) {
-                return Err(serde::de::Error::custom("a number is missing"));
+                return Err(serde::de::Error::custom(
+                    "the recent events have a gap in their numbers",
+                ));
             }
         }
         Ok(recents)

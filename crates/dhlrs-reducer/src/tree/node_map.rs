@@ -435,7 +435,9 @@ impl<'de> Deserialize<'de> for NodeMap {
         let mut map = Self::default();
         for (id, mut node) in nodes {
             if node.home.id() != id {
-                return Err(serde::de::Error::custom("a bag node under another id"));
+                return Err(serde::de::Error::custom(
+                    "a bag node is stored under the wrong id",
+                ));
             }
             map.share_home(&mut node);
             map.insert(id, *node);

@@ -269,7 +269,7 @@ fn a_sort_that_no_record_of_the_log_could_hold_is_refused() {
     let ops = order(&writer.bag, &sort(&bag, true));
     let refused = writer.attempt().take_apart(&ops).unwrap_err();
     assert_eq!(refused.kind(), IntentErrorKind::TooLarge);
-    let told = "too much to sort: new positions for 2000 children take ";
+    let told = "too much to sort: reordering 2000 children would write ";
     assert!(refused.to_string().starts_with(told), "{refused}");
 }
 
