@@ -103,7 +103,7 @@ impl fmt::Display for SendError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             SendErrorKind::NoSession => f.write_str("no link session with this peer"),
-            SendErrorKind::Full => f.write_str("the link session is full"),
+            SendErrorKind::Full => f.write_str("the send queue of the link session is full"),
             SendErrorKind::TooLarge => {
                 write!(
                     f,

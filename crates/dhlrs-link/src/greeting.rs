@@ -145,7 +145,7 @@ impl Links {
                 true if hello.incarnation != self.incarnation => {
                     Refusal::new(EndingKind::Myself, crate::close_reason::TWIN)
                 }
-                true => Refusal::new(EndingKind::Myself, "this process reached itself"),
+                true => Refusal::new(EndingKind::Myself, "this process connected to itself"),
                 false => denied(&peer, "the peer has the same name as this process"),
             });
         }
@@ -404,7 +404,9 @@ impl Links {
                 self.ask(now, old, outputs);
                 return Err(Refusal::new(
                     EndingKind::Duplicate,
-                    format!("{old} to this peer stays, and this duplicate connection is closed"),
+                    format!(
+                        "{old} to this peer is already open, so this duplicate connection is closed"
+                    ),
                 ));
             }
             self.end_as(
@@ -437,7 +439,7 @@ impl Links {
             return Err(Refusal::new(
                 EndingKind::Busy,
                 format!(
-                    "too many links of one key: limit {}, which follows --links-max",
+                    "too many links of one key: limit {}, which is derived from --links-max",
                     self.key_sessions_max
                 ),
             ));

@@ -71,7 +71,7 @@ pub(crate) enum Violation {
 impl core::fmt::Display for Violation {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.write_str(match self {
-            Self::AckOfTheFuture => "a message was acknowledged that was never sent",
+            Self::AckOfTheFuture => "the peer acknowledged a message that was never sent",
             Self::OutOfTurn => "a message is missing before this one",
             Self::OverCredit => "the peer sent more than its flow-control credit",
             Self::Forgotten => "acknowledged messages were requested again",

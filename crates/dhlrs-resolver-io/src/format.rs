@@ -142,7 +142,7 @@ impl Format {
                 let cells = reader.enumerate().map(|(cells, item)| match cells {
                     CSV_CELLS_MAX => Err(FormatError::new(
                         FormatErrorKind::TooLarge,
-                        format!("a table of more than {CSV_CELLS_MAX} cells"),
+                        format!("the table has more than {CSV_CELLS_MAX} cells"),
                     )),
                     _ => item,
                 });
@@ -228,7 +228,7 @@ fn content(
     let mut skipped = 0;
     let mut skip = |nodes: u64, why: &dyn fmt::Display| {
         if skipped == 0 {
-            warn!("{from}: a node was skipped: {why}");
+            warn!("{from}: a bag node was skipped: {why}");
         }
         skipped += nodes;
     };
@@ -266,7 +266,7 @@ fn content(
         (builder.push(row)).map_err(|error| bad("a document").because(error))?;
     }
     if skipped > 1 {
-        warn!("{from}: {skipped} nodes were skipped in total");
+        warn!("{from}: {skipped} bag nodes were skipped in total");
     }
     Ok(match whole {
         Some(value) => Content::Value(value),

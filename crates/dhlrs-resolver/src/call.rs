@@ -110,7 +110,7 @@ impl Rules {
                 let options = registry.options(reference.name.as_str())?;
                 if options.bindings_only {
                     let message = format!(
-                        "resolver {:?} is for bindings only, but a bag node refers to it",
+                        "resolver {:?} can only be bound to a pattern, but a stored bag node refers to it",
                         reference.name.as_str()
                     );
                     return Err(ResolveError::new(ResolveErrorKind::Denied, &message));

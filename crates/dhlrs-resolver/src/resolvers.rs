@@ -413,14 +413,14 @@ impl Resolvers {
         check(
             self.flights.len(),
             self.limits.flights_max,
-            "in-flight calls of the store",
+            "resolver calls are in flight in the store",
             &path,
         )?;
         let entry = self.cache.enter(request.slot, &key);
         check(
             entry.flights.len(),
             self.limits.flights_per_node_max,
-            "in-flight calls of the node",
+            "resolver calls are in flight for this bag node",
             &path,
         )?;
         let deadline_ms = now_ms.saturating_add(rules.timeout_ms);
@@ -446,7 +446,7 @@ impl Resolvers {
         check(
             self.flights.readers(),
             self.limits.readers_max,
-            "readers of the store",
+            "reads are waiting in the store",
             path,
         )?;
         let Some(entry) = self.cache.get(slot) else {
@@ -460,7 +460,7 @@ impl Resolvers {
         check(
             readers.sum(),
             self.limits.readers_per_node_max,
-            "readers of the node",
+            "reads are waiting for this bag node",
             path,
         )
     }
@@ -468,7 +468,7 @@ impl Resolvers {
 
 pub(crate) fn deadline_passed(path: &Path<'_>) -> ResolveError {
     let message = format!(
-        "the deadline of the read of {:?} passed before it was resolved",
+        "the read of {:?} reached its deadline before the value was resolved",
         path.as_str()
     );
     ResolveError::new(ResolveErrorKind::Timeout, &message)

@@ -88,7 +88,7 @@ fn label(name: &str, attributes: &Attributes) -> Result<String, ResolveError> {
     let value = match attributes.get(name) {
         None | Some(Value::Null) => {
             let message = format!(
-                "the address of the resolver needs attribute {name:?}, which the node does not have"
+                "the address of the resolver needs attribute {name:?}, which the bag node does not have"
             );
             return Err(ResolveError::new(
                 ResolveErrorKind::MissingAttribute,
@@ -316,7 +316,7 @@ impl fmt::Display for ParseTemplateError {
                 f.write_str("stray brace: write {name} for an attribute, {{ or }} for a brace")?;
             }
             ParseTemplateErrorKind::BadName => {
-                f.write_str("invalid name of an attribute between braces")?
+                f.write_str("invalid attribute name between braces")?
             }
             ParseTemplateErrorKind::NotAStep => {
                 f.write_str("{name} must be a whole step of the path")?

@@ -98,7 +98,7 @@ impl Fit {
                 add(what, "retention.ms=-1");
             }
             if let Some(bytes) = number("retention.bytes").filter(|bytes| *bytes >= 0) {
-                let what = format!("drops all but {bytes} bytes of a partition");
+                let what = format!("keeps only the newest {bytes} bytes of each partition");
                 add(what, "retention.bytes=-1");
             }
         }
@@ -128,7 +128,7 @@ impl Fit {
         }
         if get("message.timestamp.type") == Some("CreateTime") {
             drops.push(format!(
-                "the topic keeps the timestamps of its writers, so a rollback of the broker may go unnoticed; change \
+                "the topic uses the producers' timestamps instead of the broker's, so a rollback of the broker may go unnoticed; change \
                  that with `kafka-configs.sh --alter --topic {name} --add-config message.timestamp.type=LogAppendTime`"
             ));
         }
@@ -158,7 +158,7 @@ pub(crate) fn topic_name(url: &TransportUrl) -> Result<&str, TransportError> {
     Err(TransportError::new(
         TransportErrorKind::BadUrl,
         format!(
-            "{url}: a topic on Kafka must have only letters, digits, . _ and -, at most {NAME_BYTES_MAX} bytes"
+            "{url}: a topic name on Kafka must have only letters, digits, . _ and -, and at most {NAME_BYTES_MAX} bytes"
         ),
     ))
 }
@@ -192,7 +192,7 @@ mod tests {
     fn a_replicated_store_refuses_a_topic_that_drops_records() {
         for (setting, what) in [
             (("retention.ms", "604800000"), "after 604800 s"),
-            (("retention.bytes", "1000"), "all but 1000 bytes"),
+            (("retention.bytes", "1000"), "the newest 1000 bytes"),
             (("cleanup.policy", "compact"), "all but the last record"),
         ] {
             let error = fit(Keeps::Replicas, 1, &[setting]).unwrap_err();

@@ -10,7 +10,8 @@ use rumqttc::{ConnectionError, DisconnectReasonCode, StateError, TlsError};
 
 use crate::connection::{default_port, has_tls};
 
-const NEEDS_VERSION_5: &str = "Mosquitto speaks MQTT 5 since 1.6, also if its devices use 3.1.1";
+const NEEDS_VERSION_5: &str =
+    "Mosquitto supports MQTT 5 from version 1.6, and devices can still use 3.1.1";
 
 pub(crate) fn of_connecting(url: &TransportUrl, cause: ConnectionError) -> TransportError {
     let (kind, why) = match cause {
@@ -43,7 +44,8 @@ pub(crate) fn of_connecting(url: &TransportUrl, cause: ConnectionError) -> Trans
         ConnectionError::Tls(TlsError::Io(cause)) if cause.kind() == io::ErrorKind::InvalidData => {
             (
                 Denied,
-                dhlrs_dial::explained(url.host(), cause, "name its CA with --tls-ca").to_string(),
+                dhlrs_dial::explained(url.host(), cause, "specify its CA with --tls-ca")
+                    .to_string(),
             )
         }
         other => (Unavailable, other.to_string()),

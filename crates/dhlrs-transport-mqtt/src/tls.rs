@@ -41,7 +41,7 @@ fn read(cas: Option<&[u8]>, login: &ServerCredentials) -> Result<ClientConfig, T
                 .map_err(unusable(certificate))
         }
         _ => Err(unusable("the client certificate")(
-            "give both `certificate` and `key`",
+            "a client certificate needs both `certificate` and `key`",
         )),
     }
 }

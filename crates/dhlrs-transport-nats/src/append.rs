@@ -202,7 +202,7 @@ impl Sending<'_> {
                 self.moved(last.map_or(0, |last| last.offset))
             }
             PublishErrorKind::WrongLastSequence | PublishErrorKind::WrongLastMessageId => {
-                let why = "another program appended at the same time, between these records";
+                let why = "another program appended at the same time, so its records are interleaved with these";
                 self.error(Unacknowledged, why)
             }
             _ => {

@@ -58,7 +58,7 @@ impl Login {
             }
             _ => Err(bad(
                 url,
-                "give `user` and `password`, or `token`, or `creds` alone",
+                "specify exactly one kind of login: `user` and `password`, or `token`, or `creds`",
             )),
         }
     }
@@ -117,7 +117,7 @@ pub(crate) fn with_tls(
         _ => {
             return Err(bad(
                 url,
-                "give both `cert` and `key`, and write nats+tls://",
+                "a client certificate needs both `cert` and `key`, and the scheme nats+tls://",
             ));
         }
     }

@@ -47,7 +47,7 @@ impl Opened {
             return Err(TransportError::new(
                 BadOptions,
                 format!(
-                    "{url}: the stream {stream} has no subjects {filter}: choose another topic"
+                    "{url}: the stream {stream} exists, but does not cover the subjects {filter}: choose another topic"
                 ),
             ));
         }

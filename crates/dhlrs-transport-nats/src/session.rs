@@ -99,10 +99,15 @@ impl Session {
                         disconnected.send_replace(true);
                     }
                     // Earlier versions did not need permission to delete consumers, so only warn.
-                    Event::ServerError(ServerError::Other(why)) if why.contains(".CONSUMER.DELETE.") => {
+                    Event::ServerError(ServerError::Other(why))
+                        if why.contains(".CONSUMER.DELETE.") =>
+                    {
                         let is_first = !has_warned.swap(true, Ordering::Relaxed);
- if is_first {
-                            warn!("consumers stay for two minutes, because the account may not delete them: {why}");
+                        if is_first {
+                            warn!(
+                                "unused JetStream consumers remain on the server for two minutes, \
+                                because the account may not delete them: {why}"
+                            );
                         }
                     }
                     Event::ServerError(ServerError::Other(why)) if is_refusal(&why) => {

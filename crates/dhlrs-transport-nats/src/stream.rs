@@ -28,8 +28,8 @@ impl Names {
             return Err(TransportError::new(
                 TransportErrorKind::BadUrl,
                 format!(
-                    "{url}: a topic on NATS must have only letters, digits, _ - $, and single dots \
-                     between them, at most {NAME_BYTES_MAX} bytes"
+                    "{url}: a topic name on NATS must consist of words of letters, digits, _ - and $, joined by single \
+                     dots, and have at most {NAME_BYTES_MAX} bytes"
                 ),
             ));
         }

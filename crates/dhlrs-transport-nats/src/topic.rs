@@ -79,7 +79,7 @@ impl NatsTopic {
             _ => Err(TransportError::new(
                 Malformed,
                 format!(
-                    "{}: {position} is a position of another broker",
+                    "{}: {position} is a position from a different kind of broker",
                     self.opened.url
                 ),
             )),

@@ -101,7 +101,7 @@ fn entry(entry: Value) -> Option<(Id, Record)> {
     if let Some((name, value)) = stray.filter(|_| record.body.is_none()) {
         let mut field = format!("{name}={}", text(value));
         field.truncate(field.floor_char_boundary(STRAY_BYTES_MAX));
-        record.mark_unreadable(format!("it has no field `{BODY}`, but {field}"));
+        record.mark_unreadable(format!("it has no field `{BODY}`; found {field} instead"));
     }
     Some((id, record))
 }

@@ -64,7 +64,8 @@ pub(crate) fn check(
     let mut warnings = Vec::new();
     if let (Ok(number), None) = (url.topic()?.parse::<u16>(), url.db()) {
         warnings.push(format!(
-            "the topic is called `{number}`; to choose a database, write {}://{}/TOPIC?db={number}",
+            "`{number}` in the URL is used as the topic name, not as a database number; to \
+             choose a database, write {}://{}/TOPIC?db={number}",
             url.scheme(),
             url.authority()
         ));

@@ -167,7 +167,8 @@ fn certificate(
             client_key: read(key)?,
         })),
         _ => Err(bad(
-            "give both `cert` and `key`, and write redis+tls://".to_owned()
+            "a client certificate needs both `cert` and `key`, and the scheme redis+tls://"
+                .to_owned(),
         )),
     }
 }

@@ -60,7 +60,8 @@ impl RedisTopic {
         let (session, info) = server::primary(url, options).await?;
         let mut warnings = server::check(url, &info, keeps)?;
         if url.history() && has_dropped_entries(&session, &names).await? {
-            let warning = "the topic has dropped entries, so its history is incomplete; give ?history to each node that publishes or consumes it";
+            let warning = "the topic has dropped entries, so its history is incomplete; add ?history to the topic's URL \
+                at each node that publishes or consumes it";
             warnings.push(warning.to_owned());
         }
         Ok(Self {
@@ -88,7 +89,7 @@ impl RedisTopic {
             _ => Err(TransportError::new(
                 Malformed,
                 format!(
-                    "{}: {position} is a position of another broker",
+                    "{}: {position} is a position from a different kind of broker",
                     self.session.url
                 ),
             )),

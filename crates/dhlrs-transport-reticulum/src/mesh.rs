@@ -37,7 +37,7 @@ impl Mesh {
         let url: TransportUrl = format!("rns://{server}").parse()?;
         if url.port().is_none_or(|port| port == 0) || url.authority().to_string() != server {
             let detail = format!(
-                "{server}: write HOST:PORT of the TCPServerInterface of rnsd, such as 127.0.0.1:4242"
+                "{server}: invalid address: expected HOST:PORT of the TCPServerInterface of rnsd, such as 127.0.0.1:4242"
             );
             return Err(TransportError::new(TransportErrorKind::BadUrl, detail));
         }
@@ -59,13 +59,13 @@ impl Mesh {
             true => match endpoint.opener().establish(address).await {
                 Some(link) => return Ok(link),
                 None => {
-                    "the mesh knows a path, but no node answers there: the node has stopped, is out of range, or \
-                     has used up its budget"
+                    "the mesh knows a path, but no node answers there: the node has stopped, is out of range, or has \
+                     used up its airtime budget"
                 }
             },
             false => {
-                "the mesh knows no path. If the address has never announced, start its node and compare the address with \
-                 that node's `ready` line. Otherwise that node is out of range, or rnsd is not a transport node: set \
+                "the mesh knows no path. Check that the node is running and in range, and that its `ready` line shows \
+                 this address. If so, probably rnsd is not a transport node: set \
                  `enable_transport = Yes`, and `mode = gateway` for its TCPServerInterface"
             }
         };

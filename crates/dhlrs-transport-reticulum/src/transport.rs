@@ -121,7 +121,7 @@ impl Transport for ReticulumTransport {
         let own = self.address();
         if address.is_some_and(|address| address != own) {
             let detail = format!(
-                "{url}: the address of this node is derived from its key, and is {own}; listen at {mesh}"
+                "{url}: this node's address is {own}, which is derived from its key and cannot be chosen; listen at {mesh}"
             );
             return Err(TransportError::new(TransportErrorKind::BadUrl, detail));
         }
@@ -183,8 +183,8 @@ impl RadioTransport for ReticulumTransport {
 
 fn misspelt(url: &TransportUrl) -> TransportError {
     let detail = format!(
-        "{url}: write rns://HOST:PORT/ADDRESS, with the TCPServerInterface of your own rnsd and the 32 hex digits from the \
-         `ready` line of the listening node; a listener leaves out /ADDRESS"
+        "{url}: expected rns://HOST:PORT/ADDRESS. HOST:PORT is the TCPServerInterface of your own rnsd. ADDRESS is the \
+         32 hex digits from the `ready` line of the listening node; omit it to listen"
     );
     TransportError::new(TransportErrorKind::BadUrl, detail)
 }

@@ -29,7 +29,7 @@ use crate::observed::Observed;
 const TLS_RECORD: u8 = 0x16;
 
 // The response text for people who try the port with a browser or `curl`.
-const WHO_LISTENS: &str = "A dhlrs node listens here. Ask it with `dhlrs status --via URL`; programs connect with a WebSocket\n";
+const WHO_LISTENS: &str = "A dhlrs node listens here. Query it with `dhlrs status --via URL`; programs connect with a WebSocket\n";
 
 /// The headers that proxies add, beside `X-Forwarded-*`.
 const PROXY_HEADERS: [&str; 3] = ["forwarded", "via", "x-real-ip"];

@@ -128,7 +128,7 @@ impl Target {
         let port = url
             .port()
             .or(web_port)
-            .ok_or_else(|| bad_url(url, "the port is missing, as in :7411"))?;
+            .ok_or_else(|| bad_url(url, "the port is missing: add one, such as :7411"))?;
         Ok(Self { tls, port })
     }
 }

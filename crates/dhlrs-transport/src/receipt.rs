@@ -12,7 +12,7 @@ use crate::{TransportError, TransportErrorKind};
 ///
 /// Resolves successfully once the frame has met the delivery guarantee that the transport documents. Resolves with an
 /// error if that can no longer happen. Dropping the receipt does not cancel the frame.
-#[must_use = "a receipt says whether the frame left; drop it only if nobody asks"]
+#[must_use = "a receipt reports whether the frame was sent; drop it only if the result does not matter"]
 #[derive(Debug)]
 pub struct Receipt {
     state: State,

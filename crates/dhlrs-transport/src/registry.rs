@@ -65,7 +65,7 @@ impl Registry {
                      as ws://HOST:PORT"
                 }
                 "tcp" | "ws" | "wss" | "nats" | "redis" | "kafka" | "mqtt" | "rns" => {
-                    "this scheme requires a feature of `dhlrs`"
+                    "this scheme requires a Cargo feature of `dhlrs`"
                 }
                 _ => "a program can register other transports",
             };

@@ -80,7 +80,7 @@ impl TransportUrl {
             || self.query.key.is_some()
         {
             return Err(bad(format!(
-                "{self}: write {}://{}/TOPIC; a topic must be one word, and the URL must not have a key",
+                "{self}: write {}://{}/TOPIC; the topic must be a single path segment, and the URL must not have ?key=",
                 self.scheme,
                 self.authority()
             )));

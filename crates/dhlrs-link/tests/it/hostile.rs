@@ -220,12 +220,12 @@ fn each_broken_rule_has_its_name() {
     ends(
         &b"\x03\x01\x02x"[..],
         EndingKind::Violation,
-        "acknowledged that was never sent",
+        "acknowledged a message that was never sent",
     );
     ends(
         &b"\x04\x07\x00\x00"[..],
         EndingKind::Violation,
-        "acknowledged that was never sent",
+        "acknowledged a message that was never sent",
     );
     ends(
         connected().ends[0].frames_sent[0].clone(),

@@ -173,7 +173,8 @@ async fn take(
     if let Some(encoding) = text(&head.headers, header::CONTENT_ENCODING)
         && !encoding.eq_ignore_ascii_case("identity")
     {
-        let message = format!("{url} answered in {encoding:?}, which was not requested");
+        let message =
+            format!("{url} answered with the encoding {encoding:?}, which was not requested");
         return Err(bad(message));
     }
     Ok(Exchange::Received(Received {

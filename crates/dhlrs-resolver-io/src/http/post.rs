@@ -70,7 +70,7 @@ impl HttpPost {
         let wrong = |why: &str| IoError::new(IoErrorKind::Config, format!("{url}: {why}"));
         let parsed = Url::parse(url).map_err(|error| wrong("invalid URL").because(error))?;
         if !["http", "https"].contains(&parsed.scheme()) || parsed.host().is_none() {
-            return Err(wrong("write http://HOST/PATH or https://HOST/PATH"));
+            return Err(wrong("expected http://HOST/PATH or https://HOST/PATH"));
         }
         if !parsed.username().is_empty() || parsed.password().is_some() {
             return Err(wrong(

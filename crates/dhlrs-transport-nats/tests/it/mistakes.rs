@@ -56,7 +56,7 @@ async fn a_login_is_needed_and_must_be_right() {
     right.topic(&guarded, Keeps::Replicas).await.unwrap();
 
     let half = with(&url, &[("user", "dhlrs")]);
-    fails(&half, &url, BadOptions, "give `user` and `password`").await;
+    fails(&half, &url, BadOptions, "login: `user` and `password`").await;
     let misspelled = with(&url, &[("pasword", "secret")]);
     fails(&misspelled, &url, BadOptions, "\"pasword\" is not known").await;
     let absent = with(&url, &[("creds", "/absent.creds")]);

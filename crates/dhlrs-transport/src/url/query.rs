@@ -38,7 +38,7 @@ impl Query {
                     query.also.push(server.into());
                 }
                 Some(("db", number)) if kind == "redis" && query.db.is_none() => {
-                    let wrong = |_| bad(format!("?{option}: write the number of a database"));
+                    let wrong = |_| bad(format!("?{option}: expected a database number"));
                     query.db = Some(number.parse().map_err(wrong)?);
                 }
                 Some(("mesh", name)) if kind == "rns" && query.mesh.is_none() => {
@@ -47,7 +47,7 @@ impl Query {
                 Some(("budget", rate)) if kind == "rns" && query.budget_bytes_per_h.is_none() => {
                     let wrong = || {
                         bad(format!(
-                            "?{option}: write bytes per hour, such as 5kB/h, 4.5kB/h or 4500B/h"
+                            "?{option}: expected bytes per hour, such as 5kB/h, 4.5kB/h or 4500B/h"
                         ))
                     };
                     query.budget_bytes_per_h = Some(parse_budget(rate).ok_or_else(wrong)?);
@@ -125,7 +125,7 @@ fn parse_budget(rate: &str) -> Option<u64> {
 fn parse_key(key: &str) -> Result<PublicKey, TransportError> {
     key.parse().map_err(|err| {
         let detail =
-            format!("?key={key}: write the 64 lowercase hex digits that `dhlrs key` prints");
+            format!("?key={key}: expected the 64 lowercase hex digits that `dhlrs key` prints");
         TransportError::caused_by(TransportErrorKind::BadUrl, detail, err)
     })
 }

@@ -56,7 +56,7 @@ fn rnsd_is_no_transport_node_and_an_address_has_never_announced() {
         &format!("rns://{}/{ADDRESS}", rnsd.server()),
     ]);
     for advice in [
-        "has never announced, start its node",
+        "that the node is running and in range",
         "`enable_transport = Yes`",
     ] {
         assert!(done.fails(4).contains(advice), "{done:?}");
