@@ -23,7 +23,7 @@ pub const CLOCK_READINGS_MIN: usize = 3;
 /// never decreases. In a store without a root key, remote clocks only cause warnings.
 ///
 /// `K` identifies the owner of a clock. Each call costs O(readings), with at most [`CLOCK_READINGS_MAX`] readings.
-#[deprecated = "stores correct no clocks any more: they warn when clocks differ"]
+#[deprecated = "stores no longer correct clocks: they only warn when clocks differ"]
 #[derive(Clone, Debug)]
 pub struct Present<K> {
     is_rooted: bool,
@@ -39,7 +39,7 @@ pub struct Present<K> {
 /// Each timestamp is persisted in its event before the event is acknowledged or sent. A checkpoint therefore stores
 /// this state, and [`HybridClock::raise`] replays the timestamps of later events in the log. A timestamp that is in
 /// neither the checkpoint nor the log has never left the process.
-#[deprecated = "stores correct no clocks any more: they warn when clocks differ"]
+#[deprecated = "stores no longer correct clocks: they only warn when clocks differ"]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedClock {
     /// The greatest timestamp issued or applied by the reducer.
@@ -49,7 +49,7 @@ pub struct SavedClock {
 }
 
 /// The local wall clock is far from the clocks of other processes.
-#[deprecated = "stores correct no clocks any more: they warn when clocks differ"]
+#[deprecated = "stores no longer correct clocks: they only warn when clocks differ"]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockWarning {
     /// How far the median clock is ahead of the local clock, in milliseconds; negative if it is behind.

@@ -97,8 +97,8 @@ impl Stalls {
             .filter(|(_, (_, asks))| *asks == FRUITLESS_ASKS_MAX);
         if let Some((author, (end, _))) = stalled.next() {
             warn!(
-                "the feed of {:?} and {} other feeds are stalled. A peer has events after number {end}, but they \
-                 are forked, malformed, or in a message of over 1 MiB",
+                "the feed of {:?} and {} other feeds are stalled. A peer's events after number {end} cannot be accepted: \
+                 they are forked, malformed, or in a message of over 1 MiB",
                 inside(author),
                 stalled.count()
             );

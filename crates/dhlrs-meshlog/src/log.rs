@@ -121,12 +121,12 @@ impl Log {
         let path = log.file.path().display();
         if let Some(first) = first_unfit {
             warn!(
-                "{path}: {unfit} lines are not events of their feeds, and are skipped; the first is line {first}"
+                "{path}: {unfit} lines are not valid events, and are skipped; the first is line {first}"
             );
         }
         if !log.early.is_empty() {
             warn!(
-                "{path}: {} events wait for earlier events of their feeds",
+                "{path}: {} events cannot be applied until earlier events of their feeds arrive",
                 log.early.len()
             );
         }

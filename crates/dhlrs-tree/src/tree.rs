@@ -243,7 +243,7 @@ impl ReactiveTree {
         if let Some(path) = stored.chain(missing).next() {
             self.has_warned_of_unresolved = true;
             tracing::warn!(
-                "`{read}` was read without values that are not resolved yet, such as `{path}`: read that path first"
+                "`{read}` was read without values that are not resolved yet, such as `{path}`: read that path first to resolve it"
             );
         }
     }

@@ -300,7 +300,7 @@ impl<V: Vfs> Copying<'_, V> {
             piece.resize((len_bytes - offset).min(COPY_BYTES) as usize, 0);
             if file.read_at(offset, &mut piece).map_err(not_read)? < piece.len() {
                 return Err(not_read(io::Error::other(
-                    "a node restart has truncated it in the meantime",
+                    "the node restarted and truncated the file while it was being copied",
                 )));
             }
             copy.append(&piece).map_err(not_written)?;
