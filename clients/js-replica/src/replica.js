@@ -83,7 +83,7 @@ export class Replica extends DocumentStore {
   async sync({ signal } = {}) {
     await this.#inTurn({ op: "check", path: "" }, signal, async () => {});
     for await (const { shutOut, cutOff, problems, inSync, unsent, drafts } of this.live(() => this.status(), { signal })) {
-      if (shutOut) throw new DhlrsError("denied", "the server has shut this replica out");
+      if (shutOut) throw new DhlrsError("denied", "the server refuses this replica's key: ask an admin for a new invitation");
       if (cutOff) throw new DhlrsError(cutOff === "withdrawn" ? "denied" : "cut_off", problems[0].message, { hint: problems[0].remedy });
       if (!inSync || unsent.changes + unsent.attachments > 0) continue;
       if (drafts === 0) return;

@@ -180,8 +180,8 @@ fn say_who_may_connect(args: &ServeArgs, node: &dhlrs::NodeHandle, urls: &[Strin
             match principal.kind() {
                 PrincipalKind::Own => {}
                 PrincipalKind::Loopback => note(&format!(
-                    "{} treats every program on this machine as an admin, unless the access file lists or has removed \
-                     the program's key. If this listener is behind a proxy or tunnel, add --require-auth",
+                    "{} treats every program on this machine as an admin, except those whose key is in the access file \
+                     or was removed from it. If this listener is behind a proxy or tunnel, add --require-auth",
                     principal.name()
                 )),
                 _ => note(&format!(

@@ -16,8 +16,8 @@ use crate::output::notes::remark;
 /// The polling interval for the state of a repair.
 const POLL_TIME: Duration = Duration::from_millis(200);
 
-const CHOICE_HINT: &str = "specify the source store, or a target store that lists the gap; \
-                           --to takes a target as `dhlrs status` shows it";
+const CHOICE_HINT: &str = "run this command on the forward's source store, or on a target store whose status shows the gap. \
+                           For --to, copy the target's name from `dhlrs status`";
 
 pub(crate) async fn forward(
     client: &Client,

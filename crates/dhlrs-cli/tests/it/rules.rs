@@ -347,7 +347,7 @@ fn a_name_that_the_earlier_store_does_not_conclude_is_warned_of() {
     assert!(!status().contains("warning"));
     for (old, new, warning) in [
         ("id", "name", "Good.id is always null"),
-        ("Good", "Fine", "concludes no type Good"),
+        ("Good", "Fine", "emits Good"),
     ] {
         world.file("next.rules", first.replace(old, new));
         let load = world.dhlrs(&["rules", "load", "//a", "next.rules", "--via", &node.url]);

@@ -111,7 +111,7 @@ impl Comparison {
             }));
             let cause = obstacle.map(|why| format!(" ({why})")).unwrap_or_default();
             let message = format!(
-                "the member {member}{cause} gives other rights to {}",
+                "the rights of {} differ between this member and {member}{cause}",
                 names.join(", ")
             );
             self.report(&member, (!names.is_empty()).then_some(message))

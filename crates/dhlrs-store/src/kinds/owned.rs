@@ -187,6 +187,8 @@ pub(crate) fn not_replicated(what: &str) -> Refusal {
 
 /// Returns the refusal of a request for the checkpoint of a compaction point that this process does not have.
 pub(crate) fn no_checkpoint(mark: u64) -> Refusal {
-    let message = format!("this node does not have the checkpoint of control record {mark}");
+    let message = format!(
+        "this node has no checkpoint for the requested compaction point (control record {mark})"
+    );
     Refusal::new(RefusalKind::Missing, message)
 }

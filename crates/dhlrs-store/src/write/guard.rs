@@ -49,7 +49,7 @@ impl Guards<'_> {
             // `Unsupported` would tell the caller that the write has not consumed its session counter.
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,
-                "this store does not support an option of the write",
+                "the write uses an option that this store does not support: check that its node is not older than the client",
             )),
         })
     }

@@ -57,7 +57,7 @@ fn a_returning_member_takes_removals_and_a_push_ends_other_differences() {
             .out
             .contains(r#""kind":"rights_differ""#)
     };
-    c.says("gives other rights to new/main");
+    c.says("rights of new/main");
     until("all report it", || [&a, &b, &c].iter().all(differs));
     let mut kept = [format!("{back} read shop"), format!("{less} write shop/x")];
     kept.sort();
@@ -124,7 +124,7 @@ fn a_slow_writer_of_one_file_costs_no_key_its_rights() {
     let site = Site::new();
     let ([a, b, c], line) = members_that_list_kim(&site);
     let mut writer = File::create(site.world.path("a")).unwrap();
-    b.says("gives other rights to kim/main");
+    b.says("rights of kim/main");
     says(
         &site.dhlrs_at(&a, &words("access push")),
         3,

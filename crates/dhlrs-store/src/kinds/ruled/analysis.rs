@@ -199,7 +199,7 @@ fn unknown_name(fact: &FactType, sources: &Sources) -> Option<String> {
     let name = fact.name();
     if lineage.at(&prefix).is_none() {
         return Some(format!(
-            "{name} has no facts, because the store {store} concludes no type {top}: compare the rules of the two stores"
+            "{name} has no facts, because no rule of the store {store} emits {top}: compare this store's rules with those of {store}"
         ));
     }
     let read = lineage

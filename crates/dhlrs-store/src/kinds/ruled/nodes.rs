@@ -251,16 +251,17 @@ pub(super) fn reason(why: &HaltReason) -> String {
         HaltReason::Flood {
             reactions_max: PACED_CALLS_MAX,
         } => format!(
-            "the brake: over {PACED_CALLS_MAX} of its reactions are waiting or recent; conclusions go on. Check the function, \
-             or raise pace=N. Remove its node in `{HALTED}` to let it go on"
+            "the brake: over {PACED_CALLS_MAX} of its reactions are queued or have just fired. It still derives \
+             conclusions. Check the function that it calls, or raise pace=N. To resume it, remove its entry in `{HALTED}`"
         ),
         HaltReason::Runaway => format!(
             "its writes of own facts keep causing matches. Give a rule with `again` an end, or add many facts up \
-             with `from … take`. Remove its node in `{HALTED}` to let it go on"
+             with `from … take`. To resume it, remove its entry in `{HALTED}`"
         ),
         HaltReason::Flood { reactions_max } => format!(
-            "the brake: over {reactions_max} of its matches are due, or it reacted that often within a minute; \
-             conclusions go on. Remove its node in `{HALTED}` to let it go on. The store's option pace=N slows rules instead"
+            "the brake: over {reactions_max} of its matches are due, or it reacted that often within a minute. \
+             It still derives conclusions. To resume it, remove its entry in `{HALTED}`. To slow rules down instead of \
+             halting them, give the store the option pace=N"
         ),
         HaltReason::Explosion { matches_max } => {
             format!("it, or a rule that it depends on, holds over {matches_max} matches: {REMEDY}")

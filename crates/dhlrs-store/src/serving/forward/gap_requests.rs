@@ -111,7 +111,7 @@ fn chosen(reports: &[BacklogReport], target: Option<&str>) -> Result<Vec<usize>,
                 .to_owned()
         }
         Some(target) => format!(
-            "the store sends nothing to {target}, and lists no gap there. Its targets: {targets}"
+            "this store has no forward or publication to {target}, and no gap is recorded for it. Its targets: {targets}"
         ),
         None => format!(
             "no forward or publication has a gap. To choose one, specify its target: {targets}"
