@@ -151,8 +151,11 @@ fn only_a_backup_with_history_has_the_changes_before_its_checkpoints() {
     let host = Host::with("--keep-history 1d");
     host.run("dhlrs set //main/limit 1 --reason first").ok();
     until("the first log file is in the history", || {
-        host.run(r"seq 60000 | sed 's|^|//main/filler\t|' | dhlrs set --stdin --timeout 60s")
-            .ok();
+        // Large values fill a file of the log in few writes.
+        host.run(
+            r"printf '//main/filler\t%0100000dx\n' $(seq 100) | dhlrs set --stdin --timeout 60s",
+        )
+        .ok();
         host.world.path("data/stores/main/history").exists()
     });
     host.run("dhlrs set //main/limit 2").ok();
