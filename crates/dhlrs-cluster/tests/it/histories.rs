@@ -220,12 +220,14 @@ async fn the_history_of_a_strong_store_equals_its_watch_at_each_member_across_el
         let mut lab = Lab::with(|config| config.checkpoint_bytes_min(8_000)).await;
         lab.disks.values().for_each(MemoryVfs::keep_history);
         let mut witness = Witness::new(seed);
-        for round in 0..4 {
+        let mut has_snapshot = false;
+        for round in 0..12 {
             let away = lab.by_role()[round % 2];
             lab.crash(away, Survival::SyncedOnly).await;
             wait_ms(5_000).await;
-            // In the last round, the member falls so far behind that it needs a snapshot.
-            for _ in 0..if round == 3 { 150 } else { 8 } {
+            // From the fourth round on, the member falls far behind. Whether it then needs a snapshot depends on the time of
+            // the leader's last checkpoint, so the rounds go on until it does.
+            for _ in 0..if round >= 3 { 150 } else { 8 } {
                 let at = (away + 1 + witness.random.below(2)) % 3;
                 witness.write(&lab[at].store()).await;
             }
@@ -241,10 +243,14 @@ async fn the_history_of_a_strong_store_equals_its_watch_at_each_member_across_el
                     missing < witness.last_revision,
                     "seed {seed}, round {round}, member {at}"
                 );
-                assert!(round < 3 || at != away || missing > 0, "seed {seed}");
+                has_snapshot |= round >= 3 && at == away && missing > 0;
                 assert!(round > 0 || missing == 0, "seed {seed}, member {at}");
             }
+            if has_snapshot {
+                break;
+            }
         }
+        assert!(has_snapshot, "seed {seed}");
     }
 }
 
