@@ -133,7 +133,8 @@ impl Mosquitto {
             "-q",
             "1",
         ]);
-        let output = output_with_input(command.args(options), input.as_bytes())?;
+        command.args(options).stdout(Stdio::null());
+        let output = output_with_input(command.stderr(Stdio::piped()), input.as_bytes())?;
         if !output.status.success() {
             return Err(format!("{program}: {}", String::from_utf8_lossy(&output.stderr)).into());
         }
