@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Bag, Change, Edit, NodeId, Op, Snapshot, marks};
 use dhlrs_trigger::Lost;
-use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalCause, RefusalKind, views};
+use dhlrs_wire::{Extra, Intent, Note, ReadTree, Refusal, RefusalCause, RefusalKind, views};
 
 use crate::port::{Output, Outputs};
 use crate::request::{KindRequest, RequestId};
@@ -76,10 +76,6 @@ impl Ground for OwnedTree<'_> {
         self.bag
     }
 
-    fn has_deadlines(&self) -> bool {
-        self.expiring.present.was_used
-    }
-
     fn has_deadline(&self, id: NodeId) -> bool {
         self.expiring.present.get(id).is_some()
     }
@@ -88,9 +84,8 @@ impl Ground for OwnedTree<'_> {
         true
     }
 
-    fn prepare(&mut self, edit: &Edit, _: &[Op]) -> Result<(), Refusal> {
-        self.expiring.note(self.bag, edit);
-        Ok(())
+    fn prepare(&mut self, edit: &Edit, _: &[Op]) -> Result<Option<Note>, Refusal> {
+        Ok(self.expiring.record_edit(self.bag, edit))
     }
 
     fn take(

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{BagNode, Edit, NodeId, Tree};
 use dhlrs_path::Path;
-use dhlrs_wire::{Extra, Refusal, RefusalKind, Ttl};
+use dhlrs_wire::{Extra, Note, NoteKind, Refusal, RefusalKind, Ttl};
 
 use crate::durable::deadline::Deadline;
 use crate::port::strong::GroupFacts;
@@ -53,8 +53,8 @@ impl<'a> Expiring<'a> {
         })
     }
 
-    /// Records an edit that is about to be applied.
-    pub(crate) fn note(&mut self, tree: &Tree, edit: &Edit) {
+    /// Records an edit that is about to be applied. Returns a note if it clears a TTL, and the write gives no new one.
+    pub(crate) fn record_edit(&mut self, tree: &Tree, edit: &Edit) -> Option<Note> {
         if let Edit::Set {
             path,
             content: Some(_),
@@ -67,7 +67,13 @@ impl<'a> Expiring<'a> {
             && self.edits.clears_deadline(path)
         {
             self.record.push((node.id(), None));
+            if Extra::ttls(self.edits.extras).all(|(given, _)| given != path) {
+                let message =
+                    format!("this write has cleared the TTL of `{path}`, so it no longer expires");
+                return Some(Note::new(NoteKind::TtlCleared, path, message));
+            }
         }
+        None
     }
 
     /// Returns the deadlines that the write sets or clears. `tree` already includes all edits of the write.

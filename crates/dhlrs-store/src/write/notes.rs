@@ -8,7 +8,7 @@ use dhlrs_bag::{
     marks,
 };
 use dhlrs_path::Path;
-use dhlrs_wire::{Extra, Note, NoteKind};
+use dhlrs_wire::{Note, NoteKind};
 
 use crate::serving::resolve::notes::number_note;
 use crate::write::order::{Edits, Ground};
@@ -57,7 +57,6 @@ impl<G: Ground> EditReview<'_, G> {
                     let message = format!("`{path}` exists, so it keeps its position");
                     notes.push(Note::new(NoteKind::PositionIgnored, path, message));
                 }
-                notes.extend(content.as_ref().and_then(|_| self.ttl_cleared(path)));
                 if let Some(Content::Branch(branch)) = content
                     && !ops.is_empty()
                     && let Some(old) = self.node(path)
@@ -113,21 +112,6 @@ impl<G: Ground> EditReview<'_, G> {
                 those values were not checked"
             );
             Note::new(NoteKind::FieldsUnchecked, path, message)
-        })
-    }
-
-    fn ttl_cleared(&self, path: &Path<'_>) -> Option<Note> {
-        let gives_ttl = || Extra::ttls(self.edits.extras).any(|(own, _)| own == path);
-        // Most stores have no TTLs, and are spared the search for the bag node.
-        if !self.ground.has_deadlines() {
-            return None;
-        }
-        self.node(path)
-            .filter(|node| self.ground.has_deadline(node.id()))?;
-        (!gives_ttl() && self.edits.clears_deadline(path)).then(|| {
-            let message =
-                format!("this write has cleared the TTL of `{path}`, so it no longer expires");
-            Note::new(NoteKind::TtlCleared, path, message)
         })
     }
 

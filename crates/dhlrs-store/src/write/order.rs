@@ -274,11 +274,6 @@ pub(crate) trait Ground {
     /// Returns the tree after the edits so far.
     fn bag(&self) -> &Bag;
 
-    /// Whether any bag node may have a TTL.
-    fn has_deadlines(&self) -> bool {
-        false
-    }
-
     /// Whether the bag node has a TTL.
     fn has_deadline(&self, _id: NodeId) -> bool {
         false
@@ -289,9 +284,9 @@ pub(crate) trait Ground {
         false
     }
 
-    /// Announces the edit whose ops are applied next.
-    fn prepare(&mut self, _edit: &Edit, _ops: &[Op]) -> Result<(), Refusal> {
-        Ok(())
+    /// Announces the edit whose ops are applied next. Returns a note on a side effect of the edit.
+    fn prepare(&mut self, _edit: &Edit, _ops: &[Op]) -> Result<Option<Note>, Refusal> {
+        Ok(None)
     }
 
     /// Applies the ops of one edit.
@@ -349,8 +344,9 @@ pub(crate) fn order(
                 may_part,
                 is_last: place + 1 == parts,
             };
+            let mut side_effect = None;
             match part {
-                Part::Edit(edit) => ground.prepare(&edit.edit, &ops)?,
+                Part::Edit(edit) => side_effect = ground.prepare(&edit.edit, &ops)?,
                 Part::Add(_, amount) => stands.adds = Some(amount),
             }
             let mut notes = Vec::new();
@@ -361,6 +357,7 @@ pub(crate) fn order(
                     guarded: &edit,
                 };
                 notes = review.notes(&ops);
+                notes.extend(side_effect);
                 notes.extend(review.number_note(match part {
                     Part::Edit(given) => given,
                     Part::Add(..) => &edit,

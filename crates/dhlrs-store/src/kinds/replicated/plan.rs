@@ -7,7 +7,7 @@ use dhlrs_feed::{FeedId, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_policy::{PolicyError, PolicyErrorKind, ShareWriter};
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
 use dhlrs_trigger::Lost;
-use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalCause, RefusalKind};
+use dhlrs_wire::{Extra, Intent, Note, OtherEvent, Refusal, RefusalCause, RefusalKind};
 
 use crate::kinds::replicated::control::callers::CallerGrant;
 use crate::kinds::replicated::control::membership::{below, not_allowed};
@@ -185,11 +185,11 @@ impl Ground for Trial<'_> {
         self.attempt.bag()
     }
 
-    fn prepare(&mut self, edit: &Edit, ops: &[Op]) -> Result<(), Refusal> {
-        match self.confirms {
-            true => self.attempt.confirm(edit, ops).map_err(not_events),
-            false => Ok(()),
+    fn prepare(&mut self, edit: &Edit, ops: &[Op]) -> Result<Option<Note>, Refusal> {
+        if self.confirms {
+            self.attempt.confirm(edit, ops).map_err(not_events)?;
         }
+        Ok(None)
     }
 
     fn take(
