@@ -1,7 +1,6 @@
 //! Activates rule sets: at start-up, when a new one is written, and when the rules restart.
 
-use std::collections::BTreeSet;
-use std::num::NonZeroUsize;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Attributes, Edit, Name, Snapshot, Text, Value};
 use dhlrs_clock::Time;
@@ -411,15 +410,17 @@ impl Ruled {
     /// Warns of each rule of a changed file that finds matches at once. A renamed rule has lost its records.
     fn edited_rule_warnings(&mut self, first: &Step) -> Vec<String> {
         let edited = std::mem::take(&mut self.edited_rules);
+        if edited.is_empty() {
+            return Vec::new();
+        }
+        let mut reacting = BTreeMap::<&str, usize>::new();
+        for record in &first.records {
+            if let Some(RecordState::Waiting { .. } | RecordState::Fired { .. }) = record.state {
+                *reacting.entry(record.rule.as_str()).or_default() += 1;
+            }
+        }
         let warning = |rule: &String| {
-            let reacting = first.records.iter().filter(|record| {
-                record.rule.as_str() == rule
-                    && matches!(
-                        record.state,
-                        Some(RecordState::Waiting { .. } | RecordState::Fired { .. })
-                    )
-            });
-            let matches = NonZeroUsize::new(reacting.count())?;
+            let matches = reacting.get(rule.as_str())?;
             Some(format!(
                 "the changed file makes the rule {rule} react to existing matches ({matches}), even if they have reacted under another name; to prevent this, change rules with `dhlrs rules load --skip` first"
             ))
