@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
-import { Client, Decimal, Float, Timestamp, entries } from "dhlrs";
+import { Client, Decimal, Float, Timestamp, connect, entries } from "dhlrs";
 
 import { TestNode } from "./node.js";
 
@@ -165,6 +165,16 @@ test("a replicated store has a history", async () => {
   await field.set("level", new Float(1));
   const event = (await field.history("level")).find((row) => row.kind === "set");
   assert.deepEqual([event.path, event.value, event.time instanceof Timestamp], ["level", new Float(1), true]);
+});
+
+test("an equal value is written again only with `confirm`", async () => {
+  const field = connect(node.url).store("field");
+  const writes = [];
+  for (const confirm of [false, false, true]) {
+    await field.set("gate", "shut", { confirm });
+    writes.push((await field.history("gate")).filter((row) => row.value === "shut").length);
+  }
+  assert.deepEqual(writes, [1, 1, 2]);
 });
 
 test("an attachment comes back unchanged", async () => {

@@ -256,6 +256,14 @@ class Lists(Case):
         )
         self.assertEqual(self.store(mirror, "copy").get(), expected)
 
+    def test_a_replica_writes_an_equal_value_only_with_confirm(self):
+        store = self.store(self.node("--store", "main=replicated"))
+        writes = []
+        for confirm in (False, False, True):
+            store.set("gate", "shut", confirm=confirm)
+            writes.append(sum(row.get("value") == "shut" for row in store.history("gate")))
+        self.assertEqual(writes, [1, 1, 2])
+
     def test_a_replica_takes_a_megabyte_in_parts(self):
         store = self.store(self.node("--store", "main=replicated"))
         large = [{"id": number, "text": "x" * 400} for number in range(2_500)]
