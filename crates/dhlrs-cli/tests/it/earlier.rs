@@ -572,11 +572,8 @@ fn shares_rights_as_a_member() {
 
     // The member has a note for `less`, and now no line. Its report of a later key shows that a further round has passed.
     site.world.file("b", "");
-    let warning = b.says("the rights of less");
-    assert!(
-        warning.contains(&format!("this member and {}", a.ready().0)),
-        "{warning}"
-    );
+    let (name, _) = a.ready();
+    b.says(&format!("less/main differ between this member and {name}"));
     site.world
         .file("b", format!("{}=later read shop\n", &gone[..64]));
     until("a round has passed", || {
