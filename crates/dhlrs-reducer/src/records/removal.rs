@@ -118,13 +118,9 @@ impl<'a> Removal<'a> {
 impl Tree {
     /// Updates [`Tree::overruled`] for the records at and around these bag nodes.
     pub(crate) fn note_overruled(&mut self, causality: &Causality, ids: &[NodeId]) {
-        let has_open = !self.overruled.is_empty();
-        if self.removes.is_empty() && !has_open {
+        if self.removes.is_empty() && self.overruled.is_empty() {
             return;
         }
-        let dead = ids
-            .iter()
-            .filter(|id| has_open || self.nodes.get(id).is_some_and(|node| !node.own_life));
         let is_removed = |id: &NodeId| {
             self.overruled.contains_key(id)
                 || self
@@ -132,7 +128,9 @@ impl Tree {
                     .get(id)
                     .is_some_and(|node| self.has_whole_remove(node))
         };
-        for id in BTreeSet::from_iter(dead.flat_map(|id| self.way_up(*id)).filter(is_removed)) {
+        // Live bag nodes count too: a later write can revive a record that has an overruled edit.
+        let around = ids.iter().flat_map(|id| self.way_up(*id));
+        for id in BTreeSet::from_iter(around.filter(is_removed)) {
             let editors = self.nodes.get(&id).map(|record| {
                 let edits = Removal::of(self, causality, record).edits().into_iter();
                 let editors =

@@ -181,3 +181,8 @@ fn events_of_a_compaction_point_precede_every_event_that_knows_it() {
 fn a_half_record_keeps_the_time_of_its_removal_across_a_restart() {
     run(514, true, |reducer| reducer);
 }
+
+#[test]
+fn a_revived_record_keeps_its_overruled_edit_across_a_restart() {
+    run(310, false, |reducer| reducer);
+}
