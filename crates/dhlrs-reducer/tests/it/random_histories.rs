@@ -186,3 +186,9 @@ fn a_half_record_keeps_the_time_of_its_removal_across_a_restart() {
 fn a_revived_record_keeps_its_overruled_edit_across_a_restart() {
     run(310, false, |reducer| reducer);
 }
+
+#[test]
+fn a_removal_around_a_removed_record_closes_its_conflict() {
+    run(1808, false, |reducer| reducer);
+    run(716, true, |reducer| reducer);
+}
