@@ -3,6 +3,7 @@
 //! The random histories restore now and then, too, and go on with both.
 
 use dhlrs_feed::{FeedId, HomePath, OnConcurrentWrite, TreeOp};
+use dhlrs_path::Path;
 use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_reducer::{CheckpointErrorKind, IMAGE_CHUNK_BYTES_MAX, Reducer, ReducerReader};
 
@@ -27,6 +28,11 @@ pub(crate) fn are_equal(a: &mut Reducer, b: &mut Reducer, what: &str) {
     assert_eq!(a.frontier(), b.frontier(), "{what}: restored, the frontier");
     assert_eq!(a.state_hash(), b.state_hash(), "{what}: restored, the hash");
     assert_eq!(naive::shown_by(a), naive::shown_by(b), "{what}: restored");
+    assert_eq!(
+        a.overruled_near(&Path::ROOT),
+        b.overruled_near(&Path::ROOT),
+        "{what}: restored, the removed records with conflicts"
+    );
     assert_eq!(a.held_until_ms(), b.held_until_ms(), "{what}: restored");
     assert_eq!(a.checkpoint().unwrap(), b.checkpoint().unwrap(), "{what}");
     assert!(chunks(a) == chunks(b), "{what}: restored, the images");
