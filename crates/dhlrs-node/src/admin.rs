@@ -39,7 +39,7 @@ use crate::admin::access_file::{AccessFile, wall_time};
 use crate::admin::comparison::Comparison;
 use crate::admin::file_watch::FileChange;
 use crate::admin::kept_options::{Kept, KeptOptions};
-use crate::admin::members::Update;
+use crate::admin::members::{Update, Updated};
 use crate::admin::round::Round;
 use crate::admin::stores::RunningStores;
 use crate::api::attachments::fetcher::Fetcher;
@@ -58,8 +58,9 @@ const DEFERRAL_TIME_MAX: Duration = Duration::from_secs(2);
 pub(crate) struct Administration {
     stores: RunningStores,
     file: Option<AccessFile>,
-    /// These edits run in separate tasks, because two members may call each other at the same time.
-    edits_at_members: JoinSet<()>,
+    /// These edits run in separate tasks, because two members may call each other at the same time. A task returns
+    /// the id of the request that waits for it, if there is one.
+    edits_at_members: JoinSet<Option<(u64, Updated)>>,
     /// The requests that wait for the access file, each with its time of arrival. At most [`ADMIN_CALLS_MAX`].
     deferred: Vec<(Instant, AdminCall)>,
     kept: KeptOptions,
@@ -95,7 +96,9 @@ impl Administration {
                 },
                 change = next_change(self.file.as_mut(), &mut reloads) => self.reload(change).await,
                 Some(round) = comparison.answers() => self.compare(&mut comparison, round).await,
-                Some(_) = self.edits_at_members.join_next() => {}
+                Some(ended) = self.edits_at_members.join_next() => if let Ok(Some((id, updated))) = ended {
+                    self.answer_update(id, updated).await;
+                },
             }
         }
     }
@@ -128,6 +131,22 @@ impl Administration {
         for (_, call) in Vec::from_iter(self.deferred.drain(..due)) {
             self.serve(call).await;
         }
+    }
+
+    /// Takes over the removal counts of a push before it answers. Otherwise a later comparison would mistake them for
+    /// missed removals, and drop the rights that this member has added since.
+    async fn answer_update(&mut self, id: u64, Updated { change, pushed }: Updated) {
+        let result = Ok(AdminReply::Edited(change));
+        let mut inputs = vec![Input::Administered { id, result }];
+        if let Some(file) = self.file.as_mut().filter(|_| !pushed.is_empty()) {
+            for (member, rights) in pushed {
+                // The next comparison reports a file that cannot be written.
+                let author = format!("the member {member}");
+                let _ = file.take_removals(&author, &rights).await;
+            }
+            inputs.push(Input::Access(file.list()));
+        }
+        send(&self.stores.node, inputs).await;
     }
 
     async fn reload(&mut self, change: Option<FileChange>) {
@@ -180,13 +199,10 @@ impl Administration {
             _ => None,
         };
         match (update, result) {
-            (Some(update), Ok(AdminReply::Edited(mut change))) if node.shared.any.is_some() => {
+            (Some(update), Ok(AdminReply::Edited(change))) if node.shared.any.is_some() => {
                 send(&node, Vec::from_iter(access)).await;
-                self.edits_at_members.spawn(async move {
-                    members::update(&node, update, &mut change).await;
-                    let result = Ok(AdminReply::Edited(change));
-                    send(&node, vec![Input::Administered { id, result }]).await;
-                });
+                self.edits_at_members
+                    .spawn(async move { Some((id, members::update(&node, update, change).await)) });
             }
             // Send the answer first, because the change may close the caller's link.
             (_, result) => {
@@ -499,8 +515,9 @@ impl Administration {
         let addition = AccessEdit::Add { holder, permits };
         self.edits_at_members.spawn(async move {
             for edit in removal.into_iter().chain([addition]) {
-                members::update(&node, Update::Edit(edit), &mut AccessChange::default()).await;
+                members::update(&node, Update::Edit(edit), AccessChange::default()).await;
             }
+            None
         });
         Ok(())
     }

@@ -12,6 +12,7 @@ use futures_util::future::join_all;
 
 use super::lines_by_key::LinesByKey;
 use super::refusal_of;
+use super::round::{self, Answer, NO_DIGEST};
 use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
 
@@ -24,14 +25,25 @@ pub(super) enum Update {
     Replace(KeyRights),
 }
 
+/// The result of an [`Update`] at the other members.
+pub(super) struct Updated {
+    pub(super) change: AccessChange,
+    /// The new rights of the members whose file a push has changed. Only these members have counted its removals.
+    pub(super) pushed: Vec<(NodeName, KeyRights)>,
+}
+
 /// Adds the outcome at each member to `change`.
-pub(super) async fn update(node: &NodeHandle, update: Update, change: &mut AccessChange) {
+pub(super) async fn update(node: &NodeHandle, update: Update, mut change: AccessChange) -> Updated {
     let roster = group(node)
         .await
         .map(|group| group.roster)
         .unwrap_or_default();
     let answers = join_all(roster.iter().map(|row| update_one(node, row, &update))).await;
+    let mut pushed = Vec::new();
     for (row, answer) in roster.into_iter().zip(answers) {
+        if let (Update::Replace(_), Ok(true)) = (&update, &answer) {
+            pushed.extend(row.name.clone());
+        }
         let member = row.name.map_or(row.id, |name| name.to_string());
         change.has_changed |= matches!(answer, Ok(true));
         if let Err(error) = &answer {
@@ -44,6 +56,14 @@ pub(super) async fn update(node: &NodeHandle, update: Update, change: &mut Acces
             refusal: answer.err().as_ref().map(refusal_of),
         });
     }
+    let asked = pushed.into_iter().map(|member| async move {
+        match round::ask(node, &member, NO_DIGEST).await? {
+            Answer::Rights(rights) => Some((member, rights)),
+            _ => None,
+        }
+    });
+    let pushed = join_all(asked).await.into_iter().flatten().collect();
+    Updated { change, pushed }
 }
 
 /// Returns the state of the cluster, with only the other members in its roster. `None`: the node is not in a cluster, or

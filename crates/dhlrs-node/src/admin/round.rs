@@ -66,7 +66,7 @@ impl Answer {
 }
 
 /// Requests a member's rights. Returns `None` if the member's digest matches, or if it does not answer.
-async fn ask(node: &NodeHandle, member: &NodeName, digest: [u8; 32]) -> Option<Answer> {
+pub(super) async fn ask(node: &NodeHandle, member: &NodeName, digest: [u8; 32]) -> Option<Answer> {
     let request = AdminRequest::Rights {
         unless: Some(digest),
     };

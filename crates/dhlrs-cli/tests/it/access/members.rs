@@ -215,9 +215,15 @@ fn a_push_needs_one_source_shows_its_removals_and_asks_at_a_terminal() {
             .ok()
             .contains("shop/open")
     );
-    site.world.file("a", line.replace("shop", "shop/other"));
+
+    // The removal of the first push must not undo the rights of a push that follows at once.
+    let other = line.replace("shop", "shop/other");
+    site.world.file("a", &other);
     let shown = site.world.answering(&[&push[..], &["--yes"]].concat(), "n");
     assert_eq!(shown.matches("has the change").count(), 3, "{shown}");
+    for member in [&a, &b, &c] {
+        assert_eq!(site.dhlrs_at(member, &words("access list")).ok(), other);
+    }
 }
 
 #[test]
