@@ -6,8 +6,8 @@ use dhlrs_bag::{ChangeKind, Shown};
 use dhlrs_node::{ChangeLog, Node, StoreHandle, StoreLimits, StoreOptions, WatchEvent};
 use dhlrs_process_testkit::Random;
 use dhlrs_storage::{MemoryVfs, Survival};
-use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::{Principal, PrincipalKind};
+use dhlrs_wire::{LoggedChange, RefusalKind};
 
 use crate::lab::{Lab, soon, wait_ms};
 
@@ -131,18 +131,20 @@ impl Witness {
         assert_eq!(later(&listed), later(&self.seen));
         assert!(listed.iter().all(|entry| self.seen.contains(entry)));
 
-        let mut paged = store.change_log(PATTERN).limit(7).await.unwrap().changes;
-        while paged.len() < log.changes.len().min(60) {
-            let last = paged.last().unwrap().position;
-            paged.extend(
-                store
-                    .change_log(PATTERN)
-                    .limit(7)
-                    .before(last)
-                    .await
-                    .unwrap()
-                    .changes,
-            );
+        let mut paged: Vec<LoggedChange> = Vec::new();
+        while let Some(next) = log.changes.get(paged.len()).filter(|_| paged.len() < 60) {
+            let mut read = store.change_log(PATTERN).limit(7);
+            if let Some(last) = paged.last() {
+                read = read.before(last.position);
+            }
+            let page = read.await.unwrap();
+            if page.changes.is_empty() {
+                // A checkpoint in the background has pruned the log since the first read.
+                let pruned = page.missing.map_or(0, |missing| missing.revision);
+                assert!(pruned >= next.position.revision, "{page:?} lacks {next:?}");
+                break;
+            }
+            paged.extend(page.changes);
         }
         assert_eq!(paged, log.changes[..paged.len()]);
         missing
