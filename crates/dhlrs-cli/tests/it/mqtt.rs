@@ -112,10 +112,12 @@ fn ten_thousand_messages_arrive_in_order_while_node_and_broker_are_killed() {
             gateway = gateway.restarted(|| {});
         }
     }
-    gateway.wait("in.n", "9000");
+    // Only a message from after the last restart proves that the node has connected again.
+    broker.publish_numbers("t/n", 9_001..=9_001);
+    gateway.wait("in.n", "9001");
     // These messages are in flight when the node dies.
     gateway.node.pause();
-    broker.publish_numbers("t/n", 9_001..=10_000);
+    broker.publish_numbers("t/n", 9_002..=10_000);
     let gateway = gateway.restarted(|| {});
     gateway.wait("in.n", "10000");
     until("the repeats are counted", || gateway.count("repeats") > 0);
