@@ -5,16 +5,12 @@ use std::fs::File;
 use std::time::Duration;
 
 use dhlrs_cluster::{Cluster, ClusterErrorKind};
-use dhlrs_process_testkit::{PATIENCE, repetitions};
+use dhlrs_process_testkit::PATIENCE;
 
 use super::crew::{Crew, note, numbers, signal, test_with};
 
-/// At each multiple of this, the holder is stopped between its read and its write. Halfway, a member is killed.
-fn stop_every() -> u64 {
-    repetitions(120, 400)
-}
-
-async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
+/// At each multiple of `stop_every`, the holder is stopped between its read and its write. Halfway, a member is killed.
+async fn add(cluster: &Cluster, total: u64, stop_every: u64, is_fenced: bool) {
     let (lock, map) = (
         cluster.dlock("l").await.unwrap(),
         cluster.dhashmap::<u8, u64>("m").await.unwrap(),
@@ -27,10 +23,10 @@ async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
             return note(&format!("done {}", to - 1));
         }
         // The kill before a stop must not hit the stopped holder.
-        while to % stop_every() == 0 && File::open(format!("killed-before-{to}")).is_err() {
+        while to % stop_every == 0 && File::open(format!("killed-before-{to}")).is_err() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        let stops = to % stop_every() == 0 && File::create_new(format!("stop-{to}")).is_ok();
+        let stops = to % stop_every == 0 && File::create_new(format!("stop-{to}")).is_ok();
         if stops {
             // The test sends both signals, so that SIGSTOP cannot come after SIGCONT.
             note(&format!("stop {} {to}", std::process::id()));
@@ -60,7 +56,7 @@ async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
 }
 
 /// Returns the journal, and the number at the end.
-async fn disturb(mut crew: Crew) -> (String, u64) {
+async fn disturb(mut crew: Crew, stop_every: u64) -> (String, u64) {
     let cluster = crew.start(3).await;
     let (mut stops, mut continued, mut kills) = (0, 0, 0);
     loop {
@@ -79,10 +75,10 @@ async fn disturb(mut crew: Crew) -> (String, u64) {
             }
         } else if numbers(&journal, "resumed").len() < continued {
             // Neither a kill nor the end may come before the stale write.
-        } else if has_passed(kills * stop_every() + stop_every() / 2) {
+        } else if has_passed(kills * stop_every + stop_every / 2) {
             crew.kill(kills as usize % 3);
             kills += 1;
-            File::create(crew.path(&format!("killed-before-{}", kills * stop_every()))).unwrap();
+            File::create(crew.path(&format!("killed-before-{}", kills * stop_every))).unwrap();
         } else if numbers(&journal, "done").len() >= 6 {
             assert!(continued > 0 && kills > 0);
             let map = cluster.dhashmap::<u8, u64>("m").await.unwrap();
@@ -94,15 +90,15 @@ async fn disturb(mut crew: Crew) -> (String, u64) {
     }
 }
 
-fn adds(total: u64, is_fenced: bool) {
+fn adds(total: u64, stop_every: u64, is_fenced: bool) {
     let work = async |cluster: &Cluster, _| {
         tokio::join!(
-            add(cluster, total, is_fenced),
-            add(cluster, total, is_fenced)
+            add(cluster, total, stop_every, is_fenced),
+            add(cluster, total, stop_every, is_fenced)
         );
     };
     test_with(work, async |crew| {
-        let (journal, number) = disturb(crew).await;
+        let (journal, number) = disturb(crew, stop_every).await;
         let (mut applied, refused) = (numbers(&journal, "applied"), numbers(&journal, "refused"));
         applied.sort_unstable();
         let has_lost_update = applied.windows(2).any(|pair| pair[0][0] == pair[1][0]);
@@ -127,16 +123,16 @@ fn adds(total: u64, is_fenced: bool) {
 
 #[test]
 fn three_hundred_fenced_adds_lose_none() {
-    adds(300, true);
+    adds(300, 120, true);
 }
 
 #[test]
 fn without_the_fence_an_update_is_lost() {
-    adds(150, false);
+    adds(150, 120, false);
 }
 
 #[test]
 #[ignore = "the long form"]
 fn ten_thousand_fenced_adds_lose_none() {
-    adds(10_000, true);
+    adds(10_000, 400, true);
 }
