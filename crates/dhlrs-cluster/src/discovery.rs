@@ -35,7 +35,7 @@ const RETRY_TIME: Duration = Duration::from_secs(1);
 const FOREIGN_RETRY_TIME: Duration = Duration::from_secs(10);
 /// How long to wait for members on the LAN to answer before bootstrapping a group.
 const LAN_BROWSE_TIME: Duration = Duration::from_secs(2);
-/// If a process finds another process with the same member id within this time after starting, the process stops. After
+/// If a process finds another process with the same name within this time after starting, the process stops. After
 /// this time it only logs a warning, because the evidence is unauthenticated.
 const TWIN_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -384,9 +384,11 @@ async fn keep_linked(
     began: Instant,
 ) -> ClusterError {
     let mut reported = None;
+    // A name has only 16 bits of the member id, so one in 65,536 pairs of members on one host draws the same name.
     let twin = format!(
-        "the process at {url} has the same member id as this process, so one of their directories is a copy of \
-         the other. Delete the copy, and start both again"
+        "the process at {url} has the same name as this process. Probably one of their directories is a copy of the \
+         other: delete the copy, and start both again. If neither is a copy, both drew the same name by chance: delete \
+         the directory of the member that has not joined yet"
     );
     loop {
         let error: NodeError = dial_member(&process, &linker, &url).await;
