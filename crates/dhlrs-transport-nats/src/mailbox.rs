@@ -1,6 +1,8 @@
 //! A subscription to one subject, without JetStream.
 
 use std::fmt::Display;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
 
 use async_nats::{Client, Subscriber};
 use async_trait::async_trait;
@@ -9,16 +11,23 @@ use dhlrs_transport::{
     DATAGRAM_BYTES_MAX, Mailbox, TransportError, TransportErrorKind, TransportUrl,
 };
 use futures_util::StreamExt;
+use tokio::runtime::Handle;
 use tokio::sync::Mutex;
+use tokio::time::sleep;
 
 use crate::error::lacks_right;
 use crate::session::{Options, Session};
+
+/// Time in ms for which the connection outlives its mailbox.
+const LINGER_MS: u64 = 2_000;
 
 pub(crate) struct NatsMailbox {
     url: TransportUrl,
     session: Session,
     client: Client,
     messages: Mutex<Subscriber>,
+    /// Whether a datagram has arrived, so that more may follow.
+    has_received: AtomicBool,
 }
 
 impl NatsMailbox {
@@ -45,6 +54,7 @@ impl NatsMailbox {
             url: url.clone(),
             session,
             client,
+            has_received: AtomicBool::new(false),
         })
     }
 
@@ -79,9 +89,26 @@ impl Mailbox for NatsMailbox {
         self.call(async {
             let message = self.messages.lock().await.next().await;
             let message = message.ok_or_else(|| lost(&self.url, "the subscription has ended"))?;
+            self.has_received.store(true, Relaxed);
             Ok(message.payload)
         })
         .await
+    }
+}
+
+/// Keeps the connection open until the server has had time to read the last datagrams.
+///
+/// The library's `flush` only writes them to the socket. A message that arrives at a closed socket resets the
+/// connection, and the server then discards what it has not read.
+impl Drop for NatsMailbox {
+    fn drop(&mut self) {
+        if let (true, Ok(runtime)) = (*self.has_received.get_mut(), Handle::try_current()) {
+            let client = self.client.clone();
+            runtime.spawn(async move {
+                sleep(Duration::from_millis(LINGER_MS)).await;
+                drop(client);
+            });
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 #![cfg(unix)]
 
 mod links;
+mod mailbox;
 mod mistakes;
 mod server;
 mod settings;
