@@ -24,8 +24,18 @@ async fn dhlrs(world: &World, line: &str) -> Done {
         .unwrap()
 }
 
+/// Waits for the first compaction point. A replica looks once a second, and a fast machine makes many backups in less.
+async fn compacted(store: &StoreHandle) {
+    let polling = async {
+        while store.control().await.unwrap().standing.mark == 0 {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, polling).await.unwrap();
+}
+
 /// Backs `data` up to `N/main/1`. Returns for each backup the number of writes that were acknowledged before it.
-async fn back_up(world: &World, store: &StoreHandle, count: i64) -> Vec<i64> {
+async fn back_up(world: &World, store: &StoreHandle, has_root: bool, count: i64) -> Vec<i64> {
     let (acknowledged, mut promised) = (Cell::new(0), Vec::new());
     let writing = async {
         loop {
@@ -44,6 +54,9 @@ async fn back_up(world: &World, store: &StoreHandle, count: i64) -> Vec<i64> {
         for number in 0..count {
             while acknowledged.get() < GAP * (number + 1) {
                 tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+            if has_root && number == count / 2 {
+                compacted(store).await;
             }
             promised.push(acknowledged.get());
             dhlrs(world, &format!("backup data {number}/main/1"))
@@ -113,8 +126,7 @@ async fn of_a_node(store: fn(&str) -> StoreOptions, has_root: bool, count: i64) 
         (node.store("main").await.unwrap(), node)
     };
     let (main, node) = start("data").await;
-    let promised = back_up(&world, &main, count).await;
-    assert!(!has_root || main.control().await.unwrap().standing.mark > 0);
+    let promised = back_up(&world, &main, has_root, count).await;
     let is_log = |entry: std::io::Result<fs::DirEntry>| {
         entry.unwrap().file_name() == "00000000000000000001.log"
     };
@@ -152,7 +164,7 @@ async fn of_a_member(count: i64) {
         .await
     };
     let cluster = start("data").await.unwrap();
-    let promised = back_up(&world, &cluster.store(), count).await;
+    let promised = back_up(&world, &cluster.store(), false, count).await;
     cluster.close().await;
     assert!(
         start("0")
