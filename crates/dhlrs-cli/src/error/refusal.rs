@@ -150,9 +150,12 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
             "check the disk and that path; `serve` can also use another directory with --data"
         }
         NodeErrorKind::Identity => {
-            "the identity file is in the --data directory; if you remove it, the node generates a new key, which other nodes must allow"
+            "the file `identity` is in the --data directory. If it is damaged, restore it from a backup. Without it, the \
+             node generates a new key, and cannot open the replicated stores that it has written to"
         }
-        NodeErrorKind::Config => "check --store, --resolve, --forward, --publish and --consume",
+        NodeErrorKind::Config => {
+            "check --store, --check, --resolve, --forward, --publish and --consume"
+        }
         NodeErrorKind::Access => {
             "each line of --access FILE must be `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`"
         }

@@ -114,7 +114,7 @@ fn others_may_read(path: &Path, mode: u32) -> NodeError {
     let file = path.display();
     let what = format!(
         "other users can read the identity file {file} (mode {mode:o}): run `chmod 600 {file}`. If someone may have \
-         read it, delete the file, and a new key will be generated"
+         read it, the node needs a new key, and new copies of its replicated stores"
     );
     NodeError::new(NodeErrorKind::Identity, what)
 }
