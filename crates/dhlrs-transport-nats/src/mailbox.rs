@@ -99,7 +99,8 @@ impl Mailbox for NatsMailbox {
 /// Keeps the connection open until the server has had time to read the last datagrams.
 ///
 /// The library's `flush` only writes them to the socket. A message that arrives at a closed socket resets the
-/// connection, and the server then discards what it has not read.
+/// connection, and the server then discards what it has not read. If the runtime ends sooner, the peer may learn of the
+/// end only from its pings.
 impl Drop for NatsMailbox {
     fn drop(&mut self) {
         if let (true, Ok(runtime)) = (*self.has_received.get_mut(), Handle::try_current()) {

@@ -169,6 +169,7 @@ fn time_until(since_1970: Duration) -> Duration {
 
 fn refusal(kind: &ErrorKind) -> Failure {
     match kind {
+        // The clients look for the words "JWT has expired", and then wait for a renewed token.
         ErrorKind::ExpiredSignature => invalid("has expired")
             .hint("send a new token; the clients' `token` option accepts a function that supplies fresh tokens"),
         ErrorKind::ImmatureSignature => {
