@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 use crate::server;
 
 /// Relays one connection as a busy server would serve it: it reads slowly, and gives up when a write fails.
+/// The `Relay` of the process kit keeps forwarding after a failed write, and so hides the loss.
 async fn slow_relay(port: u16) -> TransportUrl {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("nats://{}/plant/far", listener.local_addr().unwrap());

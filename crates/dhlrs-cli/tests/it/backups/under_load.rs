@@ -5,7 +5,7 @@ use std::{cell::Cell, fs, time::Duration};
 use dhlrs::cluster::{Cluster, ClusterConfig};
 use dhlrs::{Identity, Node, StoreHandle, StoreLimits, StoreOptions};
 use dhlrs_bag::{Edit, Value};
-use dhlrs_process_testkit::PATIENCE;
+use dhlrs_process_testkit::{PATIENCE, until_async};
 
 use crate::world::{Done, World};
 
@@ -22,16 +22,6 @@ async fn dhlrs(world: &World, line: &str) -> Done {
     tokio::task::spawn_blocking(|| Done::of(child))
         .await
         .unwrap()
-}
-
-/// Waits for the first compaction point. A replica looks once a second, and a fast machine makes many backups in less.
-async fn compacted(store: &StoreHandle) {
-    let polling = async {
-        while store.control().await.unwrap().standing.mark == 0 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, polling).await.unwrap();
 }
 
 /// Backs `data` up to `N/main/1`. Returns for each backup the number of writes that were acknowledged before it.
@@ -56,7 +46,9 @@ async fn back_up(world: &World, store: &StoreHandle, has_root: bool, count: i64)
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
             if has_root && number == count / 2 {
-                compacted(store).await;
+                // A replica looks once a second, and a fast machine makes many backups in less.
+                let is_compacted = async || store.control().await.unwrap().standing.mark > 0;
+                until_async("the first compaction point", is_compacted).await;
             }
             promised.push(acknowledged.get());
             dhlrs(world, &format!("backup data {number}/main/1"))
