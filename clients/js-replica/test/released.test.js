@@ -8,7 +8,7 @@ import { gunzipSync } from "node:zlib";
 import { Base, call } from "./field.js";
 import { loadDatabase } from "./released/dump.js";
 
-const COMMITS = ["47a1107", "9e6b590"];
+const COMMITS = ["47a1107", "9e6b590", "af13269"];
 
 for (const commit of COMMITS) {
   const file = (name) => new URL(`released/${commit}/${name}`, import.meta.url);
