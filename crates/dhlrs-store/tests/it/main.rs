@@ -61,6 +61,7 @@ mod reactive_tree;
 mod read_again;
 mod reads;
 mod records;
+mod released_answers;
 mod replica_images;
 mod replicas;
 mod resolvers;
