@@ -15,19 +15,25 @@ use crate::replicas::{copy, until_equal};
 use crate::world::{Server, World, text};
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
-const COMMITS: [&str; 5] = ["24864c5", "0707850", "a7a8b6a", "47a1107", "9e6b590"];
+const COMMITS: [&str; 6] = [
+    "24864c5", "0707850", "a7a8b6a", "47a1107", "9e6b590", "af13269",
+];
 /// The releases whose data has a rule store and a state hash.
 const LATER_COMMITS: &[&str] = COMMITS.split_at(1).1;
 /// The releases whose data has a counter, a mirror and a cluster.
 const CLUSTER_COMMITS: &[&str] = COMMITS.split_at(2).1;
+/// The releases whose data has a gateway with a backlog.
+const GATEWAY_COMMITS: &[&str] = COMMITS.split_at(4).1;
 /// The releases whose data has a hub and its backup. Each has the deadline of `lease` in the hub's store `main`, since the
 /// Unix epoch.
-const HUB_COMMITS: [(&str, Duration); 2] = [
+const HUB_COMMITS: [(&str, Duration); 3] = [
     ("47a1107", Duration::from_secs(1_830_219_027)),
     ("9e6b590", Duration::from_secs(1_830_352_019)),
+    ("af13269", Duration::from_secs(1_830_627_783)),
 ];
 const FIELD: &str = "field=replicated";
 const NOTES: &str = "notes=replicated";
+const TODO: &str = "todo=replicated,principals=shared";
 /// Covers the time between a look at the clock and a node's answer.
 const LEASE_MARGIN: Duration = Duration::from_secs(120);
 
@@ -86,6 +92,18 @@ impl Release {
         assert_eq!(shown, expected, "{}: {node}: {store}", self.commit);
     }
 
+    /// Starts the site with its stores `main`, `todo` and `peaks`.
+    fn open_site(&self) -> Server {
+        self.file("peaks.rules");
+        let stores = [
+            "--store",
+            TODO,
+            "--store",
+            "peaks=rules:peaks.rules,pace=1000",
+        ];
+        self.open("site", "main", &stores)
+    }
+
     /// Compares the hub's store `main`. Its `lease` is compared only before the deadline.
     #[track_caller]
     fn has_main_of_the_hub(&self, server: &Server, node: &str, lease_end: Duration) {
@@ -108,6 +126,10 @@ impl Release {
 
 fn json(text: &str) -> Json {
     serde_json::from_str(text).unwrap()
+}
+
+fn json_lines(text: &str) -> Vec<Json> {
+    text.lines().map(json).collect()
 }
 
 #[test]
@@ -278,7 +300,12 @@ fn kept_history_and_a_backup_restore_past_states() {
 
 #[test]
 fn a_gateway_exports_the_same_and_delivers_its_backlog_once() {
-    let release = Release::new("9e6b590");
+    for release in GATEWAY_COMMITS.iter().copied().map(Release::new) {
+        delivers_its_backlog_once(&release);
+    }
+}
+
+fn delivers_its_backlog_once(release: &Release) {
     let centre = ["--name", "centre/main", "--store", "archive"];
     let centre = release.world.serve(&centre);
     let links = [
@@ -372,4 +399,91 @@ fn records_of_calls_count_as_before_and_an_unknown_zone_stops_no_rule() {
         warnings.any(|line| line.contains("no time zone \"Rome\"")),
         "{log}"
     );
+}
+
+#[test]
+fn a_store_with_a_root_keeps_its_grants() {
+    let release = Release::new("af13269");
+    let key_file = release.file("root.key");
+    let then = json(&release.read("base.control.json"));
+    let store = format!("ruled=replicated,root={}", then["root"].as_str().unwrap());
+    let base = release.open("base", &store, &["--root-key", text(&key_file)]);
+    let now = json(&release.ask(&base, &["control", "show", "//ruled", "--json"]));
+    // The node may have added a compaction point since it started.
+    assert!(now["mark"].as_u64() >= then["mark"].as_u64(), "{now}");
+    let grants = |control: &Json| -> Vec<[Json; 5]> {
+        let fields = ["author", "epoch", "prefix", "operations", "ended"];
+        let feeds = control["feeds"].as_array().unwrap().iter();
+        feeds
+            .map(|feed| fields.map(|name| feed[name].clone()))
+            .collect()
+    };
+    assert_eq!(grants(&now), grants(&then));
+}
+
+#[test]
+fn the_history_of_an_owned_store_keeps_its_principals_and_reasons() {
+    let release = Release::new("af13269");
+    let site = release.open_site();
+    release.exports_the_same(&site, "site", "main");
+    let log = release.ask(&site, &["log", "//main/wells", "--json"]);
+    assert_eq!(json_lines(&log), json_lines(&release.read("site.log.json")));
+}
+
+#[test]
+fn an_own_fact_of_rules_is_kept_and_goes_on() {
+    let release = Release::new("af13269");
+    let site = release.open_site();
+    // The peak is 9, and the level is 4. Rules that had lost the fact would conclude a peak of 4.
+    release.exports_the_same(&site, "site", "peaks");
+    release.ask(&site, &["set", "//main/wells.w1.level", "6"]);
+    release.ask(&site, &["set", "//main/wells.w2.level", "1"]);
+    release.ask(&site, &["wait", "//peaks/Peak.w2.level", "1"]);
+    assert_eq!(release.ask(&site, &["get", "//peaks/Peak.w1.level"]), "9\n");
+    release.ask(&site, &["set", "//main/wells.w1.level", "12"]);
+    release.ask(&site, &["wait", "//peaks/Peak.w1.level", "12"]);
+}
+
+#[test]
+fn each_replica_keeps_the_principals_of_the_other() {
+    let release = Release::new("af13269");
+    let principal = &json_lines(&release.read("site.log.json"))[0]["principal"];
+    for replica in [release.open_site(), release.open("van", TODO, &[])] {
+        let events = json_lines(&release.ask(&replica, &["log", "//todo", "--json"]));
+        for node in ["site/main", "van/main"] {
+            assert!(events.iter().any(|event| event["node"] == node), "{node}");
+        }
+        for event in &events {
+            assert_eq!(&event["principal"], principal, "{}: {event}", replica.name);
+        }
+    }
+}
+
+#[test]
+fn the_conflict_of_a_removed_record_is_kept_and_restores_the_record() {
+    let release = Release::new("af13269");
+    let conflict = json(&release.read("site.conflicts.json"));
+    let conflicts =
+        |replica: &Server| json_lines(&release.ask(replica, &["conflicts", "//todo", "--json"]));
+    let site = release.open_site();
+    let van = release.open("van", TODO, &[]);
+    for (replica, node) in [(&site, "site"), (&van, "van")] {
+        release.exports_the_same(replica, node, "todo");
+        assert_eq!(
+            conflicts(replica),
+            std::slice::from_ref(&conflict),
+            "{node}"
+        );
+    }
+
+    drop(van);
+    let van = release.open("van", TODO, &["--connect", &site.url]);
+    let record = format!("//todo/{}", conflict["path"].as_str().unwrap());
+    release.ask(&site, &["conflicts", &record, "--restore"]);
+    release.ask(&van, &["wait", &format!("{record}.done"), "true"]);
+    assert_eq!(
+        json(&release.ask(&van, &["get", &record])),
+        conflict["record"]
+    );
+    until("the conflict is settled", || conflicts(&van).is_empty());
 }

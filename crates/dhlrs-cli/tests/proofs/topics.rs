@@ -9,6 +9,7 @@ mod growth;
 mod manual;
 mod publishing;
 mod python;
+mod released;
 mod replicas;
 mod rig;
 mod strong;
@@ -21,7 +22,8 @@ use dhlrs_process_testkit::repetitions;
 
 use self::{
     backlog::backlog, cluster::cluster, consuming::consume, growth::growth, manual::manual,
-    publishing::publish, replicas::never_together, strong::strong, tended::tended,
+    publishing::publish, released::released, replicas::never_together, strong::strong,
+    tended::tended,
 };
 pub(crate) use self::{rig::Rig, waits::wait_until_even};
 
@@ -48,6 +50,7 @@ proofs! { nats, Nats:
     consume,
     never_together,
     tended,
+    released,
     strong,
     #[ignore = "Kafka has the short form"] backlog,
     #[ignore = "needs minutes; `rooted_topics` of dhlrs-node has it in memory"] growth,

@@ -69,6 +69,12 @@ impl Python {
         self.script("send.py", &arguments).unwrap();
     }
 
+    /// Creates a NATS topic with the messages of a file that `messages.py` has saved.
+    pub(super) fn publish_saved(&self, url: &str, topic: &str, file: &str) {
+        self.script("messages.py", &["publish", url, topic, file])
+            .unwrap();
+    }
+
     /// Runs a program. Returns its standard output, or its standard error if it fails.
     pub(super) fn run(&self, program: &str) -> Result<String, String> {
         text_of(self.command().args(["-c", program]).output().unwrap())
