@@ -55,11 +55,6 @@ enum Command {
         #[arg(long)]
         write: bool,
     },
-    /// Lists the public Rust interface of a release, which `tidy` then protects; needs the programs `git` and `tar`
-    RecordApi {
-        /// The released commit
-        commit: String,
-    },
 }
 
 fn main() -> ExitCode {
@@ -89,6 +84,5 @@ fn run(cli: Cli) -> Result<bool, XtaskError> {
         Command::Mutants(options) => mutants::run(&workspace, &options),
         Command::Tidy { write: true } => tidy::write(&workspace).map(|()| true),
         Command::Tidy { write: false } => tidy::run(&workspace),
-        Command::RecordApi { commit } => tidy::api::record(&workspace, &commit).map(|()| true),
     }
 }

@@ -1,6 +1,5 @@
 //! The rules of the house that no compiler knows.
 
-pub mod api;
 mod chart;
 mod clippy_config;
 mod generated;
@@ -97,7 +96,6 @@ pub const RULES: &[(&str, Rule)] = &[
     ("limits.md agrees with the source", limits::agree),
     ("the tree stands alone", tree::stands_alone),
     ("clippy.toml of core crates", clippy_config::up_to_date),
-    ("the released interface", api::keeps_its_promises),
     ("generated files", generated::up_to_date),
 ];
 

@@ -30,7 +30,8 @@ const TESTS: &[&str] = &[
 ];
 /// Parts of the paths of the sources that may do so.
 const EXEMPT: &[&str] = &[
-    "/released_words/",
+    // Stored data of releases has some facts only as words.
+    "/migrate.rs",
     "-testkit/",
     // These look for the user's own argument in a message.
     "dhlrs-cli/src/arguments/home.rs",
@@ -73,7 +74,7 @@ fn branches(file: &Path, text: &str) -> Vec<Problem> {
                 .iter()
                 .any(|message| code[..begin + at].ends_with(message))
         }) {
-            let remedy = "this branches on the words of a message: use a kind or a field, or decode released words in `released_words` of dhlrs-wire";
+            let remedy = "this branches on the words of a message: use a kind or a field; only a `migrate.rs` may decode the words of stored data";
             problems.push(Problem::new(file, remedy).on_line(number));
         }
     }

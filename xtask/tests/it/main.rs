@@ -1,6 +1,5 @@
 //! Tests that the tidy rules catch violations, and that the workspace passes them.
 
-mod api;
 mod brokers;
 mod data;
 mod guarantees;
