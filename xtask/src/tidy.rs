@@ -4,6 +4,7 @@ mod chart;
 mod clippy_config;
 mod generated;
 mod graph;
+mod inner_crates;
 mod jobs;
 mod limits;
 mod links;
@@ -96,6 +97,7 @@ pub const RULES: &[(&str, Rule)] = &[
     ("limits.md agrees with the source", limits::agree),
     ("the tree stands alone", tree::stands_alone),
     ("clippy.toml of core crates", clippy_config::up_to_date),
+    ("inner crates say so", inner_crates::promise_nothing),
     ("generated files", generated::up_to_date),
 ];
 
