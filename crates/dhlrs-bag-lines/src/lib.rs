@@ -18,8 +18,9 @@
 //! assert_eq!(ask(r#"{"id":4,"op":"set","path":"a.b"}"#), r#"{"id":4,"err":"through-scalar"}"#);
 //! ```
 //!
-//! A [`Session`] does no IO: the caller supplies the lines. It drives `dhlrs-bag`, `dhlrs-trigger` and
-//! `dhlrs-resolver`. `docs/reference/genro.md` in the repository explains the deliberate differences from Genro Bag.
+//! A [`Session`] does no IO: the program `dhlrs-bag-lines` supplies the lines of its standard input. A session drives
+//! `dhlrs-bag`, `dhlrs-trigger` and `dhlrs-resolver`.
+//! `docs/reference/genro.md` in the repository explains the deliberate differences from Genro Bag.
 
 mod attributes;
 mod bag_operations;

@@ -250,9 +250,6 @@ pub enum Command {
     /// Lists cluster members, drains a member, or recovers from the loss of quorum
     #[command(after_help = examples::CLUSTER)]
     Cluster(ClusterArgs),
-    /// Operates on in-memory bags, with one JSON request or response per line
-    #[command(after_help = examples::BAG)]
-    Bag(BagArgs),
     /// Prints the version of this program; `dhlrs status` prints the node's version
     #[command(after_help = examples::VERSION)]
     Version {
@@ -344,7 +341,6 @@ impl Command {
             | Self::Key(_)
             | Self::Verify(_)
             | Self::Backup(_)
-            | Self::Bag(_)
             | Self::Version { .. }
             | Self::Completions { .. } => None,
         }
@@ -364,14 +360,6 @@ pub struct DemoArgs {
     /// e.g. 127.0.0.1:7480
     #[arg(long, value_name = "HOST:PORT", value_parser = http::parse_http_address)]
     pub http: Option<std::net::SocketAddr>,
-}
-
-/// Arguments of `bag`.
-#[derive(Debug, clap::Args)]
-pub struct BagArgs {
-    /// Reads one JSON request per line from stdin, and prints one JSON response per line
-    #[arg(long, required = true)]
-    pub json_lines: bool,
 }
 
 /// Arguments of `verify`.

@@ -2,7 +2,6 @@
 
 pub(crate) mod attachments;
 pub(crate) mod backup;
-pub(crate) mod bag_lines;
 pub(crate) mod checkpoint;
 pub(crate) mod completions;
 pub(crate) mod members;

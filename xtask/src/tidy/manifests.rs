@@ -167,10 +167,11 @@ pub(super) fn unit_tests_are_built(workspace: &Workspace) -> Result<Vec<Problem>
             continue;
         }
         let sources = format!("crates/{}/src", member.package.name);
+        let program = format!("{sources}/main.rs");
         for file in workspace
             .files()
             .iter()
-            .filter(|file| file.starts_with(&sources))
+            .filter(|file| file.starts_with(&sources) && !file.ends_with(&program))
         {
             let is_test = |line: &str| {
                 ["#[test]", "#[tokio::test", "#[cfg(test)]"]

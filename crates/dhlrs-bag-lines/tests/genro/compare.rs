@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag_lines::Session;
 use serde_json::{Value, json};
 
-use crate::oracle::Oracle;
+use crate::responder::Responder;
 
 /// How often each operation came out how.
 #[derive(Default)]
@@ -24,11 +23,11 @@ pub(crate) struct Divergence {
 
 /// Asks both, line by line, until they differ or the reference has no defined behaviour.
 pub(crate) fn run(
-    oracle: &mut Oracle,
+    oracle: &mut Responder,
     lines: &[String],
     counts: &mut Counts,
 ) -> Option<Divergence> {
-    let mut session = Session::new();
+    let mut session = Responder::ours();
     // Whether bags were merged since a transaction began.
     let mut updated = false;
     // The content of the bag when the open transaction began.
@@ -42,9 +41,7 @@ pub(crate) fn run(
         }
         updated |= request["op"] == "update";
         let has_parent = has_parent(&mut session, &request);
-        let ours = session.answer(line.as_bytes()).expect("no line is empty");
-        let ours: Value =
-            serde_json::from_str(&ours).unwrap_or_else(|error| panic!("{ours}: {error}"));
+        let ours = session.ask(line);
         let op = request["op"].as_str().unwrap_or("-").to_owned();
         let outcome = ours["err"].as_str().unwrap_or("ok").to_owned();
         counts.asked += 1;
@@ -113,18 +110,17 @@ pub(crate) fn run(
     None
 }
 
-fn ask(session: &mut Session, request: &Value) -> Value {
-    let reply = session.answer(request.to_string().as_bytes());
-    serde_json::from_str(&reply.unwrap_or_default()).unwrap_or_default()
+fn ask(session: &mut Responder, request: &Value) -> Value {
+    session.ask(&request.to_string())
 }
 
-fn dump(session: &mut Session) -> Value {
+fn dump(session: &mut Responder) -> Value {
     ask(session, &json!({"op": "dump"}))
 }
 
 /// The guarantee, if any, that an open transaction on the whole bag violated. No bag-level event may be delivered
 /// before the transaction ends, and an aborted transaction must leave no events and no changes.
-fn broken(session: &mut Session, request: &Value, ours: &Value, before: &Value) -> Option<Value> {
+fn broken(session: &mut Responder, request: &Value, ours: &Value, before: &Value) -> Option<Value> {
     let told = ours["ev"].as_array().into_iter().flatten();
     if request["op"] == "end" {
         let is_given_up = request["abort"] == true;
@@ -151,7 +147,7 @@ fn without_escapes(request: &Value, answer: &Value) -> Value {
 }
 
 /// A path that was printed and is not that of one node.
-fn leads_nowhere(session: &mut Session, request: &Value, ours: &Value) -> Option<Value> {
+fn leads_nowhere(session: &mut Responder, request: &Value, ours: &Value) -> Option<Value> {
     if request["op"] != "walk" || request.get("bag").is_some() {
         return None;
     }
@@ -169,7 +165,7 @@ fn leads_nowhere(session: &mut Session, request: &Value, ours: &Value) -> Option
 }
 
 /// The reason to skip a request: an F row of the specification applies, and the two implementations would diverge.
-fn left_out(session: &mut Session, request: &Value) -> Option<&'static str> {
+fn left_out(session: &mut Responder, request: &Value) -> Option<&'static str> {
     if let Some((before, _)) = request["path"]
         .as_str()
         .and_then(|path| path.split_once(".#parent"))
@@ -187,15 +183,14 @@ fn left_out(session: &mut Session, request: &Value) -> Option<&'static str> {
 }
 
 /// Whether the bags on the way to a node are there.
-fn has_parent(session: &mut Session, request: &Value) -> bool {
+fn has_parent(session: &mut Responder, request: &Value) -> bool {
     let path = request["path"].as_str().unwrap_or_default();
     let path = path.split('?').next().unwrap_or_default();
     let Some((parent, _)) = path.rsplit_once('.') else {
         return true;
     };
     let len = json!({"op": "len", "path": parent});
-    let reply = session.answer(len.to_string().as_bytes());
-    reply.is_some_and(|reply| reply.contains("\"ok\""))
+    ask(session, &len).get("ok").is_some()
 }
 
 /// The reason not to send a request to the reference: only we reject it, and both states must remain unchanged.

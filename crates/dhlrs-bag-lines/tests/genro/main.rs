@@ -12,7 +12,10 @@
     clippy::print_stdout,
     reason = "the figures and what was left out must be seen"
 )]
-#![expect(clippy::disallowed_types, reason = "the reference is a process")]
+#![expect(
+    clippy::disallowed_types,
+    reason = "both implementations are processes"
+)]
 #![expect(
     clippy::disallowed_methods,
     reason = "where it is and what to run comes from outside"
@@ -22,14 +25,14 @@ mod compare;
 mod generator;
 #[path = "../operations/mod.rs"]
 mod operations;
-mod oracle;
+mod responder;
 mod shrink;
 mod values;
 
 use compare::{Counts, run};
 use generator::{Generator, PROFILES};
 use operations::OPERATIONS;
-use oracle::Oracle;
+use responder::Responder;
 
 const SEQUENCES: u64 = 800;
 const SEQUENCE_LINES: usize = 60;
@@ -58,12 +61,12 @@ fn number(name: &str, default: u64) -> u64 {
 
 #[test]
 fn answers_as_genro_bag_does() {
-    let Some(python) = Oracle::python() else {
+    let Some(python) = Responder::python() else {
         return dhlrs_broker_testkit::skip(
-            "genro-bag is not installed: run `cargo xtask test --all`",
+            "genro-bag is not installed: run `cargo xtask test --only genro`",
         );
     };
-    let mut oracle = Oracle::start(&python);
+    let mut oracle = Responder::oracle(&python);
     let mut counts = Counts::default();
     let seed = number("DHLRS_GENRO_SEED", 20_260_801);
     let mut differing = 0;

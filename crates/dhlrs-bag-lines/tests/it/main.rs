@@ -8,5 +8,6 @@ mod fuzzed;
 mod hostile;
 #[path = "../operations/mod.rs"]
 mod operations;
+mod program;
 mod reading;
 mod session;

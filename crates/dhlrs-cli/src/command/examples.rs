@@ -87,12 +87,6 @@ Examples:
   dhlrs attrs '//main/orders.o1'
   dhlrs attrs '//main'";
 
-pub(super) const BAG: &str = "\
-Examples:
-  dhlrs bag --json-lines
-
-Each input line is a request such as {\"op\":\"set\",\"path\":\"a.b\",\"value\":1}.";
-
 pub(super) const QUERY: &str = "\
 With an option such as --where or --sort, each match is treated as a record and printed in full.
 Expressions use the syntax of the rule language. A bare name refers to a field, and $label to the

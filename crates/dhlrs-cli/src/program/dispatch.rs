@@ -13,8 +13,7 @@ use crate::command::{
 use crate::error::refusal::OUTCOME_UNKNOWN_HINT;
 use crate::error::{Exit, Failure, FailureKind, broke_off};
 use crate::maintenance::{
-    attachments, backup, bag_lines, checkpoint, completions, members, recover, restore, verify,
-    version,
+    attachments, backup, checkpoint, completions, members, recover, restore, verify, version,
 };
 use crate::node_admin::{access, forward, invite, store};
 use crate::output::Output;
@@ -45,7 +44,6 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
         Command::Cluster(ClusterArgs {
             action: ClusterAction::Recover { dir },
         }) => recover::recover(&dir, json, &mut out)?,
-        Command::Bag(_) => bag_lines::answer_lines(&mut out)?,
         Command::Backup(args) => backup::backup(&args, json, &mut out)?,
         Command::Log(ref args) if let Some(dir) = &args.from => {
             check_queries(&command)?;
@@ -248,7 +246,6 @@ async fn run(
         | Command::Verify(_)
         | Command::Backup(_)
         | Command::Lock(_)
-        | Command::Bag(_)
         | Command::Version { .. }
         | Command::Completions { .. } => Ok(Exit::Done),
     }

@@ -10,7 +10,6 @@
 mod access;
 mod backlogs;
 mod backups;
-mod bag_lines;
 mod batches;
 mod bindings;
 mod blobs;

@@ -1,28 +1,31 @@
-//! `bag --json-lines`: reads one request per line and prints one response per line, until the input ends.
+//! The program `dhlrs-bag-lines`: reads one request per line and prints one reply per line, until its input ends.
 
-use std::io::{self, BufRead, Read};
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the program does the IO that the library leaves to its caller"
+)]
+
+use std::io::{self, BufRead, Read, Write};
 
 use dhlrs_bag_lines::{LINE_BYTES_MAX, Session};
 
-use crate::error::{Exit, Failure, FailureKind};
-use crate::output::Output;
-
-/// Serves requests from standard input. Each response is flushed before the next request is read.
-pub(crate) fn answer_lines(out: &mut Output) -> Result<Exit, Failure> {
+fn main() -> io::Result<()> {
     let mut input = io::stdin().lock();
+    let mut output = io::stdout().lock();
     let mut session = Session::new();
     let mut line = Vec::new();
-    while read_line(&mut input, &mut line).map_err(unreadable)? {
+    while read_line(&mut input, &mut line)? {
         if let Some(reply) = session.answer(&line) {
-            out.line(&reply)?;
-            out.flush()?;
+            writeln!(output, "{reply}")?;
+            output.flush()?;
         }
     }
-    Ok(Exit::Done)
+    Ok(())
 }
 
-// Reads one line. Of an overlong line, keeps one byte more than the limit, so that the length check still rejects it,
-// and discards the rest.
+/// Reads one line. `false`: the input has ended.
+///
+/// Of an overlong line, it keeps one byte more than the limit, so that the session still rejects it, and discards the rest.
 fn read_line(input: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     line.clear();
     let limit = LINE_BYTES_MAX as u64 + 1;
@@ -34,12 +37,6 @@ fn read_line(input: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
         input.skip_until(b'\n')?;
     }
     Ok(true)
-}
-
-fn unreadable(cause: io::Error) -> Failure {
-    Failure::new(FailureKind::File, format!("stdin cannot be read: {cause}"))
-        .hint("redirect stdin from a file or a pipe")
-        .caused_by(cause)
 }
 
 #[cfg(test)]

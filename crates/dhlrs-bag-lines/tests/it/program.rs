@@ -1,4 +1,6 @@
-//! `bag --json-lines`: a line in, a line out, at once.
+//! The program answers each line at once.
+
+#![expect(clippy::disallowed_types, reason = "the program is a process")]
 
 use std::{
     io::{BufRead, BufReader, Write},
@@ -7,8 +9,7 @@ use std::{
 
 #[test]
 fn each_request_is_answered_before_the_next_is_sent() {
-    let mut process = Command::new(env!("CARGO_BIN_EXE_dhlrs"))
-        .args(["bag", "--json-lines"])
+    let mut process = Command::new(env!("CARGO_BIN_EXE_dhlrs-bag-lines"))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
