@@ -23,7 +23,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The compatibility tests build earlier releases from the history.
+          # The steps `released` and `upgrade` take the last release from the history.
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"

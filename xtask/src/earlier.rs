@@ -9,37 +9,16 @@ use std::{
 
 use crate::{Workspace, XtaskError, program::PROGRAM, workspace::succeed};
 
-/// The released commits, oldest first. Their nodes and their data have to keep working.
-pub(crate) const RELEASES: [&str; 5] = ["24864c5", "0707850", "a7a8b6a", "47a1107", "9e6b590"];
-/// The releases that have a package for browsers.
-pub(crate) const BROWSER_RELEASES: &[&str] = RELEASES.split_at(3).1;
+/// The commit of the last release. Its examples must run, and its nodes must survive an upgrade.
+pub(crate) const RELEASE: &str = "af13269";
 
-/// The variable that names a directory with ready programs and browser packages: `dhlrs-COMMIT`, `dhlrs-replica-COMMIT.tgz`.
+/// The variable that names a directory with ready programs, each called `dhlrs-COMMIT`.
 const RELEASES_FOLDER: &str = "DHLRS_RELEASES";
 
 /// The path of a commit's ready program. `None`: no directory is named.
 pub(crate) fn ready_program(commit: &str) -> Option<PathBuf> {
     let folder = env::var_os(RELEASES_FOLDER)?;
     Some(Path::new(&folder).join(format!("{PROGRAM}-{commit}{EXE_SUFFIX}")))
-}
-
-/// The directory of a commit's browser package. A ready archive is unpacked into `scratch`; without one, the commit is built.
-pub(crate) fn browser_package(
-    workspace: &Workspace,
-    commit: &str,
-    scratch: &Path,
-) -> Result<PathBuf, XtaskError> {
-    let ready = env::var_os(RELEASES_FOLDER)
-        .map(|folder| Path::new(&folder).join(format!("dhlrs-replica-{commit}.tgz")));
-    if let Some(archive) = ready.filter(|archive| archive.exists()) {
-        let mut tar = Command::new("tar");
-        tar.arg("xzf").arg(archive).arg("--strip-components=1");
-        succeed(tar.arg("-C").arg(scratch))?;
-        return Ok(scratch.to_owned());
-    }
-    let earlier = Earlier::extract(workspace, commit)?;
-    succeed(earlier.cargo(workspace).args(["xtask", "web"]))?;
-    Ok(earlier.target.join("web/dhlrs-replica"))
 }
 
 /// The files of a commit, in a directory of their own.
@@ -52,15 +31,6 @@ pub(crate) struct Earlier {
 impl Earlier {
     /// Takes the files from the Git history, into a directory below the target directory.
     pub(crate) fn extract(workspace: &Workspace, commit: &str) -> Result<Self, XtaskError> {
-        Self::extract_below(workspace, commit, &workspace.target().join("earlier"))
-    }
-
-    /// Like [`Earlier::extract`], into a directory below `parent`.
-    pub(crate) fn extract_below(
-        workspace: &Workspace,
-        commit: &str,
-        parent: &Path,
-    ) -> Result<Self, XtaskError> {
         let git = || {
             let mut git = Command::new("git");
             git.current_dir(&workspace.metadata().workspace_root);
@@ -75,7 +45,7 @@ impl Earlier {
             return Err(XtaskError::new(format!("Git knows no commit `{commit}`")));
         }
         let commit = String::from_utf8_lossy(named.stdout.trim_ascii());
-        let folder = parent.join(&*commit);
+        let folder = workspace.target().join("earlier").join(&*commit);
         let source = folder.join("source");
         fs::create_dir_all(&source)
             .map_err(|error| XtaskError::io("cannot make", &source, error))?;

@@ -7,7 +7,7 @@ use xtask::{
     Workspace, XtaskError, bench, brokers, dist, mutants,
     pipeline::{
         self,
-        proofs::{compat, smoke, topics},
+        proofs::{smoke, topics, upgrade},
     },
     sim, tidy, web,
 };
@@ -39,8 +39,8 @@ enum Command {
     /// Publishes, consumes and replicates through real brokers, which programs with stock clients read and write, while nodes
     /// and brokers are killed; needs Python
     Topics(topics::Options),
-    /// Runs nodes of each release beside nodes of this version, and upgrades them; needs the programs `git` and `tar`
-    Compat(compat::Options),
+    /// Upgrades a cluster, replicas and a gateway of the last release; needs Git, Python and Redis
+    Upgrade,
     /// Prints what a connection, a set, a get, a merge and an idle day cost on the radio in memory
     Radio,
     /// Builds the package dhlrs-replica and the field application, into target/web; needs Node and npm
@@ -77,7 +77,7 @@ fn run(cli: Cli) -> Result<bool, XtaskError> {
         Command::Sim(options) => sim::run(&workspace, &options),
         Command::Smoke(options) => smoke::run(&workspace, &options),
         Command::Topics(options) => topics::run(&workspace, &options),
-        Command::Compat(options) => compat::run(&workspace, &options),
+        Command::Upgrade => upgrade::run(&workspace),
         Command::Web => web::build(&workspace, web::Module::Shipped).map(|()| true),
         Command::Dist => dist::run(&workspace).map(|()| true),
         Command::Radio => pipeline::radio(&workspace),

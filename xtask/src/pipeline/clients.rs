@@ -14,7 +14,7 @@ use super::{
     setup,
     tally::Tally,
 };
-use crate::{XtaskError, earlier, install, web, workspace::new_folder};
+use crate::{XtaskError, install, web, workspace::new_folder};
 
 const VITE: &str = "vite@6.4.1";
 /// Later versions send `emulation.setMediaFeaturesOverride`, which Firefox 153 lacks.
@@ -78,19 +78,13 @@ pub(super) fn clients(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError>
     Ok(tally)
 }
 
-/// Lets all clients share one lock. The long form adds a client of the newest release, from the Git history.
+/// Lets all clients share one lock. The long form has 24 faults.
 pub(super) fn holders(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
     let mut variables = vec![(
         "DHLRS_PYTHON",
         install::python(run.workspace, "holders", HTTPX)?,
     )];
     variables.extend(setup::faketime_library().map(|library| ("DHLRS_FAKETIME", library)));
-    let scratch = new_folder("dhlrs-holders-")?;
-    if is_long {
-        let [.., commit] = earlier::RELEASES;
-        let release = earlier::Earlier::extract_below(run.workspace, commit, scratch.path())?;
-        variables.push(("DHLRS_RELEASED_CLIENTS", release.source.join("clients")));
-    }
     let jobs = run
         .built()?
         .binary("dhlrs-cli/it")?
@@ -101,17 +95,6 @@ pub(super) fn holders(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError>
         jobs.map(|job| job.envs(&variables).long_if(is_long)),
         1,
     ))
-}
-
-/// The test of lost batches, for a caller that adds an earlier program.
-pub(super) fn lost_batches(run: &Run<'_>) -> Result<Job, XtaskError> {
-    const SCRIPT: &str = "clients/tests/lost_batches.py";
-    let mut python = with_program(run, install::python(run.workspace, "holders", HTTPX)?)?;
-    python.args(["-B", SCRIPT]).env(
-        "PYTHONPATH",
-        run.workspace.root().join("clients/python/src"),
-    );
-    Ok(Job::new(SCRIPT, python))
 }
 
 /// Drives the inspector in Chromium.
@@ -153,22 +136,6 @@ pub(super) fn firefox(run: &Run<'_>) -> Result<Tally, XtaskError> {
         jobs.map(|job| job.envs(&variables).slow()),
         1,
     ))
-}
-
-/// Drives the browser package of each release beside the present one, at a present base.
-pub(super) fn released_browser(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let with = |commit: &&str| {
-        let scratch = new_folder("dhlrs-package-")?;
-        let package = earlier::browser_package(run.workspace, commit, scratch.path())?;
-        let variables = [("DHLRS_RELEASED_PACKAGE", package)];
-        let jobs = page_tests(run, "clients/tests/released-browser", &variables)?.into_iter();
-        Ok(runner::run(
-            run,
-            jobs.map(|job| job.env("DHLRS_RELEASE", commit)),
-            1,
-        ))
-    };
-    earlier::BROWSER_RELEASES.iter().map(with).sum()
 }
 
 /// Checks the answers against `/openapi.json`, and the metrics with `promtool`.

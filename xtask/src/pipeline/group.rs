@@ -1,12 +1,10 @@
 //! The groups of Rust tests. Each test has exactly one, so the steps together run each test once.
 
-use super::proofs::{self, compat, smoke, topics};
+use super::proofs::{self, smoke, topics, upgrade};
 use super::runner::cores;
 
 /// The ignored tests that the step `random` runs.
 pub(super) const MANY_HISTORIES: &str = "random_histories::many_of_stores";
-/// The ignored tests that `cargo xtask compat` runs.
-pub(super) const WITH_A_RELEASE: &str = "earlier::";
 /// The ignored test that the step `holders` runs.
 pub(super) const HOLDERS: &str = "cluster::holders::";
 
@@ -15,10 +13,9 @@ pub(super) const HOLDERS: &str = "cluster::holders::";
 const GROUPS: &[(&str, &str, Group)] = &[
     (super::genro::BINARY, "", Group::Elsewhere),
     ("dhlrs-reducer/it", MANY_HISTORIES, Group::Elsewhere),
-    ("dhlrs-cli/it", WITH_A_RELEASE, Group::Elsewhere),
     ("dhlrs-cli/it", HOLDERS, Group::Elsewhere),
     ("xtask/it", "tidy::the_house_is_tidy", Group::Elsewhere),
-    (proofs::BINARY, compat::TESTS, Group::Elsewhere),
+    (proofs::BINARY, upgrade::TESTS, Group::Elsewhere),
     (proofs::BINARY, smoke::TESTS, Group::Smoke),
     (proofs::BINARY, topics::TESTS, Group::Topics),
     ("dhlrs-cli/it", "manual::the_readme", Group::Readme),

@@ -1,8 +1,8 @@
 //! The commands that select tests of `dhlrs-cli/proofs`, and give them a program and their sizes.
 
-pub mod compat;
 pub mod smoke;
 pub mod topics;
+pub mod upgrade;
 
 use std::{fs, path::Path};
 
@@ -32,7 +32,12 @@ fn command(
     let run = Run::new(workspace).verbose(true);
     build::program(&run)?;
     let tally = tests(&run, if is_replaced { &copy } else { program })?;
-    run.durations.save(workspace)?;
+    conclude(&run, &tally)
+}
+
+/// Saves the durations, and prints the counts. `true` if no test failed or was skipped.
+fn conclude(run: &Run<'_>, tally: &Tally) -> Result<bool, XtaskError> {
+    run.durations.save(run.workspace)?;
     for skipped in &tally.skipped {
         report(&format!("skipped: {skipped}"));
     }

@@ -10,7 +10,7 @@ use super::{
     clients, configurations, genro,
     group::{Group, MANY_HISTORIES},
     installed, platforms, projects,
-    proofs::topics,
+    proofs::{topics, upgrade},
     released,
     run::in_background,
     runner::{self, Job},
@@ -112,7 +112,7 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
     Step::new("firefox", Lane::Processes, "copies in Firefox keep their writes and converge", clients::firefox)
         .after(&[BUILD, "web"]).installs(&[FIREFOX]).needs(&[NODE, FIREFOX, NAMESPACES]).long(),
-    Step::new("mixed-holders", Lane::Processes, "a released client shares that lock, through 24 faults",
+    Step::new("long-holders", Lane::Processes, "four languages count under one lock, through 24 faults",
         |run| clients::holders(run, true)).after(&[BUILD]).needs(&[PYTHON, NODE, FAKETIME]).long(),
     Step::new("contended", Lane::Processes, "the tests of the clients pass, with 1,600 contended updates", |run| clients::clients(run, true))
         .after(&[BUILD]).needs(&[PYTHON, NODE]).long(),
@@ -121,12 +121,8 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("random", Lane::Cargo,
         "reducer and rules agree with plain ones on 10,000 random histories and 20,000 random rule sets", random).long(),
     Step::new("packed", Lane::Cargo, "the tests of reducer and store pass with every page packed after each step", packed).long(),
-    Step::new("released", Lane::Cargo, "the examples of the newest release compile and run", released::examples).long(),
+    Step::new("released", Lane::Cargo, "the examples of the last release compile and run", released::examples).long(),
     Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
-    Step::new("upgraded", Lane::Processes, "the client tests of the newest release pass with its clients and with the present ones", released::clients)
-        .after(&[BUILD]).needs(&[PYTHON, NODE]).long(),
-    Step::new("mixed-browsers", Lane::Cargo, "the browser package of each release stays in sync with a present base across Marks", clients::released_browser)
-        .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
     Step::new("project", Lane::Cargo, "a new project without a lock file compiles with all features", projects::all_features)
         .installs(&[SASL]).needs(&[KAFKA_TOOLS, SASL]).long(),
     Step::new("alone", Lane::Cargo, "the README of each crate of the design runs with only the dependencies that it names",
@@ -142,8 +138,8 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("windows", Lane::Cargo, "the program and its tests build for Windows", platforms::windows)
         .installs(&[MINGW]).needs(&[MINGW]).long(),
     Step::new("macos", Lane::Cargo, "the Rust code of the program checks for macOS", platforms::macos).long(),
-    Step::new("compat", Lane::Cargo, "nodes of each release work with present ones, and are upgraded", released::nodes)
-        .after(&[BUILD]).long(),
+    Step::new("upgrade", Lane::Cargo, "a cluster, replicas and a gateway of the last release are upgraded, and lose no write", upgrade::check)
+        .after(&[BUILD, BROKERS]).needs(&[PYTHON]).long(),
 ];
 
 fn fmt(run: &Run<'_>) -> Result<Tally, XtaskError> {

@@ -30,7 +30,6 @@ mod deployments;
 mod desk;
 mod discovery;
 mod documents;
-mod earlier;
 mod expiry;
 mod failures;
 mod faults;

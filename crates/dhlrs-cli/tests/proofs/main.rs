@@ -1,6 +1,6 @@
-//! Proofs with real processes: the ordinary day of a store, topics of real brokers, and nodes of earlier releases.
+//! Proofs with real processes: the ordinary day of a store, topics of real brokers, and the upgrade from the last release.
 //!
-//! They use only the command line, so they can test any build. `cargo xtask smoke`, `topics` and `compat` select them.
+//! They use only the command line and HTTP, so they can test any build. `cargo xtask smoke`, `topics` and `upgrade` select them.
 #![expect(
     clippy::expect_used,
     clippy::panic,
@@ -10,7 +10,6 @@
 )]
 #![cfg(unix)]
 
-mod compat;
 mod line;
 mod members;
 mod node;
@@ -18,3 +17,4 @@ mod program;
 mod readings;
 mod smoke;
 mod topics;
+mod upgrade;

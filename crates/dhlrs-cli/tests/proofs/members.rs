@@ -14,6 +14,8 @@ pub(crate) struct Members<'a> {
     folder: PathBuf,
     /// Further arguments of each member.
     arguments: &'a [&'a str],
+    /// The HTTP port of each member. `None`: they serve no HTTP.
+    http_ports: Option<[u16; MEMBERS]>,
     pub(crate) urls: [String; MEMBERS],
     /// `None`: the member is stopped.
     processes: [Option<TestNode>; MEMBERS],
@@ -22,10 +24,24 @@ pub(crate) struct Members<'a> {
 impl<'a> Members<'a> {
     /// Starts a new cluster in the directory of the program, and waits until it is ready.
     pub(crate) fn found(program: &Program, arguments: &'a [&'a str]) -> Self {
+        Self::new(program, arguments, None)
+    }
+
+    /// Like [`Members::found`], with an HTTP port for each member.
+    pub(crate) fn found_with_http(program: &Program, ports: [u16; MEMBERS]) -> Self {
+        Self::new(program, &[], Some(ports))
+    }
+
+    fn new(
+        program: &Program,
+        arguments: &'a [&'a str],
+        http_ports: Option<[u16; MEMBERS]>,
+    ) -> Self {
         let ports = free_ports().unwrap();
         let mut members = Self {
             folder: program.folder().to_owned(),
             arguments,
+            http_ports,
             urls: ports.map(|port| format!("ws://127.0.0.1:{port}")),
             processes: Default::default(),
         };
@@ -50,7 +66,13 @@ impl<'a> Members<'a> {
         self.processes[index] = None;
     }
 
-    fn spawn(&mut self, index: usize, program: &Program) {
+    /// The running process of a member.
+    pub(crate) fn process(&self, index: usize) -> &TestNode {
+        self.processes[index].as_ref().unwrap()
+    }
+
+    /// Starts a stopped member, and does not wait for it.
+    pub(crate) fn spawn(&mut self, index: usize, program: &Program) {
         let data = self.folder.join(format!("member{index}"));
         let cluster = ["--cluster", "shop", "--peer", &self.urls.join(",")];
         let member = [
@@ -59,7 +81,12 @@ impl<'a> Members<'a> {
             "--data",
             data.to_str().unwrap(),
         ];
-        self.processes[index] = Some(program.serve(&[&cluster, &member, self.arguments].concat()));
+        let http = self
+            .http_ports
+            .map(|ports| format!("--http=127.0.0.1:{}", ports[index]));
+        let mut arguments = [&cluster, &member, self.arguments].concat();
+        arguments.extend(http.as_deref());
+        self.processes[index] = Some(program.serve(&arguments));
     }
 
     fn await_ready(&self) {

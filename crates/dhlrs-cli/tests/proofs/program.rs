@@ -13,7 +13,6 @@ pub(crate) const TESTED: &str = "DHLRS_TESTED_PROGRAM";
 /// The variable that names the program of a release.
 const EARLIER: &str = "DHLRS_EARLIER_PROGRAM";
 pub(crate) const ROOT_KEY_FILE: &str = "root.key";
-const UNTIL_STDIN_ENDS: &str = "--until-stdin-ends";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Version {
@@ -26,8 +25,6 @@ pub(crate) enum Version {
 pub(crate) struct Program {
     path: PathBuf,
     folder: Arc<Folder>,
-    /// Whether `dhlrs serve` knows `--until-stdin-ends`. Version 24864c5 does not.
-    knows_until_stdin_ends: bool,
 }
 
 /// A temporary directory that stays if the test fails.
@@ -37,15 +34,10 @@ struct Folder(TempDir);
 impl Program {
     /// The program of this version, in a new directory.
     pub(crate) fn new(version: Version) -> Self {
-        let mut program = Self {
+        Self {
             path: version.path(),
             folder: Arc::new(Folder(TempDir::with_prefix("dhlrs-proof-").unwrap())),
-            knows_until_stdin_ends: true,
-        };
-        if version == Version::Earlier {
-            program.knows_until_stdin_ends = program.has_option("serve", UNTIL_STDIN_ENDS);
         }
-        program
     }
 
     /// Uses the present version from now on, in the same directory.
@@ -78,14 +70,6 @@ impl Program {
         text_of(output.unwrap())
     }
 
-    pub(crate) fn has_command(&self, name: &str) -> bool {
-        self.try_run(&[name, "--help"], "").is_ok()
-    }
-
-    pub(crate) fn has_option(&self, command: &str, option: &str) -> bool {
-        self.run(&[command, "--help"]).contains(option)
-    }
-
     /// Makes [`ROOT_KEY_FILE`], and returns the kind of store that it governs.
     pub(crate) fn rooted_kind(&self) -> String {
         let key = self.run(&["key", "--identity", ROOT_KEY_FILE]);
@@ -95,11 +79,8 @@ impl Program {
     /// Starts `dhlrs serve`, and does not wait for it.
     pub(crate) fn serve(&self, arguments: &[&str]) -> TestNode {
         let mut command = self.command(&["serve"]);
-        command.args(arguments);
-        if self.knows_until_stdin_ends {
-            // The node then ends with this process, however that ends.
-            command.arg(UNTIL_STDIN_ENDS);
-        }
+        // The node then ends with this process, however that ends.
+        command.args(arguments).arg("--until-stdin-ends");
         TestNode::spawn(&mut command).unwrap()
     }
 

@@ -42,7 +42,6 @@ fn the_count_is_exact_and_no_holder_loses_the_lock() {
     members.iter().for_each(|member| drop(member.ready()));
     shop.site.dhlrs(&["set", "shop/any/shop/count", "0"]).ok();
     world.file("turns", "");
-    world.file("attempts", "");
     let mut holders = shop.holders();
     for round in 0..repetitions(4, 24) {
         shop.await_a_turn_of_each(&mut holders);
@@ -111,7 +110,7 @@ impl Shop {
         poll(PATIENCE, || members.iter().position(leads)).unwrap()
     }
 
-    /// The lock holders in [`NAMES`], plus the JavaScript client in the directory `DHLRS_RELEASED_CLIENTS`.
+    /// The lock holders in [`NAMES`].
     fn holders(&self) -> Vec<(&'static str, ChildProcess)> {
         let world = &self.site.world;
         world.file("turn.sh", SHELL_TURN);
@@ -135,25 +134,18 @@ impl Shop {
                 &ttl_s,
             ])
             .args(&urls);
-        let js = |clients: &str, name: &str| {
-            let mut node = world.program("node");
-            node.arg(format!("{CLIENTS}/tests/holders/holder.mjs"))
-                .args([&format!("{clients}/js/src/index.js"), name, &ttl_s])
-                .args(&urls);
-            node
-        };
-        let released = env::var("DHLRS_RELEASED_CLIENTS");
-        let released = released.map(|clients| ("released", js(&clients, "released")));
+        let mut js = world.program("node");
+        js.arg(format!("{CLIENTS}/tests/holders/holder.mjs"))
+            .args([&format!("{CLIENTS}/js/src/index.js"), "js", &ttl_s])
+            .args(&urls);
         let spawn = |(name, mut command): (&'static str, Command)| {
             command
                 .env("DHLRS_URL", self.site.via())
                 .stderr(File::create(world.path(name)).unwrap());
             (name, ChildProcess::spawn_group(&mut command).unwrap())
         };
-        let present = NAMES
-            .into_iter()
-            .zip([shell, rust, python, js(CLIENTS, "js")]);
-        present.chain(released).map(spawn).collect()
+        let holders = NAMES.into_iter().zip([shell, rust, python, js]);
+        holders.map(spawn).collect()
     }
 
     fn await_a_turn_of_each(&self, holders: &mut [(&str, ChildProcess)]) {
@@ -188,13 +180,9 @@ impl Shop {
         let count = self.site.dhlrs(&["get", "shop/any/shop/count"]).ok();
         let count: u64 = count.trim().parse().unwrap();
         assert!(turns.last().unwrap().0 <= count);
-        let attempts = self.read("attempts");
         for number in 1..=count {
             let has_turn = turns.binary_search_by_key(&number, |turn| turn.0).is_ok();
-            assert!(
-                has_turn || attempts.lines().any(|line| line.parse() == Ok(number)),
-                "{number}"
-            );
+            assert!(has_turn, "{number}");
         }
         println!(
             "{} acknowledged turns, and the count is {count}",

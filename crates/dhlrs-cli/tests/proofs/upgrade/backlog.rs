@@ -16,19 +16,15 @@ const SLOW_BYTES_PER_S: usize = 100_000;
 const FAST_BYTES_PER_S: usize = 100_000_000;
 const TOPIC: &str = "readings";
 
-/// The centre keeps the earlier version, and the broker is Redis.
+/// The centre is upgraded after the gateway. The broker is Redis.
 #[test]
 #[ignore = "needs the program of a release"]
 fn each_reading_arrives_once_and_in_order() {
     let program = Program::new(Version::Earlier);
-    // This command came with 0.1.1.
-    if !program.has_command("backup") {
-        return;
-    }
     let Some(rig) = Rig::new(Setup::Redis) else {
         return;
     };
-    let centre = Node::new(&program, "centre", &[]);
+    let mut centre = Node::new(&program, "centre", &[]);
     let arrivals = Arrivals::watch(&centre);
     let (to_centre, centre_address) = line_to(centre.url());
     let (to_broker, broker_address) = line_to(&rig.url);
@@ -70,6 +66,11 @@ fn each_reading_arrives_once_and_in_order() {
     let last = 2 * READINGS;
     write(&gateway, READINGS + 1..=last, last);
     gateway.kill();
+    centre.terminate();
+    centre.upgrade();
+    centre.start();
+    // This watch starts again at the first reading.
+    let arrivals = Arrivals::watch(&centre);
     for (line, address) in [(&to_centre, centre_address), (&to_broker, broker_address)] {
         line.throttle(FAST_BYTES_PER_S);
         line.open(address);
