@@ -93,7 +93,6 @@ impl Command {
             | Self::Verify(_)
             | Self::Backup(_)
             | Self::Cluster(_)
-            | Self::Bag(_)
             | Self::Version { .. }
             | Self::Completions { .. } => return None,
         })
