@@ -176,20 +176,8 @@ impl Node {
         status.parse().unwrap()
     }
 
-    /// The number of events in all feeds of the replica.
-    pub(crate) fn events(&self) -> u64 {
-        self.feeds()["events"].as_u64().unwrap()
-    }
-
     pub(crate) fn state_hash(&self) -> String {
         self.feeds()["state_hash"].as_str().unwrap().to_owned()
-    }
-
-    /// The number of the last compaction point. 0: there is none, or it is not reduced yet.
-    pub(crate) fn mark(&self) -> u64 {
-        let control = &self.feeds()["control"];
-        let [mark, reduced] = ["mark", "reduced"].map(|name| control[name].as_u64());
-        mark.filter(|_| mark <= reduced).unwrap_or(0)
     }
 
     fn feeds(&self) -> Json {
