@@ -15,7 +15,7 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ inputs.step && 360 || 120 }}
+    timeout-minutes: ${{ inputs.step && 360 || 90 }}
     # The tests install Debian packages, mount a tmpfs and create network namespaces.
     container:
       image: node:22-bookworm

@@ -30,7 +30,7 @@ pub enum Command {
 pub fn run(workspace: &Workspace, command: Command) -> Result<bool, XtaskError> {
     let home = home(workspace);
     match command {
-        Command::Up => Ok(up(workspace, &home, false)?.is_empty()),
+        Command::Up => Ok(up(workspace, &home, &Setup::ALL, false)?.is_empty()),
         Command::Down => down(&home, |_| true),
         Command::Status => status(&home),
     }
@@ -41,9 +41,11 @@ pub fn run(workspace: &Workspace, command: Command) -> Result<bool, XtaskError> 
 /// # Errors
 ///
 /// The errors of [`run`].
-pub fn before_tests(workspace: &Workspace) -> Result<bool, XtaskError> {
+pub fn before_tests(workspace: &Workspace, has_kafka: bool) -> Result<bool, XtaskError> {
+    let mut setups = Setup::ALL.to_vec();
+    setups.retain(|setup| has_kafka || setup.kind() != Kind::Kafka);
     let mut all = true;
-    for kind in up(workspace, &home(workspace), true)? {
+    for kind in up(workspace, &home(workspace), &setups, true)? {
         if kind.is_required()? {
             all = false;
         } else {
@@ -67,7 +69,12 @@ pub(crate) fn home(workspace: &Workspace) -> Home {
 }
 
 /// Returns the kinds that lack a server.
-fn up(workspace: &Workspace, home: &Home, for_tests: bool) -> Result<Vec<Kind>, XtaskError> {
+fn up(
+    workspace: &Workspace,
+    home: &Home,
+    setups: &[Setup],
+    for_tests: bool,
+) -> Result<Vec<Kind>, XtaskError> {
     if let Some(path) = std::env::var_os(BROKERS_VARIABLE) {
         let path = PathBuf::from(path);
         report(&format!(
@@ -79,7 +86,7 @@ fn up(workspace: &Workspace, home: &Home, for_tests: bool) -> Result<Vec<Kind>, 
     let _lock = lock(home)?;
     let mut state = home.state()?;
     let mut missing = Vec::new();
-    for setup in Setup::ALL {
+    for &setup in setups {
         if let Some(started) = state.started(setup) {
             if started.process.is_alive() {
                 report(&format!("{setup}: runs already"));

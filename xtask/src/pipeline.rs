@@ -28,6 +28,7 @@ use std::{
 pub use self::steps::radio;
 use self::{
     run::Run,
+    setup::KAFKA_TOOLS,
     step::{Lane, Step, Suite},
     steps::{BROKERS, STEPS},
     tally::Tally,
@@ -53,7 +54,7 @@ pub struct Options {
     /// Like --all, but leaves out the basic steps, also beside --all or --full
     #[arg(long)]
     rest: bool,
-    /// Like --all, and adds the long forms of the checks
+    /// Like --all, and adds Kafka, the examples, all tests of pages, and the long forms of the checks
     #[arg(long)]
     full: bool,
     /// Fails if a test or a step is skipped
@@ -102,7 +103,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         return Ok(true);
     }
     let start = Instant::now();
-    // The build of the second stage replaces the program that the basic suite runs.
+    // With Kafka, the build of the second stage replaces the program that the basic suite runs.
     let (basic, others): (Vec<_>, Vec<_>) = plan
         .iter()
         .partition(|planned| planned.step.suite == Suite::Basic);
@@ -111,6 +112,12 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     }
     for Planned { step, .. } in &others {
         setup::provide(step.installs)?;
+    }
+    if others
+        .iter()
+        .any(|planned| planned.step.suite == Suite::Long)
+    {
+        setup::provide(&[KAFKA_TOOLS])?;
     }
     let setup_took = start.elapsed();
     for stage in [basic, others] {
@@ -121,6 +128,8 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         {
             run.module = Module::Shipped;
         }
+        run.has_kafka =
+            stage.iter().any(|planned| planned.step.uses_kafka) && (KAFKA_TOOLS.is_there)();
         run.time_limit = options.time_limit.map(Duration::from_secs);
         let run_lane = &|lane| {
             for planned in stage.iter().filter(|planned| planned.step.lane == lane) {

@@ -10,7 +10,7 @@ use cargo_metadata::{Artifact, Message};
 use super::{
     Run,
     run::in_background,
-    setup::KAFKA_TOOLS,
+    steps::SERVER,
     tally::Tally,
     tests::{self, Binary},
 };
@@ -18,11 +18,14 @@ use crate::{Workspace, XtaskError, bench, program::PROGRAM, tidy::EDGE_LAYER};
 
 /// The package whose dev-dependency selects the features that all builds share.
 pub(super) const SHARED_FEATURES: &str = "test-features";
-/// The features that the steps after the basic suite add.
-pub(crate) const FEATURES: &str = "dhlrs-cli/nats,dhlrs-cli/redis,dhlrs-cli/mqtt,dhlrs-cli/meshlog";
-/// The features that are added where the client of Kafka can be compiled.
+/// The features of the tests. The basic suite has them too, so that later steps compile no crate again.
+pub(crate) const FEATURES: &str = "test-features/brokers";
+/// The features that a run with Kafka adds.
 pub(crate) const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls";
-const KAFKA_PACKAGE: &str = "dhlrs-transport-kafka";
+pub(crate) const KAFKA_PACKAGE: &str = "dhlrs-transport-kafka";
+/// The packages whose doctests run in CI. The last one has none, and selects the features.
+pub(crate) const WITH_MAIN_DOCTESTS: [&str; 4] =
+    ["dhlrs", "dhlrs-cluster", "dhlrs-node", SHARED_FEATURES];
 /// The packages whose examples end by themselves.
 const WITH_EXAMPLES: [&str; 4] = [
     "dhlrs",
@@ -38,9 +41,9 @@ pub(super) const AS_WITH_TESTS: [&str; 2] = ["--example", "two_nodes"];
 /// The executables of a build.
 #[derive(Debug, Default)]
 pub(super) struct Built {
-    /// `dhlrs`. Only the step `build` gives it the brokers.
+    /// `dhlrs`. In a run with Kafka, the step `build` adds that client to it.
     pub(super) program: PathBuf,
-    pub(super) examples: Vec<PathBuf>,
+    examples: Vec<PathBuf>,
     pub(super) tests: Vec<Binary>,
 }
 
@@ -76,7 +79,7 @@ pub(super) fn core_packages(workspace: &Workspace) -> impl Iterator<Item = &str>
 /// Compiles the tests of the core crates and of the simulator.
 pub(super) fn core(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut cargo = run.workspace.cargo();
-    cargo.args(["test", "--locked", "--tests"]);
+    cargo.args(["build", "--locked", "--tests"]);
     for package in core_packages(run.workspace).chain([SHARED_FEATURES]) {
         cargo.args(["--package", package]);
     }
@@ -85,38 +88,50 @@ pub(super) fn core(run: &Run<'_>) -> Result<Tally, XtaskError> {
     Ok(Tally::of(true))
 }
 
-/// Compiles the program as `cargo demo` does, and the tests of its commands.
+/// Compiles the program, and the tests of its commands.
 pub(super) fn program(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut cargo = run.workspace.cargo();
-    cargo.args(["test", "--locked", "--test", "it", "--test", "proofs"]);
+    cargo.args(["build", "--locked", "--features", FEATURES]);
+    cargo.args(["--test", "it", "--test", "proofs"]);
     let built = compile(run, cargo)?;
     run.built.get_or_init(|| built);
     Ok(Tally::of(true))
 }
 
-/// Compiles all tests, the examples, and the program with the brokers.
+/// Compiles all tests and the program.
 pub(super) fn all(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let built = compile(run, cargo(run, "test"))?;
+    let built = compile(run, all_tests(run))?;
     tests::require_features(&built)?;
-    let mut tally = Tally::of(true);
-    tally += KAFKA_TOOLS.skip(KAFKA_PACKAGE).unwrap_or_default();
     run.built.get_or_init(|| built);
-    Ok(tally)
+    Ok(Tally::of(true))
 }
 
 /// Like [`all`], with the profile `optimised`.
 pub(super) fn optimised(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let built = compile(
         run,
-        in_background(cargo(run, "test").arg("--profile=optimised")),
+        in_background(all_tests(run).arg("--profile=optimised")),
     )?;
     run.optimised.get_or_init(|| built);
     Ok(Tally::of(true))
 }
 
-/// Runs a command `cargo test` up to its first test.
+/// Compiles the examples, and returns those of [`WITH_EXAMPLES`].
+pub(super) fn examples(run: &Run<'_>) -> Result<Vec<PathBuf>, XtaskError> {
+    let built = compile(run, in_background(cargo(run, "build").arg("--examples")))?;
+    Ok(built.examples)
+}
+
+/// The command that builds all tests, and the one example that a test runs.
+fn all_tests(run: &Run<'_>) -> Command {
+    let mut cargo = cargo(run, "build");
+    cargo.args(["--tests", "--example", SERVER]);
+    cargo
+}
+
+/// Runs a command `cargo build`.
 fn compile(run: &Run<'_>, mut cargo: Command) -> Result<Built, XtaskError> {
-    cargo.args(["--no-run", "--message-format", "json-render-diagnostics"]);
+    cargo.args(["--message-format", "json-render-diagnostics"]);
     let (has_succeeded, output) = run.output("cargo", &mut cargo)?;
     if !has_succeeded {
         return Err(XtaskError::new("the build has failed"));

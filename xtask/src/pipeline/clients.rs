@@ -38,6 +38,40 @@ const PYTHON_SCRIPTS: [&str; 6] = [
     "responses.py",
 ];
 
+const INSPECTOR: Page = Page {
+    folder: "crates/dhlrs-http/tests/page",
+    short: &[("live.test.js", "changes and SIGKILL")],
+};
+const HOOK: Page = Page {
+    folder: "clients/tests/react",
+    short: &[("hook.test.js", "a bound input keeps its letters")],
+};
+const BOARD: Page = Page {
+    folder: "clients/tests/board",
+    short: &[("board.test.js", "two users edit a board")],
+};
+const REPLICAS: Page = Page {
+    folder: "clients/js-replica/test",
+    short: &[
+        ("app.test.js", "two phones work offline"),
+        ("released.test.js", ""),
+    ],
+};
+
+/// The tests that drive one page in a browser.
+struct Page {
+    folder: &'static str,
+    /// The tests that CI runs: a file, and plain words of a test's name. An empty text selects the whole file.
+    short: &'static [(&'static str, &'static str)],
+}
+
+/// The tests of a [`Page`] that a step runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    Short,
+    All,
+}
+
 /// Runs the tests of each client, and lets both work on one store.
 pub(super) fn clients(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
     let folder = new_folder("dhlrs-clients-")?;
@@ -98,31 +132,42 @@ pub(super) fn holders(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError>
 }
 
 /// Drives the inspector in Chromium.
-pub(super) fn inspector(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let jobs = page_tests(run, "crates/dhlrs-http/tests/page", &[])?;
-    Ok(runner::run(run, jobs, 1))
-}
-
-/// Drives the React hook of the manual in Chromium.
-pub(super) fn react(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let modules = install::node(run.workspace, "react", REACT)?;
-    let jobs = page_tests(run, "clients/tests/react", &[("DHLRS_REACT", modules)])?;
-    Ok(runner::run(run, jobs, 1))
-}
-
-/// Drives `examples/board` in Chromium.
-pub(super) fn board(run: &Run<'_>) -> Result<Tally, XtaskError> {
+pub(super) fn inspector(run: &Run<'_>, extent: Extent) -> Result<Tally, XtaskError> {
     Ok(runner::run(
         run,
-        page_tests(run, "clients/tests/board", &[])?,
+        page_tests(run, &INSPECTOR, extent, &[])?,
         1,
     ))
 }
 
-/// Drives replicas in Chromium. The long form has all kills and loads.
-pub(super) fn browser(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
+/// Drives the React hook of the manual in Chromium.
+pub(super) fn react(run: &Run<'_>, extent: Extent) -> Result<Tally, XtaskError> {
+    let modules = install::node(run.workspace, "react", REACT)?;
+    let jobs = page_tests(run, &HOOK, extent, &[("DHLRS_REACT", modules)])?;
+    Ok(runner::run(run, jobs, 1))
+}
+
+/// Drives `examples/board` in Chromium.
+pub(super) fn board(run: &Run<'_>, extent: Extent) -> Result<Tally, XtaskError> {
+    Ok(runner::run(run, page_tests(run, &BOARD, extent, &[])?, 1))
+}
+
+/// Runs all tests of the inspector, the React hook and the board.
+pub(super) fn pages(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let pages = [inspector, react, board].into_iter();
+    pages.map(|page| page(run, Extent::All)).sum()
+}
+
+/// Drives the field application in Chromium, and opens the browser data of releases.
+pub(super) fn browser(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let jobs = page_tests(run, &REPLICAS, Extent::Short, &[])?;
+    Ok(runner::run(run, jobs, 1))
+}
+
+/// Runs all tests of replicas in Chromium, with all kills and loads.
+pub(super) fn phones(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let jobs = replica_tests(run)?.into_iter();
-    Ok(runner::run(run, jobs.map(|job| job.long_if(is_long)), 1))
+    Ok(runner::run(run, jobs.map(Job::long), 1))
 }
 
 /// Drives replicas in Firefox. It calls its makers' services at each start, so its step needs network namespaces.
@@ -151,17 +196,37 @@ pub(super) fn contract(run: &Run<'_>) -> Result<Tally, XtaskError> {
 
 fn replica_tests(run: &Run<'_>) -> Result<Vec<Job>, XtaskError> {
     let vite = install::node(run.workspace, "vite", &[VITE])?.join("vite");
-    page_tests(run, "clients/js-replica/test", &[("DHLRS_VITE", vite)])
+    page_tests(run, &REPLICAS, Extent::All, &[("DHLRS_VITE", vite)])
 }
 
 /// Like [`node_tests`], for tests that drive a browser.
 fn page_tests(
     run: &Run<'_>,
-    folder: &str,
+    page: &Page,
+    extent: Extent,
     variables: &[(&str, PathBuf)],
 ) -> Result<Vec<Job>, XtaskError> {
     let browser = web::browser_variables(run.workspace, run.module)?;
-    node_tests(run, folder, &[&browser, variables].concat())
+    let variables = [&browser, variables].concat();
+    if extent == Extent::All {
+        return node_tests(run, page.folder, &variables);
+    }
+    let mut jobs = Vec::new();
+    for (name, words) in page.short {
+        let file = Path::new(page.folder).join(name);
+        // Node accepts a pattern that matches no test.
+        if !run.workspace.read(&file)?.contains(words) {
+            return Err(XtaskError::new(format!(
+                "{} has no test `{words}`",
+                file.display()
+            )));
+        }
+        let mut node = with_program(run, "node")?;
+        node.args((!words.is_empty()).then(|| format!("--test-name-pattern={words}")));
+        node.arg(&file);
+        jobs.push(Job::new(file.to_string_lossy(), node).envs(&variables));
+    }
+    Ok(jobs)
 }
 
 /// A job for each file `*.test.js` of a directory.

@@ -29,6 +29,21 @@ const GROUPS: &[(&str, &str, Group)] = &[
     ("dhlrs-transport", "", Group::Transports),
 ];
 
+/// The beginnings of the names of the binaries and tests that need Kafka. The step `kafka` runs their short forms.
+const WITH_KAFKA: &[(&str, &str)] = &[
+    ("dhlrs-transport-kafka/", ""),
+    (proofs::BINARY, "topics::kafka::"),
+    ("dhlrs-cli/it", "links::kafka_"),
+    ("dhlrs-cli/it", "links::outages::kafka_"),
+    ("dhlrs-cli/it", "links::secrecy::kafka_"),
+    ("dhlrs-cli/it", "manual::the_sections_with_kafka"),
+];
+
+pub(super) fn needs_kafka(binary: &str, test: &str) -> bool {
+    let mut listed = WITH_KAFKA.iter();
+    listed.any(|(binaries, tests)| binary.starts_with(binaries) && test.starts_with(tests))
+}
+
 /// The tests of the step with this name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Group {

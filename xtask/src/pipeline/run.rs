@@ -12,7 +12,7 @@ use std::{
 
 use dhlrs_broker_testkit::find_program;
 
-use super::{build::Built, runner::Durations, seconds, setup::KAFKA_TOOLS, tally::Tally};
+use super::{build::Built, runner::Durations, seconds, tally::Tally};
 use crate::{Workspace, XtaskError, report, web::Module};
 
 /// The variable from which property tests draw their cases.
@@ -25,7 +25,7 @@ pub(super) const PROGRESS_INTERVAL: Duration = Duration::from_secs(20);
 #[derive(Debug)]
 pub(super) struct Run<'a> {
     pub(super) workspace: &'a Workspace,
-    /// Whether this machine can compile the client of Kafka.
+    /// Whether the builds have the client of Kafka, and the step `brokers` starts its server.
     pub(super) has_kafka: bool,
     /// Set by the step `core`.
     pub(super) core: OnceLock<Built>,
@@ -45,7 +45,7 @@ impl<'a> Run<'a> {
     pub(super) fn new(workspace: &'a Workspace) -> Self {
         Self {
             workspace,
-            has_kafka: (KAFKA_TOOLS.is_there)(),
+            has_kafka: false,
             core: OnceLock::new(),
             built: OnceLock::new(),
             optimised: OnceLock::new(),

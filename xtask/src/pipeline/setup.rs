@@ -141,7 +141,6 @@ const MOSQUITTO: Need = Need {
 const USUAL: &[Need] = &[
     PROCPS,
     PYTHON,
-    KAFKA_TOOLS,
     NODE,
     CHROMIUM,
     FAKETIME,

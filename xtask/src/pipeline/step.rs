@@ -20,6 +20,8 @@ pub(super) struct Step {
     pub(super) needs: &'static [Need],
     /// These are installed before it runs, beside the needs of `--all`.
     pub(super) installs: &'static [Need],
+    /// Whether it adds Kafka to the builds and the brokers of its run.
+    pub(super) uses_kafka: bool,
     pub(super) suite: Suite,
 }
 
@@ -62,6 +64,7 @@ impl Step {
             after: &[],
             needs: &[],
             installs: &[],
+            uses_kafka: false,
             suite: Suite::Rest,
         }
     }
@@ -76,6 +79,13 @@ impl Step {
 
     pub(super) const fn installs(self, installs: &'static [Need]) -> Self {
         Self { installs, ..self }
+    }
+
+    pub(super) const fn with_kafka(self) -> Self {
+        Self {
+            uses_kafka: true,
+            ..self
+        }
     }
 
     pub(super) const fn basic(self) -> Self {

@@ -6,8 +6,9 @@ use dhlrs_broker_testkit::Kind as Broker;
 
 use super::{
     Run,
-    build::{self, AS_WITH_TESTS, SHARED_FEATURES, plain_target},
-    clients, configurations, genro,
+    build::{self, AS_WITH_TESTS, FEATURES, SHARED_FEATURES, WITH_MAIN_DOCTESTS, plain_target},
+    clients::{self, Extent},
+    configurations, genro,
     group::{Group, MANY_HISTORIES},
     installed, platforms, projects,
     proofs::{topics, upgrade},
@@ -59,25 +60,23 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("fmt", Lane::Cargo, "the code is formatted", fmt).needs(&[RUSTFMT]),
     Step::new("tidy", Lane::Cargo, "the rules of the house hold", |run| tidy::run(run.workspace).map(Tally::of)),
     Step::new("scripts", Lane::Logic, "ruff, mypy, eslint and tsc accept the scripts", scripts::check),
-    Step::new(BROKERS, Lane::Brokers, "NATS, Redis and Kafka run, or their tests will be skipped",
-        |run| brokers::before_tests(run.workspace).map(Tally::of)).needs(&[PROCPS]),
+    Step::new(BROKERS, Lane::Brokers, "the brokers run, or their tests will be skipped",
+        |run| brokers::before_tests(run.workspace, run.has_kafka).map(Tally::of)).needs(&[PROCPS]),
     Step::new(MESHLOGD, Lane::Processes, "meshlogd and rnsd are installed, for the tests of the radio", meshlogd).needs(&[PYTHON]),
-    Step::new(BUILD, Lane::Cargo, "the other tests, the examples and the program with brokers compile", build::all),
+    Step::new(BUILD, Lane::Cargo, "the other tests compile", build::all),
     Step::new("web", Lane::Logic, "the module for browsers builds", web).needs(&[NODE]),
     Step::new("edge", Lane::Processes, "tests of files, nodes, the program and the manual",
         |run| tests::of_group(run, Group::Edge)).after(&[BUILD, BROKERS, MESHLOGD]),
     Step::new("transports", Lane::Brokers, "tests of the transports",
         |run| tests::of_group(run, Group::Transports)).after(&[BUILD, BROKERS]).needs(&[PROCPS]),
-    Step::new("genro", Lane::Logic, "the line protocol answers random requests as genro-bag does", genro::compare)
-        .after(&[BUILD]).needs(&[PYTHON]),
-    Step::new("doctests", Lane::Cargo, "the code in the documentation and the README runs", doctests),
-    Step::new("inspector", Lane::Processes, "the live page follows a store through a crash, in Chromium", clients::inspector)
-        .after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
-    Step::new("react", Lane::Processes, "with the React hook of the manual, an input loses no letter and ten tabs write", clients::react)
-        .after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
-    Step::new("board", Lane::Processes, "two users edit a board through a restart, and a third sees none of it", clients::board)
-        .after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
-    Step::new("browser", Lane::Processes, "copies in Chromium keep their writes and converge", |run| clients::browser(run, false))
+    Step::new("doctests", Lane::Cargo, "the code in the README, the guides and the main crates runs", main_doctests),
+    Step::new("inspector", Lane::Processes, "the live page follows a store through a crash, in Chromium",
+        |run| clients::inspector(run, Extent::Short)).after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
+    Step::new("react", Lane::Processes, "with the React hook of the manual, an input loses no letter",
+        |run| clients::react(run, Extent::Short)).after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
+    Step::new("board", Lane::Processes, "two users edit a board through a restart, and a third sees none of it",
+        |run| clients::board(run, Extent::Short)).after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
+    Step::new("browser", Lane::Processes, "two phones in Chromium work offline and converge, and data of releases opens", clients::browser)
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]),
     Step::new("holders", Lane::Brokers, "four languages count under one lock, while members with wrong clocks freeze and die",
         |run| clients::holders(run, false)).after(&[BUILD]).needs(&[PYTHON, NODE, FAKETIME]),
@@ -85,7 +84,6 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON]),
     Step::new("archives", Lane::Brokers, "the archive and the Debian package hold a program that serves",
         |run| installed::packages(run, &run.built()?.program, false)).after(&[BUILD]).installs(&[DEBIAN_TOOLS]).needs(&[DEBIAN_TOOLS]),
-    Step::new("examples", Lane::Brokers, "every example runs and asserts what it shows", examples).after(&[BUILD, BROKERS]),
     Step::new("clients", Lane::Brokers, "the clients for Python and JavaScript lose no update and no type",
         |run| clients::clients(run, false)).after(&[BUILD]).needs(&[PYTHON, NODE]),
     Step::new("configurations", Lane::Logic, "systemd-analyze, nginx, promtool and actionlint accept their files, and each alert fires",
@@ -95,7 +93,16 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("simulated", Lane::Cargo, "Raft, clusters and the radio go through faults, on a simulated clock",
         |run| tests::of_group(run, Group::Simulated)).after(&[BUILD]),
 
-    Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc).long(),
+    Step::new("kafka", Lane::Brokers, "links and topics work through Kafka", kafka)
+        .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).with_kafka().long(),
+    Step::new("kafka-clippy", Lane::Cargo, "no lint complains, with Kafka", clippy).needs(&[CLIPPY, KAFKA_TOOLS]).with_kafka().long(),
+    Step::new("genro", Lane::Logic, "the line protocol answers random requests as genro-bag does", genro::compare)
+        .after(&[BUILD]).needs(&[PYTHON]).long(),
+    Step::new("pages", Lane::Processes, "all tests of the inspector, the React hook and the board pass", clients::pages)
+        .after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]).long(),
+    Step::new("examples", Lane::Cargo, "every example runs and asserts what it shows", examples).after(&[BROKERS]).with_kafka().long(),
+    Step::new("all-doctests", Lane::Cargo, "the code in the documentation of each crate runs", all_doctests).with_kafka().long(),
+    Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc).with_kafka().long(),
     Step::new(PACKAGE, Lane::Cargo, "every crate can be packed for the registry", package).long(),
     Step::new("plain-clippy", Lane::Cargo, "no lint complains, with the default features", plain_clippy).needs(&[CLIPPY]).long(),
     Step::new("benches", Lane::Cargo, "the benchmarks compile, and no lint complains", benches).needs(&[CLIPPY, KAFKA_TOOLS]).long(),
@@ -104,11 +111,11 @@ pub(super) const STEPS: &[Step] = &[
         |run| tests::long_forms(run, false)).after(&[OPTIMISED]).long(),
     Step::new("endurance", Lane::Processes, "the long forms of the other tests",
         |run| tests::long_forms(run, true))
-        .after(&[OPTIMISED, BROKERS, MESHLOGD]).installs(&[SPREADSHEET]).long(),
+        .after(&[OPTIMISED, BROKERS, MESHLOGD]).installs(&[SPREADSHEET]).with_kafka().long(),
     Step::new("production", Lane::Brokers, "topics work on clusters whose servers are killed, and behind a slow line",
         topics::in_production)
-        .after(&[OPTIMISED, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).long(),
-    Step::new("phones", Lane::Processes, "copies in Chromium go through 20 kills and 200 loads", |run| clients::browser(run, true))
+        .after(&[OPTIMISED, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).with_kafka().long(),
+    Step::new("phones", Lane::Processes, "all tests of copies in Chromium pass, with 20 kills and 200 loads", clients::phones)
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
     Step::new("firefox", Lane::Processes, "copies in Firefox keep their writes and converge", clients::firefox)
         .after(&[BUILD, "web"]).installs(&[FIREFOX]).needs(&[NODE, FIREFOX, NAMESPACES]).long(),
@@ -126,7 +133,7 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("project", Lane::Cargo, "a new project without a lock file compiles with all features", projects::all_features)
         .installs(&[SASL]).needs(&[KAFKA_TOOLS, SASL]).long(),
     Step::new("alone", Lane::Cargo, "the README of each crate of the design runs with only the dependencies that it names",
-        projects::alone).after(&[BROKERS]).long(),
+        projects::alone).after(&[BROKERS]).with_kafka().long(),
     Step::new("installed", Lane::Cargo, "installed from Git and from the packed crates, the program runs the demo and serves the inspector",
         installed::check).after(&[PACKAGE]).long(),
     Step::new("dist", Lane::Cargo, "from the archive and from the Debian package, the shipped build runs the demo",
@@ -158,15 +165,27 @@ fn meshlogd(run: &Run<'_>) -> Result<Tally, XtaskError> {
     Ok(Tally::of(true))
 }
 
-fn doctests(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let mut cargo = build::cargo(run, "test");
+fn main_doctests(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut cargo = run.workspace.cargo();
+    cargo.args(["test", "--locked", "--features", FEATURES]);
+    for package in WITH_MAIN_DOCTESTS {
+        cargo.args(["--package", package]);
+    }
+    doctests(run, cargo)
+}
+
+fn all_doctests(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    doctests(run, build::cargo(run, "test"))
+}
+
+fn doctests(run: &Run<'_>, mut cargo: Command) -> Result<Tally, XtaskError> {
     cargo.args(["--doc", "--no-fail-fast"]);
     Ok(runner::run(run, [Job::new("doctests", cargo).slow()], 1))
 }
 
 fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut jobs = Vec::new();
-    for path in &run.built()?.examples {
+    for path in &build::examples(run)? {
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         let mut example = Command::new(path);
         example.current_dir(run.workspace.root());
@@ -220,6 +239,11 @@ fn features(run: &Run<'_>) -> Result<Tally, XtaskError> {
 fn topics(run: &Run<'_>) -> Result<Tally, XtaskError> {
     topics::install_clients(run.workspace)?;
     tests::of_group(run, Group::Topics)
+}
+
+fn kafka(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    topics::install_clients(run.workspace)?;
+    tests::with_kafka(run)
 }
 
 fn clippy(run: &Run<'_>) -> Result<Tally, XtaskError> {
@@ -354,6 +378,13 @@ mod table {
                 let is_earlier = STEPS[..place].iter().any(|earlier| earlier.name == *name);
                 assert!(is_earlier, "{}: {name}", step.name);
             }
+        }
+    }
+
+    #[test]
+    fn only_long_steps_use_kafka() {
+        for step in STEPS.iter().filter(|step| step.uses_kafka) {
+            assert_eq!(step.suite, Suite::Long, "{}", step.name);
         }
     }
 

@@ -10,7 +10,7 @@ use cargo_metadata::Target;
 use super::{
     Run,
     build::{Built, core_packages},
-    group::Group,
+    group::{Group, needs_kafka},
     runner::{self, Job},
     tally::Tally,
 };
@@ -57,17 +57,28 @@ struct Test {
     name: String,
     /// Whether it is marked `#[ignore]`, and so has no short form.
     is_ignored: bool,
+    needs_kafka: bool,
 }
 
-/// Runs the short forms of the tests of one group.
+/// Runs the short forms of the tests of one group, except those that need Kafka.
 pub(super) fn of_group(run: &Run<'_>, group: Group) -> Result<Tally, XtaskError> {
     let built = if group == Group::Logic {
         run.core()?
     } else {
         run.built()?
     };
-    let jobs = select(run, built, |test, own| own == group && !test.is_ignored)?;
+    let jobs = select(run, built, |test, own| {
+        own == group && !test.is_ignored && !test.needs_kafka
+    })?;
     Ok(runner::run(run, jobs, group.workers()))
+}
+
+/// Runs the short forms of the tests that need Kafka.
+pub(super) fn with_kafka(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let jobs = select(run, run.built()?, |test, _| {
+        test.needs_kafka && !test.is_ignored
+    })?;
+    Ok(runner::run(run, jobs, runner::cores()))
 }
 
 /// Runs the long forms of the tests with real time, or of those without.
@@ -130,17 +141,20 @@ impl Binary {
             (_, true) => "bin",
             _ => "lib",
         };
+        let binary = format!("{package}/{target}");
         let ignored = list(&executable, &["--ignored"])?;
         let tests = list(&executable, &[])?.into_iter().map(|name| Test {
             is_ignored: ignored.contains(&name),
+            needs_kafka: needs_kafka(&binary, &name),
             name,
         });
+        let tests = tests.collect();
         Ok(Self {
-            name: format!("{package}/{target}"),
+            name: binary,
             package,
             folder: folder.to_owned(),
             executable,
-            tests: tests.collect(),
+            tests,
         })
     }
 

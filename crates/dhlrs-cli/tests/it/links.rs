@@ -1,5 +1,5 @@
 //! Nodes that are linked over TCP and through brokers.
-#![cfg(all(feature = "nats", feature = "redis", feature = "kafka"))]
+#![cfg(all(feature = "nats", feature = "redis"))]
 
 mod outages;
 mod secrecy;
@@ -27,17 +27,34 @@ fn until(world: &World, server: &Server, words: &[&str], text: &str) {
 }
 
 #[test]
-fn a_line_over_all_transports_carries_reads_watches_and_replicas() {
-    let (Some(nats), Some(redis), Some(kafka)) = (Broker::nats(), Broker::redis(), Broker::kafka())
-    else {
-        return;
-    };
+fn a_line_over_sockets_and_brokers_carries_reads_watches_and_replicas() {
+    if let (Some(nats), Some(redis)) = (Broker::nats(), Broker::redis()) {
+        carries_reads_watches_and_replicas(&[nats, redis]);
+    }
+}
+
+#[test]
+#[cfg(feature = "kafka")]
+fn kafka_joins_a_line_over_all_transports() {
+    if let (Some(nats), Some(redis), Some(kafka)) =
+        (Broker::nats(), Broker::redis(), Broker::kafka())
+    {
+        carries_reads_watches_and_replicas(&[nats, redis, kafka]);
+    }
+}
+
+/// Links nodes in a line: by WebSocket, by TCP, and through each broker.
+fn carries_reads_watches_and_replicas(brokers: &[Broker]) {
     let world = World::new();
     let mut urls = vec![
         "ws://127.0.0.1:0".to_owned(),
         "tcp://127.0.0.1:0".to_owned(),
     ];
-    urls.extend([nats, redis, kafka].map(|broker| format!("{}/{}/hop", broker.url(), realm())));
+    urls.extend(
+        brokers
+            .iter()
+            .map(|broker| format!("{}/{}/hop", broker.url(), realm())),
+    );
     urls.push("tcp://127.0.0.1:0".to_owned());
     let mut line: Vec<Server> = Vec::new();
     for (number, url) in urls.iter().enumerate() {
@@ -49,7 +66,7 @@ fn a_line_over_all_transports_carries_reads_watches_and_replicas() {
         let server = world.serve(&words);
         line.push(server);
     }
-    let (first, last) = (&line[0], &line[5]);
+    let (first, last) = (&line[0], line.last().unwrap());
 
     first.dhlrs(&world, &["set", "//main/valve", "open"]).ok();
     until(&world, last, &["get", "n0/main/main/valve"], "open");

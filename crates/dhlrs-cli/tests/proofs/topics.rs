@@ -52,7 +52,7 @@ proofs! { nats, Nats:
     tended,
     released,
     strong,
-    #[ignore = "Kafka has the short form"] backlog,
+    #[ignore = "Redis has the short form"] backlog,
     #[ignore = "needs minutes; `rooted_topics` of dhlrs-node has it in memory"] growth,
     #[ignore = "starts three servers"] cluster,
 }
@@ -64,7 +64,7 @@ proofs! { redis, Redis:
     never_together,
     tended,
     #[ignore = "NATS has the short form"] strong,
-    #[ignore = "Kafka has the short form"] backlog,
+    backlog,
     #[ignore = "needs minutes; `rooted_topics` of dhlrs-node has it in memory"] growth,
 }
 

@@ -153,11 +153,13 @@ async fn redis_is_killed_and_suspended() {
 }
 
 #[tokio::test]
+#[cfg(feature = "kafka")]
 async fn kafka_is_killed_and_suspended() {
     outlive(Broker::kafka(), Duration::from_secs(2)).await;
 }
 
 #[tokio::test]
+#[cfg(feature = "kafka")]
 #[ignore = "suspends each broker for 20 s"]
 async fn each_broker_is_killed_and_suspended_for_long() {
     for broker in [Broker::nats(), Broker::redis(), Broker::kafka()] {

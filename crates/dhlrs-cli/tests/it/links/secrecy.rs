@@ -5,10 +5,6 @@ use std::{
     net::TcpStream,
 };
 
-use dhlrs::{
-    kafka::KafkaTransport,
-    transport::{Keeps, ReadFrom, Reading, Transport},
-};
 use dhlrs_process_testkit::PATIENCE;
 use dhlrs_transport_testkit::{brokers::Broker, realm};
 
@@ -110,7 +106,11 @@ fn redis_sees_no_path_and_no_value() {
 }
 
 #[tokio::test]
+#[cfg(feature = "kafka")]
 async fn kafka_sees_no_path_and_no_value() {
+    use dhlrs::kafka::KafkaTransport;
+    use dhlrs::transport::{Keeps, ReadFrom, Reading, Transport};
+
     let Some(broker) = Broker::kafka() else {
         return;
     };
