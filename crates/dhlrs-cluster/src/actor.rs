@@ -164,7 +164,7 @@ impl fmt::Display for ActorId {
     }
 }
 
-/// A call, sent as JSON between members. Release a7a8b6a does not send the fields that have a default.
+/// A call, sent as JSON between members.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ActorCall {
     #[serde(flatten)]
@@ -172,14 +172,9 @@ pub(crate) struct ActorCall {
     method: String,
     arguments: String,
     /// A random id by which a [`Cancellation`] refers to this call.
-    #[serde(default)]
     id: u64,
     /// The actors whose methods wait for this call, the outermost first.
-    #[serde(default)]
     callers: Vec<ActorId>,
-    /// Whether the caller understands [`ActorAnswer::Mismatch`], which 0.1.2 and earlier do not.
-    #[serde(default)]
-    tries_others: bool,
 }
 
 impl ActorCall {
@@ -201,7 +196,7 @@ pub(crate) enum ActorAnswer {
     Mismatch(String),
 }
 
-/// Tells a host that the caller no longer waits. A host of the release a7a8b6a ignores this message.
+/// Tells a host that the caller no longer waits.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Cancellation {
     at: ActorId,

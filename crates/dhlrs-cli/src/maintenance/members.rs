@@ -54,20 +54,13 @@ fn roster(report: &NodeReport) -> Result<Vec<RosterRow>, Failure> {
         .stores
         .iter()
         .filter_map(|store| store.cluster.as_ref());
-    let refuse = |what| {
-        Failure::new(
-            FailureKind::Refused(RefusalKind::Unsupported),
-            format!("{node} {what}"),
-        )
-    };
     let Some(mut roster) = shards.next().map(|first| first.roster.clone()) else {
-        return Err(refuse("is not a member of a cluster")
-            .hint("specify a member with --via; the usual one is ws://127.0.0.1:7421"));
+        let message = format!("{node} is not a member of a cluster");
+        return Err(
+            Failure::new(FailureKind::Refused(RefusalKind::Unsupported), message)
+                .hint("specify a member with --via; the usual one is ws://127.0.0.1:7421"),
+        );
     };
-    if roster.is_empty() {
-        return Err(refuse("is too old to list the members")
-            .hint("upgrade it, or specify another member with --via"));
-    }
     for further in shards.flat_map(|shard| &shard.roster) {
         if let Some(row) = roster.iter_mut().find(|row| row.id == further.id) {
             row.lag = row
@@ -162,8 +155,6 @@ async fn set_draining(
             .drain(is_wanted, client.timeout())
             .await
             .map_err(|cause| match cause.refusal() {
-                Some(RefusalKind::Unsupported) => Failure::from(cause)
-                    .hint("stop members of that version one at a time, with SIGTERM"),
                 Some(RefusalKind::NoRoute) => Failure::from(cause).hint(
                     "an unreachable member does not need to be drained: a new member replaces it as a voter",
                 ),
@@ -194,7 +185,7 @@ async fn await_drained(client: &Client, member: &NodeName, json: bool) -> Result
             Some(_) if shards().any(|shard| shard.leader.is_none()) => {
                 "it does not know which member is the leader"
             }
-            Some(_) => "the leader has not confirmed the drain (it may run an older version)",
+            Some(_) => "the leader has not confirmed the drain",
             None if shards().next().is_none() => "it has restarted",
             None => {
                 // Just after transferring leadership, a member still lists itself as the leader.

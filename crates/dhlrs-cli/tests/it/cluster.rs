@@ -18,6 +18,7 @@ use std::fs;
 
 use dhlrs::cluster::{Cluster, ClusterConfig, ClusterErrorKind};
 
+use crate::http::curl;
 use crate::world::Running;
 use member::Site;
 
@@ -62,6 +63,65 @@ fn a_lost_majority_is_recovered_from_the_survivor() {
     drop(survivor);
     site.dhlrs(&["set", "shop/any/shop/new", "2"]).ok();
     assert_eq!(site.dhlrs(&["get", "shop/any/shop/kept"]).ok(), "1\n");
+}
+
+#[test]
+fn a_restarted_quorum_accepts_its_first_lock_ttl_sum_and_idempotency_key() {
+    // Each write gets a new cluster, so that it is the first of its store with a deadline or a key.
+    let writes: [fn(&Site, &str); 4] = [
+        |site, _| {
+            let lock = site.world.dhlrs(&[
+                "lock",
+                "shop/any/shop/crane",
+                "--timeout",
+                "60s",
+                "--via",
+                &site.via(),
+                "--",
+                "echo",
+                "held",
+            ]);
+            assert_eq!(lock.ok(), "held\n");
+        },
+        |site, _| {
+            site.dhlrs(&["set", "shop/any/shop/offer", "1", "--ttl", "1h"])
+                .ok();
+            let left = site.dhlrs(&["expire", "shop/any/shop/offer"]).ok();
+            assert!(left.starts_with("59m") || left.starts_with("1h"), "{left}");
+        },
+        |site, _| {
+            let sum = site.dhlrs(&["add", "shop/any/shop/stock", "2", "--sum"]);
+            assert_eq!(sum.ok(), "7\n");
+        },
+        |site, http| {
+            let add = format!(
+                "-H 'Idempotency-Key: first' -H 'Content-Type: application/json' -d 2 '{http}/v2/stores/shop/stock?add'"
+            );
+            for _ in 0..2 {
+                curl(&site.world, &add).ok();
+            }
+            assert_eq!(site.dhlrs(&["get", "shop/any/shop/stock"]).ok(), "7\n");
+        },
+    ];
+    for write in writes {
+        let site = Site::new();
+        let members = site.three();
+        site.dhlrs(&["set", "shop/any/shop/stock", "5"]).ok();
+        drop(members);
+
+        let members = [
+            site.spawn(site.serve(&["--http", "127.0.0.1:0"])),
+            site.start(),
+        ];
+        for member in &members {
+            member.says("shop: ready, 2 of 3");
+        }
+        let line = members[0].says(" http://");
+        write(
+            &site,
+            line.rsplit(' ').next().unwrap().trim_end_matches('/'),
+        );
+    }
 }
 
 #[test]

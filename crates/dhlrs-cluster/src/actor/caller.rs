@@ -69,7 +69,6 @@ impl ActorRef {
             arguments,
             id: dhlrs_raft::random()?,
             callers: self.callers()?,
-            tries_others: true,
         };
         let unknown = |why: &dyn std::fmt::Display| {
             ClusterError::new(

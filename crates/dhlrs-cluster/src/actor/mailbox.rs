@@ -59,11 +59,7 @@ impl Letter {
 
     /// Fails a call that has not begun, and that another version of the program may be able to run.
     pub(super) fn pass_on(self, error: &ClusterError) {
-        if self.call.tries_others {
-            self.answer(ActorAnswer::Mismatch(error.message().to_owned()));
-        } else {
-            self.fail(error);
-        }
+        self.answer(ActorAnswer::Mismatch(error.message().to_owned()));
     }
 
     pub(super) fn refuse(self, message: String) {

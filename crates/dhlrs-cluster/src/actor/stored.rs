@@ -13,7 +13,7 @@ use crate::lock::{Held, fenced_error};
 use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
 
 /// An actor state larger than this is sent whole, not as a difference. A state therefore cannot grow beyond the size of
-/// one write, which is the limit for hosts of earlier releases.
+/// one write.
 const COMPARED_BYTES_MAX: usize = MESSAGE_BYTES_MAX / 8 * 7;
 
 /// The path of an actor's state, and the lock that must be held to write the state. The saved tree is that of the local replica.

@@ -91,9 +91,7 @@ pub(crate) async fn wake_delayed(process: Arc<Process>) {
     loop {
         sleep(ROUND_TIME).await;
         let (status, mut before) = (process.member().status(), std::mem::take(&mut schedules));
-        // A leader of release a7a8b6a does not support delays, so members of newer releases move due jobs to `ready` on
-        // that leader's behalf.
-        if !status.leads && !status.has_old_leader {
+        if !status.leads {
             continue;
         }
         let Ok((tree, _)) = process.first.copy() else {

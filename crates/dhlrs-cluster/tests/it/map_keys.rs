@@ -147,7 +147,7 @@ async fn the_newest_time_of_a_key_holds_whether_the_map_or_the_store_has_set_it(
         let left = store.time_to_live(format!("maps.m.{key}")).await.unwrap();
         assert_eq!(left.map(|left| left.as_secs().div_ceil(3_600)), expected);
     }
-    // A released leader would go by the attribute.
+    // A stale attribute would name an expiry that does not apply.
     let (tree, _) = store.published().unwrap();
     let key = tree.node(&"maps.m.1".parse().unwrap()).unwrap();
     assert_eq!(key.attribute("expires"), None);

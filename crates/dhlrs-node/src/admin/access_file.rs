@@ -30,9 +30,6 @@ pub(crate) struct AccessFile {
     /// The effective rights, if removals from other members could not be written to the file.
     /// `None`: the file is up to date.
     unwritten: Option<KeyRights>,
-    /// The keys whose last line a command has removed. A removal note alone does not prove this: the note may come from
-    /// an earlier, partial removal.
-    pub(super) shut_out: BTreeSet<PublicKey>,
     pub(super) listed: ListedKeys,
     /// `None`: the node has no data directory.
     copy: Option<AccessCopy>,
@@ -84,7 +81,6 @@ impl AccessFile {
             copy: data_dir
                 .map(|dir| AccessCopy::open(dir, (!is_awaited).then(|| text.to_string()))),
             digest: text.rights().digest(),
-            shut_out: text.rights().removed().collect(),
             text,
             unwritten: None,
             listed,
@@ -116,7 +112,6 @@ impl AccessFile {
         });
         let (watch, text) = installing.await.map_err(|error| error.to_string())??;
         (self.watch, self.is_awaited) = (watch, false);
-        self.shut_out = text.rights().removed().collect();
         self.take(text, author).await;
         Ok(())
     }
@@ -241,8 +236,6 @@ impl AccessFile {
             .await
             .map_err(|error| Refusal::new(RefusalKind::Unavailable, error))??;
         self.take(found, BY_HAND).await;
-        // `take` keeps only the keys that the edit has removed.
-        self.shut_out.extend(self.text.lines().map(|line| line.key));
         self.take(edited, author).await;
         Ok(outcome)
     }
@@ -252,7 +245,6 @@ impl AccessFile {
         log_changes(&self.text, &text, author);
         let rights = text.rights();
         self.digest = rights.digest();
-        self.shut_out = &self.shut_out & &rights.removed().collect();
         self.text = text;
         if self.unwritten.is_some() && self.text_in_force() == self.text {
             self.unwritten = None;

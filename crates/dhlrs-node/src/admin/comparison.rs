@@ -13,9 +13,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::access_file::AccessFile;
+use super::first_copy;
 use super::lines_by_key::LinesByKey;
 use super::round::{Answer, NO_DIGEST, Round};
-use super::{first_copy, members};
 use crate::api::node_handle::NodeHandle;
 use crate::mailbox::neighbours::Neighbours;
 
@@ -34,8 +34,6 @@ pub(super) struct Comparison {
     /// The round in flight. It runs separately from the admin task, which answers other members'
     /// rounds.
     round: JoinSet<Round>,
-    /// The digest sent in this round. Members whose digest matches are omitted from the round's answers.
-    digest: [u8; 32],
     /// For each member, the keys whose rights differ, and since when.
     differing: BTreeMap<NodeName, BTreeMap<PublicKey, Instant>>,
     /// The time since which this member has known a leader, and has had no access file. `None`: it has a file, or knows
@@ -50,12 +48,11 @@ impl Comparison {
             links: node.shared.neighbours.clone(),
             node,
             round: JoinSet::new(),
-            digest: NO_DIGEST,
             stalled_since: None,
             differing: BTreeMap::new(),
         };
         if let Some(file) = file.filter(|file| file.is_member) {
-            comparison.begin_round(file, Vec::new());
+            comparison.begin_round(file);
         }
         comparison
     }
@@ -70,15 +67,12 @@ impl Comparison {
     pub(super) async fn conclude(&mut self, file: &mut AccessFile, round: Round) {
         self.obtain(file, &round).await;
         if file.is_awaited {
-            return self.begin_round(file, Vec::new());
+            return self.begin_round(file);
         }
         let mut earlier = std::mem::take(&mut self.differing);
-        let mut missed = Vec::new();
-        let mut listed_elsewhere = BTreeSet::new();
         for (member, answer) in round.answers {
-            let is_released = matches!(answer, Answer::Released(_));
             let (obstacle, theirs) = match answer {
-                Answer::Rights(theirs) | Answer::Released(theirs) => {
+                Answer::Rights(theirs) => {
                     let author = format!("the member {member}");
                     let refusal = file.take_removals(&author, &theirs).await.err();
                     let why = refusal.map(|why| {
@@ -99,12 +93,6 @@ impl Comparison {
             let (here, there) = (LinesByKey::new(&ours), LinesByKey::new(&theirs));
             let known = earlier.remove(&member).unwrap_or_default();
             let keys = self.settled(&member, here.differences(&there), &known);
-            if is_released {
-                let removed = file.shut_out.intersection(&keys).copied();
-                missed.extend(removed.map(|key| (member.clone(), key)));
-            } else {
-                listed_elsewhere.extend(there.keys());
-            }
             let names = Vec::from_iter(keys.iter().map(|&key| {
                 let name = here.name(key).or_else(|| there.name(key));
                 name.map_or_else(|| key.to_string(), |name| name.to_string())
@@ -120,9 +108,7 @@ impl Comparison {
         for member in earlier.keys() {
             self.report(member, None).await;
         }
-        // This member may have missed that a key was added again.
-        missed.retain(|(_, key)| file.digest == self.digest && !listed_elsewhere.contains(key));
-        self.begin_round(file, missed);
+        self.begin_round(file);
     }
 
     /// Tries to get an awaited file, and reports a lasting obstacle.
@@ -170,8 +156,7 @@ impl Comparison {
             .await;
     }
 
-    /// `missed` contains the removed keys that members of an earlier release still list.
-    fn begin_round(&mut self, file: &AccessFile, missed: Vec<(NodeName, PublicKey)>) {
+    fn begin_round(&mut self, file: &AccessFile) {
         let (digest, pause) = if file.is_awaited {
             (NO_DIGEST, Duration::ZERO)
         } else {
@@ -179,14 +164,7 @@ impl Comparison {
         };
         let (node, mut links) = (self.node.clone(), self.links.clone());
         self.links.mark_unchanged();
-        self.digest = digest;
         self.round.spawn(async move {
-            for (member, key) in missed {
-                // After a failure, the next round finds the key again.
-                if members::remove(&node, &member, key).await.is_err() {
-                    break;
-                }
-            }
             let _ = timeout(pause, links.changed()).await;
             sleep(LINK_PAUSE).await;
             Round::run(&node, digest).await

@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_wire::access::{
-    AccessChange, AccessEdit, AdminReply, AdminRequest, Holder, KeyRights, MemberOutcome,
+    AccessChange, AccessEdit, AdminReply, AdminRequest, KeyRights, MemberOutcome,
 };
 use dhlrs_wire::{ClusterReport, Refusal, RefusalKind, RosterRow};
 use futures_util::future::join_all;
 
-use super::lines_by_key::LinesByKey;
 use super::refusal_of;
 use super::round::{self, Answer, NO_DIGEST};
 use crate::api::node_handle::NodeHandle;
@@ -85,67 +83,17 @@ pub(super) fn linked_name<'a>(node: &NodeHandle, member: &'a RosterRow) -> Optio
         .filter(|name| node.shared.neighbours.borrow().is_linked(name))
 }
 
-pub(super) async fn remove(
-    node: &NodeHandle,
-    member: &NodeName,
-    key: PublicKey,
-) -> Result<bool, Error> {
-    let removal = AccessEdit::Remove {
-        holder: Holder::Key(key, None),
-        places: Vec::new(),
-    };
-    edit(node, member, removal).await
-}
-
 /// Returns whether the member's file has changed.
 async fn update_one(node: &NodeHandle, member: &RosterRow, update: &Update) -> Result<bool, Error> {
     let member = linked_name(node, member)
         .ok_or_else(|| Refusal::new(RefusalKind::NoRoute, "it is unreachable"))?;
-    let rights = match update {
-        Update::Edit(asked) => return edit(node, member, asked.clone()).await,
-        Update::Replace(rights) => rights,
+    let request = match update {
+        Update::Edit(edit) => AdminRequest::Edit {
+            edit: edit.clone(),
+            at_all_members: false,
+        },
+        Update::Replace(rights) => AdminRequest::Replace(rights.clone()),
     };
-    match ask(node, member, AdminRequest::Replace(rights.clone())).await {
-        Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => {
-            replace_by_edits(node, member, rights).await
-        }
-        answer => answer,
-    }
-}
-
-/// Replaces a member's rights through individual edits. Used for members of protocol level 5.
-async fn replace_by_edits(
-    node: &NodeHandle,
-    member: &NodeName,
-    rights: &KeyRights,
-) -> Result<bool, Error> {
-    let theirs = node.rights_at(member, MEMBER_TIMEOUT).await?;
-    let keys = LinesByKey::new(rights).differences(&LinesByKey::new(&theirs));
-    // All removals come first, because a name may have moved to another key.
-    for key in &keys {
-        remove(node, member, *key).await?;
-    }
-    for line in &rights.lines {
-        if keys.contains(&line.key) {
-            let addition = AccessEdit::Add {
-                holder: Holder::Key(line.key, line.name.clone()),
-                permits: vec![line.permit.clone()],
-            };
-            edit(node, member, addition).await?;
-        }
-    }
-    Ok(!keys.is_empty())
-}
-
-async fn edit(node: &NodeHandle, member: &NodeName, edit: AccessEdit) -> Result<bool, Error> {
-    let request = AdminRequest::Edit {
-        edit,
-        at_all_members: false,
-    };
-    ask(node, member, request).await
-}
-
-async fn ask(node: &NodeHandle, member: &NodeName, request: AdminRequest) -> Result<bool, Error> {
     let reply = node.administer(member, request, MEMBER_TIMEOUT).await?;
     Ok(matches!(reply, AdminReply::Edited(change) if change.has_changed))
 }

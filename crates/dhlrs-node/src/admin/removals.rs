@@ -1,5 +1,4 @@
-//! The notes `# removals KEY[=NAME] COUNT` of an access file. Earlier releases treat them as
-//! comments.
+//! The notes `# removals KEY[=NAME] COUNT` of an access file.  
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -23,8 +23,6 @@ pub(super) struct Round {
 
 pub(super) enum Answer {
     Rights(KeyRights),
-    /// The member uses protocol level 5, so it neither records nor requests removals.
-    Released(KeyRights),
     /// The member has yet to copy an access file.
     Awaits,
     /// The member runs without an access file.
@@ -59,7 +57,7 @@ impl Round {
 impl Answer {
     pub(super) const fn rights(&self) -> Option<&KeyRights> {
         match self {
-            Self::Rights(rights) | Self::Released(rights) => Some(rights),
+            Self::Rights(rights) => Some(rights),
             Self::Awaits | Self::NoFile => None,
         }
     }
@@ -73,17 +71,11 @@ pub(super) async fn ask(node: &NodeHandle, member: &NodeName, digest: [u8; 32]) 
     let error = match node.administer(member, request, MEMBER_TIMEOUT).await {
         Ok(AdminReply::Rights(rights)) => return rights.map(Answer::Rights),
         Ok(_) => return None,
-        Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => {
-            match node.rights_at(member, MEMBER_TIMEOUT).await {
-                Ok(rights) => return Some(Answer::Released(rights)),
-                Err(error) => error,
-            }
-        }
         Err(error) => error,
     };
     match error.refusal()? {
         RefusalKind::Missing => Some(Answer::Awaits),
-        RefusalKind::Invalid | RefusalKind::Unsupported => Some(Answer::NoFile),
+        RefusalKind::Invalid => Some(Answer::NoFile),
         _ => None,
     }
 }

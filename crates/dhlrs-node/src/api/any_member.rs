@@ -25,7 +25,7 @@ impl StoreHandle {
     ///
     /// # Errors
     ///
-    /// `Unsupported` from a member of an earlier release; `NoRoute`, `Timeout`.
+    /// `NoRoute`, `Timeout`.
     #[doc(hidden)]
     pub async fn drain(&self, is_wanted: bool, timeout: Duration) -> Result<(), Error> {
         self.ask(AnyRequest::Drain { is_wanted }, timeout)

@@ -256,7 +256,7 @@ impl NodeHandle {
         }
     }
 
-    /// Returns the rights in the access file of a neighbour. Earlier releases do not record removals.
+    /// Returns the rights in the access file of a neighbour.
     ///
     /// # Errors
     ///
@@ -264,15 +264,8 @@ impl NodeHandle {
     #[doc(hidden)]
     pub async fn rights_at(&self, node: &NodeName, timeout: Duration) -> Result<KeyRights, Error> {
         let request = AdminRequest::Rights { unless: None };
-        let reply = match self.administer(node, request, timeout).await {
-            Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => {
-                self.administer(node, AdminRequest::List, timeout).await?
-            }
-            reply => reply?,
-        };
-        match reply {
+        match self.administer(node, request, timeout).await? {
             AdminReply::Rights(Some(rights)) => Ok(rights),
-            AdminReply::Lines(lines) => Ok(KeyRights::new(lines, Vec::new())),
             _ => Err(Error::unexpected()),
         }
     }

@@ -1,8 +1,7 @@
 //! The floor: the commit that a rolled-back member has to reach. A file preserves the floor across restarts.
 //!
-//! The file is `MEMBER-TERM-INDEX.floor`, beside the log: earlier releases refuse an unknown record, but ignore an
-//! unknown file. The file is empty, so a crash cannot tear it. Its name includes the member id, so the floor does not
-//! apply to a new member created by recovery.
+//! The file is `MEMBER-TERM-INDEX.floor`, beside the log. The file is empty, so a crash cannot tear it. Its name
+//! includes the member id, so the floor does not apply to a new member created by recovery.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::mutex::lock;
-use crate::protocol::format::encode;
+use crate::protocol::format::encode_plain;
 use crate::protocol::message::{Answer, Call};
 use crate::protocol::raft_config::{MemberId, random};
 use crate::state::Shared;
@@ -61,7 +61,7 @@ impl Pacer {
             .checked_sub(round_trip)
             .map_or(round_trip, |spare| (spare / 2).max(heartbeat / 10));
         let transfer = random().map_err(|_| CallError::NotDelivered)?;
-        let (mut rest, mut offset) = (Bytes::from(encode(&call)), 0);
+        let (mut rest, mut offset) = (Bytes::from(encode_plain(&call)), 0);
         let vote = shared.journal.vote();
         loop {
             // Stop if the vote has changed. openraft does not cancel the calls of a deposed leader, so this transfer
@@ -97,11 +97,10 @@ impl Pacer {
     }
 }
 
-/// Returns the round-trip time to a member. `None`: the member has no link, or its release does not support parts.
+/// Returns the round-trip time to a member. `None`: the member has no link.
 fn round_trip_to(shared: &Shared, member: MemberId) -> Option<Duration> {
     let links = lock(&shared.links);
     let (_, link) = links.to(member)?;
-    link.info.as_ref()?.details.as_ref()?;
     Some(link.round_trip().unwrap_or_default())
 }
 

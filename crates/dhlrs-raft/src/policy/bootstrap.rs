@@ -48,9 +48,7 @@ impl Founding {
 }
 
 fn voting(linked: &[MemberInfo]) -> impl Iterator<Item = &MemberInfo> {
-    linked
-        .iter()
-        .filter(|info| !info.has(|details| details.never_votes))
+    linked.iter().filter(|info| !info.never_votes)
 }
 
 #[cfg(test)]
@@ -59,16 +57,12 @@ mod tests {
 
     fn info(id: MemberId, group: Option<u64>, founder: Option<MemberId>) -> MemberInfo {
         MemberInfo {
-            format: 1,
             id,
             group,
             founder,
-            has_incarnation: false,
-            is_closing: false,
             shards: 1,
             size: 3,
-            away: [].into(),
-            details: None,
+            ..MemberInfo::default()
         }
     }
 

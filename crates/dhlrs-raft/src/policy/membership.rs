@@ -27,9 +27,6 @@ pub(crate) struct View {
     pub(crate) leaving: BTreeSet<MemberId>,
     /// The other members that are in neither `away` nor `leaving`, and keep up with the log.
     pub(crate) current: BTreeSet<MemberId>,
-    /// The members that run release a7a8b6a. As the only voter, such a member would never hand over
-    /// its vote.
-    pub(crate) old: BTreeSet<MemberId>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -68,11 +65,7 @@ impl View {
     /// other voters can still vote.
     fn wanted_voters(&self) -> BTreeSet<MemberId> {
         let mut voters = self.voters.clone();
-        let mut candidates = self
-            .learners
-            .intersection(&self.current)
-            .copied()
-            .filter(|id| self.size > 1 || !self.old.contains(id));
+        let mut candidates = self.learners.intersection(&self.current).copied();
         let outgoing = self.away.difference(&self.leaving).chain(&self.leaving);
         for id in outgoing.filter(|id| self.voters.contains(id)) {
             if voters.len() <= self.size {
@@ -108,7 +101,6 @@ mod tests {
             linked: present().chain(strangers).map(|id| (*id, false)).collect(),
             away: away.iter().copied().collect(),
             leaving: BTreeSet::new(),
-            old: BTreeSet::new(),
             current: present().copied().collect(),
         };
         view.next_change()
@@ -119,8 +111,8 @@ mod tests {
     }
 
     #[test]
-    fn a_sole_vote_passes_only_to_a_member_that_can_pass_it_on() {
-        let mut view = View {
+    fn a_sole_voter_that_leaves_passes_its_vote_on() {
+        let view = View {
             size: 1,
             voters: [1].into(),
             learners: [2].into(),
@@ -129,8 +121,6 @@ mod tests {
             ..View::default()
         };
         assert_eq!(view.wanted_voters(), [2].into());
-        view.old.insert(2);
-        assert_eq!(view.wanted_voters(), [1].into());
     }
 
     #[test]

@@ -78,7 +78,7 @@ pub(crate) struct PlainMeta {
     membership: PlainMembership,
 }
 
-/// A type that is encoded on its own, and may contain entries.
+/// A type that is stored on its own, and may contain entries.
 pub(crate) trait HasEntries: Serialize + DeserializeOwned {
     fn entries(&self) -> &[PlainEntry];
     fn entries_mut(&mut self) -> &mut [PlainEntry];
@@ -138,7 +138,7 @@ pub(crate) fn encode_plain(value: &impl Serialize) -> Vec<u8> {
 }
 
 /// Gives commit groups the attributions that were encoded after them.
-pub(crate) fn add_attributions(entries: &mut [PlainEntry], rest: &[u8]) {
+fn add_attributions(entries: &mut [PlainEntry], rest: &[u8]) {
     let tickets = entries
         .iter_mut()
         .filter_map(|entry| match &mut entry.payload {

@@ -1,22 +1,21 @@
-//! The messages between members. Variants and fields are only ever added at the end.
+//! The messages between members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use dhlrs_store::MemoryPressure;
+use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::format::{
-    HasEntries, MemberRecord, PlainEntry, PlainLogId, PlainMeta, PlainVote, add_attributions,
-    encode, encode_plain,
+    MemberRecord, PlainEntry, PlainLogId, PlainMeta, PlainVote, encode_plain,
 };
-use crate::protocol::raft_config::{GroupId, MemberId};
+use crate::protocol::raft_config::{Entry, GroupId, MemberId};
 
-/// The version of the messages and of the entries.
-pub(crate) const FORMAT: u16 = 1;
+/// The version of the messages.
+pub(crate) const FORMAT: u16 = 2;
 
-/// The call id reserved for a call that needs no answer. Release a7a8b6a answers such a call anyway, and the caller
-/// ignores the answer.
+/// The call id reserved for a call that needs no answer.
 pub(crate) const NOTICE: u64 = 0;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -39,71 +38,13 @@ pub(crate) enum Message {
 
 impl Message {
     pub(crate) fn encode(&self) -> Bytes {
-        match self {
-            Self::Info(MemberInfo {
-                details: Some(details),
-                ..
-            }) => {
-                encode_plain(&(self, details, details.memory, details.level, details.checks)).into()
-            }
-            _ => encode(self).into(),
-        }
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        let (mut message, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
-        if let Self::Call { .. } = message {
-            add_attributions(message.entries_mut(), rest);
-        }
-        if let Self::Info(info) = &mut message {
-            info.details = postcard::take_from_bytes(rest).ok().map(|(details, rest)| {
-                let (memory, level, checks) = postcard::from_bytes(rest).unwrap_or_default();
-                Details {
-                    memory,
-                    level,
-                    checks,
-                    ..details
-                }
-            });
-        }
-        Some(message)
-    }
-}
-
-impl HasEntries for Message {
-    fn entries(&self) -> &[PlainEntry] {
-        match self {
-            Self::Call { call, .. } => call.entries(),
-            _ => &[],
-        }
-    }
-
-    fn entries_mut(&mut self) -> &mut [PlainEntry] {
-        match self {
-            Self::Call { call, .. } => call.entries_mut(),
-            _ => &mut [],
-        }
-    }
-}
-
-impl HasEntries for Call {
-    fn entries(&self) -> &[PlainEntry] {
-        match self {
-            Self::Append { entries, .. } => entries,
-            _ => &[],
-        }
-    }
-
-    fn entries_mut(&mut self) -> &mut [PlainEntry] {
-        match self {
-            Self::Append { entries, .. } => entries,
-            _ => &mut [],
-        }
+        encode_plain(self).into()
     }
 }
 
 /// A member's status report. It is sent when a link opens, and when it changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(Default))]
 pub(crate) struct MemberInfo {
     pub(crate) format: u16,
     pub(crate) id: MemberId,
@@ -117,14 +58,6 @@ pub(crate) struct MemberInfo {
     pub(crate) size: usize,
     /// The members that do not answer the sender. Empty unless the sender is the leader.
     pub(crate) away: BTreeSet<MemberId>,
-    /// Additional fields, encoded after the message, where the first release ignores them. `None`: the member runs that
-    /// release.
-    #[serde(skip)]
-    pub(crate) details: Option<Details>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Details {
     pub(crate) version: String,
     /// The URL at which the process listens. `None`: the process is not listening yet.
     pub(crate) address: Option<String>,
@@ -146,14 +79,8 @@ pub(crate) struct Details {
     pub(crate) disk_needs_timeout_s: Option<u64>,
     /// The leader's view of each member. Empty unless the sender is the leader.
     pub(crate) standings: BTreeMap<MemberId, Standing>,
-    /// Encoded after the other fields. Releases up to 0.1.2 neither send nor read it.
-    #[serde(skip)]
     pub(crate) memory: MemoryPressure,
-    /// The protocol level, encoded after `memory`. 0: the member runs 0.1.2 or earlier.
-    #[serde(skip)]
-    pub(crate) level: u16,
-    /// See [`MemberOptions::checks`](crate::MemberOptions::checks). Encoded after `level`.
-    #[serde(skip)]
+    /// See [`MemberOptions::checks`](crate::MemberOptions::checks).
     pub(crate) checks: u64,
 }
 
@@ -179,22 +106,13 @@ impl MemberInfo {
         !is_other_group && self.shards == member.shards && self.format == FORMAT
     }
 
-    pub(crate) fn has(&self, detail: impl FnOnce(&Details) -> bool) -> bool {
-        self.details.as_ref().is_some_and(detail)
-    }
-
     /// Whether the member wants neither a vote nor leadership.
     pub(crate) fn is_leaving(&self) -> bool {
-        self.is_closing || self.has(|details| details.is_draining || details.never_votes)
-    }
-
-    /// A member that does not report its progress is assumed to be caught up.
-    pub(crate) fn is_current(&self) -> bool {
-        !self.has(|details| !details.is_current)
+        self.is_closing || self.is_draining || self.never_votes
     }
 
     pub(crate) fn standing_of(&self, member: MemberId) -> Option<&Standing> {
-        self.details.as_ref()?.standings.get(&member)
+        self.standings.get(&member)
     }
 }
 
@@ -203,7 +121,7 @@ pub(crate) enum Call {
     Append {
         vote: PlainVote,
         previous: Option<PlainLogId>,
-        entries: Vec<PlainEntry>,
+        entries: Vec<SentEntry>,
         committed: Option<PlainLogId>,
     },
     Vote {
@@ -234,14 +152,44 @@ pub(crate) enum Call {
     ReadIndex,
     /// An application call, for example to an actor.
     Application(Bytes),
-    /// A part of an encoded append or chunk, for a member with [`Details`]. The answer to the last part is the answer
-    /// to the whole call.
+    /// A part of an encoded append or chunk. The answer to the last part is the answer to the whole call.
     Part {
         transfer: u64,
         offset: u64,
         bytes: Bytes,
         is_last: bool,
     },
+}
+
+/// An entry in an append.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SentEntry {
+    entry: PlainEntry,
+    /// The principals and times of the entry's revisions. Empty if the entry has none.
+    attributions: Bytes,
+}
+
+impl From<&Entry> for SentEntry {
+    fn from(entry: &Entry) -> Self {
+        let attributions = match &entry.payload {
+            EntryPayload::Normal(ticket) => ticket.attributions.clone(),
+            EntryPayload::Blank | EntryPayload::Membership(_) => Bytes::new(),
+        };
+        Self {
+            entry: entry.into(),
+            attributions,
+        }
+    }
+}
+
+impl From<SentEntry> for Entry {
+    fn from(sent: SentEntry) -> Self {
+        let mut entry = Self::from(sent.entry);
+        if let EntryPayload::Normal(ticket) = &mut entry.payload {
+            ticket.attributions = sent.attributions;
+        }
+        entry
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -266,6 +214,7 @@ pub(crate) enum Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protocol::format::{Record, decode};
     use crate::protocol::raft_config::{Membership, SnapshotMeta, StoredMembership, Vote};
 
     const LAST: Option<PlainLogId> = Some(PlainLogId { term: 2, index: 3 });
@@ -329,6 +278,25 @@ mod tests {
                 [&[1, 9, 8, 7, 6], bytes].concat(),
                 "{message:?}"
             );
+        }
+    }
+
+    #[test]
+    fn a_stored_entry_is_sent_whole_with_or_without_attributions() {
+        let plain: &[u8] = &[2, 2, 3, 1, 9, 2, 7, 8];
+        let attributed: &[u8] = &[2, 2, 3, 1, 9, 2, 7, 8, 1, 1, 4];
+        for (record, attributions) in [(plain, &[][..]), (attributed, &[4])] {
+            let Some(Record::Entry(stored)) = decode(record) else {
+                panic!("{record:?} is not an entry");
+            };
+            let bytes = encode_plain(&SentEntry::from(&Entry::from(stored)));
+            let received = Entry::from(postcard::from_bytes::<SentEntry>(&bytes).unwrap());
+            let EntryPayload::Normal(ticket) = received.payload else {
+                panic!("{record:?} has lost its commit group");
+            };
+            assert_eq!((received.log_id.index, ticket.lead), (3, 9));
+            assert_eq!(ticket.records, [7, 8][..]);
+            assert_eq!(ticket.attributions, attributions);
         }
     }
 

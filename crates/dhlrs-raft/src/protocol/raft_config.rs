@@ -21,8 +21,7 @@ pub(crate) type GroupId = u64;
 pub(crate) struct Ticket {
     pub(crate) lead: u64,
     pub(crate) records: Bytes,
-    /// The principals and times of the revisions. They are encoded after the enclosing record or message, where releases up
-    /// to 0.1.2 ignore them.
+    /// The principals and times of the revisions. In the log, they follow the enclosing record, and may be absent.
     #[serde(skip)]
     pub(crate) attributions: Bytes,
 }

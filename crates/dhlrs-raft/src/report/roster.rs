@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use dhlrs_path::NodeName;
 use dhlrs_store::{GroupFacts, MemoryPressure};
-use dhlrs_wire::{MemberRole, MemberState, Problem, ProblemKind, RosterRow, SERIES_LEVEL};
+use dhlrs_wire::{MemberRole, MemberState, Problem, ProblemKind, RosterRow};
 
-use crate::protocol::message::{Details, MemberInfo};
+use crate::protocol::message::MemberInfo;
 use crate::protocol::raft_config::{MemberId, Membership};
 use crate::state::Shared;
 use crate::state::calls::Links;
-use crate::timers::{ELECTION_TIMEOUT, HEARTBEAT_TIME, ms};
+use crate::timers::{HEARTBEAT_TIME, ms};
 
 pub(crate) struct Roster<'a> {
     shared: &'a Shared,
@@ -46,29 +46,14 @@ impl<'a> Roster<'a> {
         let running = self.voters.iter().filter_map(|id| self.running(*id));
         let lacks_memory = running
             .clone()
-            .any(|info| info.has(|details| details.memory == MemoryPressure::Full));
-        let (low, roomy): (Vec<_>, Vec<_>) =
-            running.partition(|info| info.has(|details| details.lacks_room));
-        let agrees = |details: &Details| {
-            details.never_votes || details.outlets == self.shared.options.outlets
-        };
-        let mut heard = self
-            .accounts
-            .iter()
-            .filter_map(|(id, info)| info.or_else(|| Some(&self.links.departed.get(id)?.1)));
+            .any(|info| info.memory == MemoryPressure::Full);
+        let (low, roomy): (Vec<_>, Vec<_>) = running.partition(|info| info.lacks_room);
+        let agrees =
+            |info: &MemberInfo| info.never_votes || info.outlets == self.shared.options.outlets;
         GroupFacts {
             lacks_room: !low.is_empty() && roomy.len() * 2 <= self.voters.len(),
             lacks_memory,
-            has_equal_outlets: self
-                .accounts
-                .values()
-                .all(|info| info.is_some_and(|info| info.has(agrees))),
-            has_old_member: heard.clone().any(|info| info.details.is_none()),
-            knows_series: heard.all(|info| info.has(|details| details.level >= SERIES_LEVEL)),
-            has_unheard_member: self
-                .accounts
-                .iter()
-                .any(|(id, info)| info.is_none() && !self.links.departed.contains_key(id)),
+            has_equal_outlets: self.accounts.values().all(|info| info.is_some_and(agrees)),
             leaderless_ms_max: ms(self.shared.timers.scaled(Duration::from_millis(
                 GroupFacts::default().leaderless_ms_max,
             ))),
@@ -115,26 +100,23 @@ impl<'a> Roster<'a> {
             (Some((_, link)), _) => (Some(&link.name), link.info.as_ref()),
             (None, departed) => departed.map(|(name, info)| (name, info)).unzip(),
         };
-        let details = info.and_then(|info| info.details.as_ref());
         RosterRow {
             id: format!("{id:016x}"),
             name: name.cloned(),
-            address: details.and_then(|details| details.address.clone()),
-            role: match details {
+            address: info.and_then(|info| info.address.clone()),
+            role: match info {
                 _ if self.leader.is_some_and(|leader| leader.id == id) => MemberRole::Leader,
                 _ if self.voters.contains(&id) => MemberRole::Voter,
-                Some(details) if details.never_votes => MemberRole::NeverVotes,
+                Some(info) if info.never_votes => MemberRole::NeverVotes,
                 _ => MemberRole::Learner,
             },
             state: match self.running(id) {
                 None => MemberState::Away,
-                Some(info) if info.is_closing || info.has(|details| details.is_draining) => {
-                    MemberState::Draining
-                }
-                Some(info) if info.is_current() => MemberState::Ready,
+                Some(info) if info.is_closing || info.is_draining => MemberState::Draining,
+                Some(info) if info.is_current => MemberState::Ready,
                 Some(_) => MemberState::CatchingUp,
             },
-            version: details.map(|details| details.version.clone()),
+            version: info.map(|info| info.version.clone()),
             lag: self.leader.and_then(|leader| leader.standing_of(id)?.lag),
         }
     }
@@ -143,7 +125,7 @@ impl<'a> Roster<'a> {
         let mut add = |kind, what: &str| {
             problems.push(Problem::new(kind, format!("the disk of {name} {what}")))
         };
-        if self.leader.is_none() && info.has(|details| details.lacks_acknowledged) {
+        if self.leader.is_none() && info.lacks_acknowledged {
             add(
                 ProblemKind::DiskRolledBack,
                 "was rolled back, and lacks acknowledged writes: start the last leader, or else see `dhlrs cluster recover --help`",
@@ -159,11 +141,10 @@ impl<'a> Roster<'a> {
                 "was rolled back: the member had lost log entries that it had acknowledged",
             );
         }
-        if info.has(|details| details.lacks_room) {
+        if info.lacks_room {
             add(ProblemKind::DiskLow, "is nearly full");
         }
-        let voting = info.details.as_ref().filter(|details| !details.never_votes);
-        if let Some(seconds) = voting.and_then(|details| details.disk_needs_timeout_s) {
+        if let Some(seconds) = info.disk_needs_timeout_s.filter(|_| !info.never_votes) {
             add(
                 ProblemKind::MemberSlow,
                 &format!("syncs too slowly: use --election-timeout {seconds}s"),
@@ -174,10 +155,8 @@ impl<'a> Roster<'a> {
     fn check_options(&self, info: &MemberInfo, name: &str, problems: &mut Vec<Problem>) {
         let mut add =
             |kind, what: &str| problems.push(Problem::new(kind, format!("{name} {what}")));
-        let (options, details) = (&self.shared.options, info.details.as_ref());
-        let theirs = details.map_or(ELECTION_TIMEOUT, |details| {
-            Duration::from_millis(details.election_timeout_ms)
-        });
+        let options = &self.shared.options;
+        let theirs = Duration::from_millis(info.election_timeout_ms);
         if ms(theirs) != ms(options.election_timeout) {
             add(
                 ProblemKind::MemberOptions,
@@ -187,35 +166,26 @@ impl<'a> Roster<'a> {
                 ),
             );
         }
-        let never_votes = info.has(|details| details.never_votes);
-        if never_votes && self.voters.contains(&info.id) {
+        if info.never_votes && self.voters.contains(&info.id) {
             add(
                 ProblemKind::MemberOptions,
-                "still votes despite --never-vote; it will stop once the leader runs this version and another member can \
-                 take over the vote",
+                "still votes despite --never-vote; it will stop once another member can take over the vote",
             );
         }
-        if never_votes || options.never_votes {
+        if info.never_votes || options.never_votes {
             return;
         }
-        if details.map_or(0, |details| details.checks) != options.checks {
+        if info.checks != options.checks {
             add(
                 ProblemKind::MemberOptions,
                 "has different checks, and only those of the leader apply",
             );
         }
-        match details {
-            None if options.outlets != 0 => add(
+        if info.outlets != options.outlets {
+            add(
                 ProblemKind::MemberOptions,
-                "runs a version without forwards and topics: they pause while it is the leader, and no new forward can start",
-            ),
-            Some(details) if details.outlets != options.outlets => {
-                add(
-                    ProblemKind::MemberOptions,
-                    "has different forwards or topics, and only those of the leader run",
-                );
-            }
-            _ => {}
+                "has different forwards or topics, and only those of the leader run",
+            );
         }
         let round_trip = self
             .links
@@ -236,7 +206,7 @@ impl<'a> Roster<'a> {
 }
 
 fn memory_problem(info: &MemberInfo, name: &str) -> Option<Problem> {
-    let (kind, state) = match info.details.as_ref()?.memory {
+    let (kind, state) = match info.memory {
         MemoryPressure::Normal => return None,
         MemoryPressure::Low => (ProblemKind::MemoryLow, "nearly full"),
         MemoryPressure::Full => (ProblemKind::MemoryFull, "full"),

@@ -46,8 +46,6 @@ pub struct MemberStatus {
     pub leads: bool,
     /// The leader, if that is another member. `None`: this member leads, or knows no leader.
     pub leader: Option<NodeName>,
-    /// Whether the leader runs the release a7a8b6a.
-    pub has_old_leader: bool,
     /// Why this member's log cannot be written. `None`: the log is writable.
     pub log_failure: Option<String>,
     /// Why the last attempt to write a checkpoint failed. `None`: there was no failure.
@@ -106,7 +104,7 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
         .and_then(|link| link.snapshot.as_ref())
         .into_iter()
         .flat_map(|(_, chunks)| chunks);
-    let may_vote = |info: &MemberInfo| info.fits(&own) && !info.has(|details| details.never_votes);
+    let may_vote = |info: &MemberInfo| info.fits(&own) && !info.never_votes;
     let wants_no_vote = links.local.as_ref().is_some_and(MemberInfo::is_leaving);
     MemberStatus {
         is_current,
@@ -138,7 +136,6 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
             }
             _ => false,
         },
-        has_old_leader: leader_info.is_some_and(|info| info.details.is_none()),
         leads: leader == Some(own.id),
         leader: leader_link.map(|link| link.name.clone()),
         log_failure,

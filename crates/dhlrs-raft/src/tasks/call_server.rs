@@ -14,7 +14,6 @@ use tokio::time::Instant;
 use crate::error::{RaftError, RaftErrorKind};
 use crate::machine::Raft;
 use crate::mutex::lock;
-use crate::protocol::format::decode;
 use crate::protocol::message::{Answer, Call, MemberInfo, Message, NOTICE};
 use crate::protocol::raft_config::{
     GroupId, MemberId, Snapshot, SnapshotData, Ticket, Types, Vote,
@@ -97,12 +96,12 @@ impl Serving {
                 self.shared.news.notify_one();
             }
             MemberOutput::Unsent { call } => lock(links).answer(None, call, Answer::Refused),
-            MemberOutput::Received { link, bytes } => match Message::decode(&bytes) {
-                Some(Message::Info(info)) => self.note_info(link, info),
-                Some(Message::Answer { number, answer }) => {
+            MemberOutput::Received { link, bytes } => match postcard::from_bytes(&bytes) {
+                Ok(Message::Info(info)) => self.note_info(link, info),
+                Ok(Message::Answer { number, answer }) => {
                     lock(links).answer(Some(link), number, answer);
                 }
-                Some(Message::Call {
+                Ok(Message::Call {
                     number,
                     group,
                     from,
@@ -112,9 +111,7 @@ impl Serving {
                     let call = self.admits(group, to, &call).then_some(call);
                     self.serve(link, number, from, call);
                 }
-                None => tracing::warn!(
-                    "a message from another member cannot be decoded: upgrade this member"
-                ),
+                Err(error) => warn_undecodable(&error),
             },
         }
     }
@@ -217,7 +214,9 @@ async fn execute(
             if !is_last {
                 return Some(Answer::Done);
             }
-            decode(&std::mem::take(joined))?
+            postcard::from_bytes(&std::mem::take(joined))
+                .inspect_err(warn_undecodable)
+                .ok()?
         }
         whole => whole,
     };
@@ -327,4 +326,8 @@ fn arrived(shared: &Shared, link: u64, transfer: u64, count: u64) -> Option<Vec<
         Some((own, chunks)) if own == transfer && chunks.len() as u64 == count => Some(chunks),
         _ => None,
     }
+}
+
+fn warn_undecodable(error: &postcard::Error) {
+    tracing::warn!(%error, "a message from another member cannot be decoded: upgrade this member");
 }

@@ -56,10 +56,8 @@ impl Departure {
         let is_changing = newest.get_joint_config() != applied.get_joint_config()
             || newest.get_joint_config().len() > 1;
         let is_surplus = voters > leader.map_or(shared.options.size, |leader| leader.size);
-        let can_inherit =
-            |info: &MemberInfo| !votes(info.id) && (voters > 1 || info.details.is_some());
         let passes_vote =
-            is_voter && (is_changing || is_surplus || staying().any(|info| can_inherit(info)));
+            is_voter && (is_changing || is_surplus || staying().any(|info| !votes(info.id)));
         let passes_lead =
             server.state == ServerState::Leader && staying().any(|info| votes(info.id));
         let is_confirmed = is_known_to_leave(member.id);
@@ -75,7 +73,7 @@ impl Departure {
                 .is_none_or(|row| row.lag.is_some())
         };
         let ready_voters = staying()
-            .filter(|info| votes(info.id) && info.is_current() && has_answered(info.id))
+            .filter(|info| votes(info.id) && info.is_current && has_answered(info.id))
             .count();
         Self {
             is_handing_over: linked_voters * 2 > voters

@@ -158,10 +158,7 @@ impl Leading {
         let (_, link) = links
             .to(leader)
             .filter(|_| at.elapsed() <= self.shared.timers.scaled(HEARD_AGE_MAX))?;
-        let is_in_vain = link
-            .info
-            .as_ref()
-            .is_some_and(|info| info.has(|details| details.leads_in_vain));
+        let is_in_vain = link.info.as_ref().is_some_and(|info| info.leads_in_vain);
         (!is_in_vain).then(|| (leader, link.name.clone()))
     }
 }

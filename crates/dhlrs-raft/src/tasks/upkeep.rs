@@ -16,7 +16,7 @@ use crate::machine::Raft;
 use crate::mutex::lock;
 use crate::policy::bootstrap::Founding;
 use crate::policy::membership::{Change, View};
-use crate::protocol::message::{Details, FORMAT, MemberInfo, Message, Standing};
+use crate::protocol::message::{FORMAT, MemberInfo, Message, Standing};
 use crate::protocol::raft_config::{LogId, MemberId, Types};
 use crate::report::roster::{Roster, timeout_for_s};
 use crate::state::{Shared, checkpoints};
@@ -156,23 +156,6 @@ impl Upkeep {
 
     fn info(&self, linked: &[MemberInfo], view: Option<&View>) -> MemberInfo {
         let member = self.shared.journal.member();
-        let has_incarnation = self.shared.applied.borrow().has_incarnation;
-        MemberInfo {
-            format: FORMAT,
-            id: member.id,
-            group: member.group,
-            founder: (member.group.is_none() && !self.shared.options.never_votes)
-                .then(|| Founding::choice(member.id, linked)),
-            has_incarnation,
-            is_closing: self.shared.is_closing.load(Ordering::Relaxed),
-            shards: member.shards,
-            size: self.shared.options.size,
-            away: view.map(|view| view.away.clone()).unwrap_or_default(),
-            details: Some(self.details(view)),
-        }
-    }
-
-    fn details(&self, view: Option<&View>) -> Details {
         let (shared, options) = (&self.shared, &self.shared.options);
         let standings = view.iter().flat_map(|view| {
             view.voters.union(&view.learners).map(|id| {
@@ -192,7 +175,17 @@ impl Upkeep {
             .is_some_and(|(_, since)| since.elapsed() >= shared.timers.scaled(SILENCE_TIME_MAX));
         let leads_in_vain =
             has_led_long && applied.has_incarnation && shared.leader.borrow().is_none();
-        Details {
+        MemberInfo {
+            format: FORMAT,
+            id: member.id,
+            group: member.group,
+            founder: (member.group.is_none() && !options.never_votes)
+                .then(|| Founding::choice(member.id, linked)),
+            has_incarnation: applied.has_incarnation,
+            is_closing: shared.is_closing.load(Ordering::Relaxed),
+            shards: member.shards,
+            size: options.size,
+            away: view.map(|view| view.away.clone()).unwrap_or_default(),
             lacks_acknowledged,
             leads_in_vain,
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -206,7 +199,6 @@ impl Upkeep {
             disk_needs_timeout_s: shared.journal.slow_sync().map(timeout_for_s),
             standings: standings.collect(),
             memory: pressure,
-            level: dhlrs_wire::LEVEL,
             checks: options.checks,
         }
     }
@@ -306,11 +298,6 @@ impl Upkeep {
                 .filter(|info| info.is_leaving())
                 .map(|info| info.id)
                 .collect(),
-            old: accounts
-                .values()
-                .filter(|info| info.details.is_none())
-                .map(|info| info.id)
-                .collect(),
             ..View::default()
         };
         for (id, _) in membership.nodes().filter(|(id, _)| **id != own.id) {
@@ -325,7 +312,7 @@ impl Upkeep {
                 view.away.insert(*id);
             } else if accounts
                 .get(id)
-                .is_some_and(|info| info.is_current() && !info.is_leaving())
+                .is_some_and(|info| info.is_current && !info.is_leaving())
                 && lag.is_some_and(|lag| lag <= LAG_ENTRIES_MAX)
             {
                 view.current.insert(*id);
@@ -356,8 +343,8 @@ impl Upkeep {
             Some(Change::Voters(voters)) => ChangeMembers::ReplaceAllVoters(voters),
             Some(Change::DropLearner(id)) => ChangeMembers::RemoveNodes([id].into()),
         };
-        // Require that the membership is unchanged. If it had become joint in the meantime, openraft could skip a step
-        // that a leader of an earlier release would still take.
+        // Require that the membership is unchanged. The change was chosen for this membership, and may not suit
+        // a later one.
         let unchanged = Precondition::LastMembershipLogId {
             last_membership_log_id: *metrics.membership_config.log_id(),
         };

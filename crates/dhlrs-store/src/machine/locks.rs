@@ -9,7 +9,6 @@ use crate::kinds::strong::Strong;
 use crate::machine::Store;
 use crate::port::{Output, Outputs};
 use crate::serving::locks::Ask;
-use crate::write::expiry;
 
 impl Store {
     /// Returns the number of callers that wait in the queues of locks. `O(waiters)`.
@@ -132,9 +131,6 @@ impl Store {
             path: request.path.clone(),
             ttl: Some(request.ttl()),
         }];
-        if let Some(refusal) = expiry::obstacle(&self.state.head, self.group(), &extras) {
-            return Err(refusal);
-        }
         let holder = self.state.head.bag.stored_node(&request.holder()?);
         let token = holder.map(|holder| holder.revision());
         let intent = Intent {

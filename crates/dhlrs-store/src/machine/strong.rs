@@ -227,15 +227,13 @@ impl Store {
         self.update_outlets(out);
     }
 
-    /// Creates the cursors that all members can maintain, and removes those that no member needs. During a rolling
+    /// Creates the cursors of new forwards, and removes those that no member needs. During a rolling
     /// restart, only some members have the new options.
     fn update_outlets(&mut self, out: &mut Outputs) {
         let (Some(Role::Leads(_)), Some(group)) = (self.role(), self.group()) else {
             return;
         };
-        if !group.has_old_member {
-            self.forwarding().begin_new_forwards();
-        }
+        self.forwarding().begin_new_forwards();
         if group.has_equal_outlets {
             self.forwarding().end_publications();
             self.forwarding().end_forwards(out);

@@ -13,7 +13,6 @@ use crate::request::{Caller, RequestId};
 use crate::serving::forward::translate;
 use crate::write::apply::{Decided, Judged};
 use crate::write::commit::{Committer, log_judged};
-use crate::write::expiry;
 use crate::write::guard::Guards;
 use crate::write::idempotency::Keyed;
 use crate::write::intent::{Admission, admit, check_envelope, requires_sync, unknown_session};
@@ -61,13 +60,8 @@ impl Store {
                 self.state.tickets.answer(id, Err(refusal));
             }
             Admission::Judge { .. }
-                if let Some(keyed) = Keyed::of(now, extras, &self.state.head, self.group())
-                    && let Some(refusal) = keyed.obstacle(&self.state.head, self.group()) =>
-            {
-                self.state.tickets.answer(id, Err(refusal));
-            }
-            Admission::Judge { .. }
-                if let Some(refusal) = expiry::obstacle(&self.state.head, self.group(), extras) =>
+                if let Some(keyed) = Keyed::of(now, extras)
+                    && let Some(refusal) = keyed.obstacle(&self.state.head) =>
             {
                 self.state.tickets.answer(id, Err(refusal));
             }
@@ -112,7 +106,7 @@ impl Store {
         session: Option<MsgId>,
     ) -> AnyAnswer {
         let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
-        let keyed = Keyed::of(now, extras, &self.state.head, self.group());
+        let keyed = Keyed::of(now, extras);
         let mut judged = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
             Some(answer) => Judged::without_effect(answer, session),
             None => match self.judge(now, caller, intent, extras, session) {

@@ -62,12 +62,6 @@ pub struct GroupFacts {
     pub lacks_memory: bool,
     /// Whether all members that can lead are known to have the same forwards and topics as this member.
     pub has_equal_outlets: bool,
-    /// Whether a member is known to run the release a7a8b6a, which leaves cursors out of its checkpoints.
-    pub has_old_member: bool,
-    /// Whether this process has never heard from some member, and so does not know its version.
-    pub has_unheard_member: bool,
-    /// Whether each member that this process has heard from can replay a series of idempotency keys.
-    pub knows_series: bool,
     /// Time in ms without a leader after which the member redirects its clients to other members.
     pub leaderless_ms_max: u64,
 }
@@ -78,9 +72,6 @@ impl Default for GroupFacts {
             lacks_room: false,
             lacks_memory: false,
             has_equal_outlets: false,
-            has_old_member: false,
-            has_unheard_member: false,
-            knows_series: false,
             leaderless_ms_max: 3_000,
         }
     }

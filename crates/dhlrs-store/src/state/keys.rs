@@ -38,15 +38,6 @@ impl Keys {
         Some(&stored.write)
     }
 
-    /// Whether the store has never recorded a key. The newest key is never evicted.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.by_age.is_empty()
-    }
-
-    pub(crate) fn has_series(&self) -> bool {
-        !self.by_series.is_empty()
-    }
-
     /// Whether the series has a key with this number or a higher one.
     pub(crate) fn has_passed(&self, series: KeySeries) -> bool {
         self.keys_of(series)

@@ -5,24 +5,8 @@ use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Note, NoteKind, Refusal, RefusalKind, Ttl};
 
 use crate::durable::deadline::Deadline;
-use crate::port::strong::GroupFacts;
 use crate::state::deadlines::Deadlines;
-use crate::state::head::Head;
 use crate::write::order::Edits;
-
-/// Returns why a cluster cannot store this write's deadline. The refusal consumes no session counter.
-pub(crate) fn obstacle(
-    head: &Head,
-    group: Option<GroupFacts>,
-    extras: &[Extra],
-) -> Option<Refusal> {
-    let group = group.filter(|_| Extra::ttls(extras).next().is_some())?;
-    let is_first = !head.deadlines.was_used && head.keys.is_empty();
-    let message = "a member of the cluster may run a version without expiry: all members must be upgraded, and must \
-        have contacted the leader";
-    (group.has_old_member || group.has_unheard_member && is_first)
-        .then(|| Refusal::new(RefusalKind::Unsupported, message))
-}
 
 /// Gathers the deadlines of one write.
 #[derive(Debug)]

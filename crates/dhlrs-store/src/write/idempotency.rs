@@ -9,35 +9,26 @@ use dhlrs_wire::{
 };
 
 use crate::durable::session::{KeyedWrite, StoredKey};
-use crate::port::strong::GroupFacts;
 use crate::state::head::Head;
 
 /// A write that has an idempotency key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Keyed<'a> {
     once: &'a Once,
-    /// `None`: the key has no series, or a member of the cluster may be unable to replay one.
+    /// `None`: the key has no series.
     series: Option<KeySeries>,
     extras: &'a [Extra],
     wall_ms: u64,
 }
 
 impl<'a> Keyed<'a> {
-    pub(crate) fn of(
-        now: Time,
-        extras: &'a [Extra],
-        head: &Head,
-        group: Option<GroupFacts>,
-    ) -> Option<Self> {
+    pub(crate) fn of(now: Time, extras: &'a [Extra]) -> Option<Self> {
         let once = extras.iter().find_map(|extra| match extra {
             Extra::Once(once) => Some(once),
             _ => None,
         })?;
-        let takes_series = group.is_none_or(|group| {
-            group.knows_series && (!group.has_unheard_member || head.keys.has_series())
-        });
         let series = extras.iter().find_map(|extra| match extra {
-            Extra::Series(series) if takes_series => Some(*series),
+            Extra::Series(series) => Some(*series),
             _ => None,
         });
         Some(Self {
@@ -49,23 +40,12 @@ impl<'a> Keyed<'a> {
     }
 
     /// Returns why a new key cannot be stored. Such a refusal consumes no session counter.
-    pub(crate) fn obstacle(self, head: &Head, group: Option<GroupFacts>) -> Option<Refusal> {
-        if head.keys.get(&self.once.key).is_some() {
-            None
-        } else if group.is_some_and(|group| {
-            group.has_old_member || group.has_unheard_member && head.keys.is_empty()
-        }) {
-            Some(Refusal::new(
-                RefusalKind::Unsupported,
-                "a member of the cluster may run a version without idempotency keys",
-            ))
-        } else {
-            let message =
-                "the store has reached its limit of idempotency keys, all from the last minute";
-            head.keys
-                .is_full(self.wall_ms, self.series)
-                .then(|| Refusal::new(RefusalKind::Unavailable, message))
-        }
+    pub(crate) fn obstacle(self, head: &Head) -> Option<Refusal> {
+        let is_new = head.keys.get(&self.once.key).is_none();
+        let message =
+            "the store has reached its limit of idempotency keys, all from the last minute";
+        (is_new && head.keys.is_full(self.wall_ms, self.series))
+            .then(|| Refusal::new(RefusalKind::Unavailable, message))
     }
 
     /// Returns the answer for a key that was used before, or `None` if the key is new.

@@ -4,8 +4,7 @@ mod members;
 
 use dhlrs_bag::{Edit, GuardedEdit, Timestamp, Value};
 use dhlrs_store::{
-    ExtendedInput, ExtendedOutput, GroupFacts, Input, Output, RequestId, Store, StrongInput,
-    StrongOutput, port,
+    ExtendedInput, ExtendedOutput, Input, Output, RequestId, Store, StrongInput, StrongOutput, port,
 };
 use dhlrs_wire::{AnyReply, AnyRequest, Extra, Refusal, RefusalKind, Reply, Request, Ttl};
 
@@ -178,28 +177,11 @@ fn a_leader_takes_back_the_deadlines_that_no_majority_has() {
     let Some(Ok(Reply::Session { session })) = bench.answer(id) else {
         panic!("no session")
     };
-    let first = |bench: &mut Bench| {
-        bench.write_with(
-            remote(),
-            intent(session, 1, vec![set("a", 1), set("b", 1)]),
-            vec![ttl("a", 20_000)],
-        )
-    };
-
-    tell(
-        &mut bench,
-        StrongInput::Group(GroupFacts {
-            has_old_member: true,
-            ..GroupFacts::default()
-        }),
+    bench.write_with(
+        remote(),
+        intent(session, 1, vec![set("a", 1), set("b", 1)]),
+        vec![ttl("a", 20_000)],
     );
-    let id = first(&mut bench);
-    assert_eq!(
-        bench.answer(id).unwrap().unwrap_err().kind(),
-        RefusalKind::Unsupported
-    );
-    tell(&mut bench, StrongInput::Group(GroupFacts::default()));
-    first(&mut bench);
     commit(&mut bench);
 
     bench.write_with(

@@ -1,5 +1,5 @@
-//! The bag nodes of a cluster whose expiry is stored in an attribute: the keys of maps, and sessions. Members that run
-//! earlier releases read and write these attributes, so no deadline can replace them.
+//! The bag nodes of a cluster whose expiry is stored in an attribute: the keys of maps, and sessions. Stored maps and sessions
+//! have these attributes instead of deadlines.
 
 use std::borrow::Cow;
 

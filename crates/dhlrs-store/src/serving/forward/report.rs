@@ -12,12 +12,9 @@ use crate::serving::forward::spooling::failure_text;
 use crate::serving::forward::{Duty, Forwards, reported_gaps};
 use crate::state::head::Head;
 
-const NOT_BEGUN: &str = "begins when all members are upgraded; earlier changes are not sent";
-
 enum Condition<'a> {
     Stopped(&'a str),
     Refused(&'a Refusal),
-    NotBegun,
     StandsBy,
     Running,
 }
@@ -34,7 +31,6 @@ impl Forwards {
             _ if cursor.is_some_and(|cursor| cursor.stopped) => Condition::Stopped("stopped"),
             (_, Some(refusal), _) => Condition::Refused(refusal),
             (.., Duty::StandsBy) => Condition::StandsBy,
-            (.., Duty::Leads) if cursor.is_none() => Condition::NotBegun,
             _ => Condition::Running,
         }
     }
@@ -42,7 +38,7 @@ impl Forwards {
     pub(crate) fn phases(&self, head: &Head) -> Vec<PartPhase> {
         let phase = |running| match self.condition(running, head) {
             Condition::Stopped(_) => PartPhase::Stopped,
-            Condition::Refused(_) | Condition::NotBegun => PartPhase::Waiting,
+            Condition::Refused(_) => PartPhase::Waiting,
             Condition::StandsBy | Condition::Running => PartPhase::Running,
         };
         self.list.iter().map(phase).collect()
@@ -57,7 +53,6 @@ impl Forwards {
             let state = match self.condition(running, head) {
                 Condition::Stopped(why) => why,
                 Condition::Refused(_) => "waiting for the target",
-                Condition::NotBegun => NOT_BEGUN,
                 Condition::StandsBy => "standing by for the leader",
                 Condition::Running => "running",
             };
@@ -99,7 +94,6 @@ impl Forwards {
                 ),
             ),
             Condition::Refused(refusal) => (ProblemKind::ForwardWaiting, refusal.to_string()),
-            Condition::NotBegun => (ProblemKind::ForwardWaiting, NOT_BEGUN.to_owned()),
             Condition::StandsBy | Condition::Running => return None,
         };
         let forward = &running.forward;
