@@ -95,9 +95,6 @@ impl Replication {
 
     /// Notifies new stores of the connected neighbours, and passes on messages and answers from topics.
     pub(crate) fn catch_up(&mut self, router: &mut Router<'_>) {
-        if !self.new_stores.is_empty() {
-            self.roster.report_earlier(router.now, router.stores);
-        }
         for store in self.new_stores.drain(..) {
             for (id, link) in &self.links {
                 introduce(router, &store, *id, &link.peer);

@@ -227,12 +227,6 @@ impl Store {
         (self.state.continues_feed, self.state.continues_shares) = (true, true);
     }
 
-    /// Sets the known replicas that run release 0.1.2 or earlier. While there is one, records are not removed whole.
-    #[doc(hidden)]
-    pub fn set_earlier_replicas(&mut self, replicas: Vec<crate::port::Neighbour>) {
-        self.state.earlier_replicas = replicas;
-    }
-
     /// Sets whether a replicated store refuses writes, because its peers would not accept them.
     #[doc(hidden)]
     pub const fn set_read_only(&mut self, is_read_only: bool) {

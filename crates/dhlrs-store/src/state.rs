@@ -26,7 +26,7 @@ use crate::durable::record::Record;
 use crate::durable::ticket::Tickets;
 use crate::port::kept_log::LogSource;
 use crate::port::memory::MemoryState;
-use crate::port::{Neighbour, Output, Outputs, Source};
+use crate::port::{Output, Outputs, Source};
 use crate::request::{ErrandId, RequestId};
 use crate::state::attributions::Attributions;
 use crate::state::checks::Checks;
@@ -65,8 +65,6 @@ pub(crate) struct State {
     pub(crate) continues_feed: bool,
     /// Whether counter additions update the per-writer totals (shares) that earlier processes wrote to the same feed.
     pub(crate) continues_shares: bool,
-    /// The replicas of the roster whose release cannot list an edit that the removal of a record has overruled.
-    pub(crate) earlier_replicas: Vec<Neighbour>,
     /// Whether a replica that waits for a feed saves writes as drafts.
     pub(crate) saves_drafts: bool,
     /// Whether a replica refuses writes.
@@ -126,7 +124,6 @@ impl State {
             was_open: false,
             continues_feed: false,
             continues_shares: false,
-            earlier_replicas: Vec::new(),
             saves_drafts: false,
             is_read_only: false,
             memory: MemoryState::default(),

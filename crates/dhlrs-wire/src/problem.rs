@@ -286,9 +286,6 @@ kinds! {
     ConflictsFull, "conflicts_full", "resolve the conflicts that `dhlrs conflicts '//STORE'` lists; the next compaction frees their space";
     /// Another replica has removed records while this replica edited them.
     EditsOverruled, "edits_overruled", "`dhlrs conflicts '//STORE'` lists the records; resolve them with its option --restore or --dismiss";
-    /// A replica removes only the parts of a record that it has seen, so a concurrent edit leaves part of the record.
-    PartialRemovals, "partial_removals", "upgrade that replica and connect it; the problem also clears once that replica \
-        is revoked or has been offline for 30 days";
     /// A replica that is configured to fetch all attachments cannot fetch some of them.
     AttachmentsMissing, "attachments_missing",
         "`dhlrs attachments missing '//STORE'` lists the files; connect a replica that has them, attach them again, or remove their bag nodes";

@@ -6,7 +6,7 @@ use dhlrs_clock::Time;
 use dhlrs_feed::FeedLinkId;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::StoreName;
-use dhlrs_store::{Neighbour, Store};
+use dhlrs_store::Store;
 use dhlrs_wire::{ContactState, KnownReplica, LastContact, Problem, ProblemKind, ROSTER_ROWS_MAX};
 
 use crate::port::Output;
@@ -21,10 +21,6 @@ const ROSTER_REFRESH_MS: u64 = 600_000;
 /// How long a cut-off replica is reported as a problem after its last contact, in ms. The time is limited because the
 /// replica may never reconnect.
 const CUT_OFF_PROBLEM_MS: u64 = 30 * 86_400_000;
-/// The first protocol level whose replicas list the edits that the removal of a record has overruled.
-const RECORDS_LEVEL: u16 = 7;
-/// How long a replica below that level counts after its last contact, in ms.
-const EARLIER_REPLICA_MS: u64 = 30 * 86_400_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
@@ -62,30 +58,6 @@ impl Roster {
             _ => {}
         }
         self.contacts.insert(name, contact);
-    }
-
-    /// Passes each store its replicas of earlier releases.
-    pub(super) fn report_earlier(&self, now: Time, stores: &mut Stores) {
-        let is_earlier = |contact: &LastContact| {
-            contact.level < RECORDS_LEVEL
-                && now.wall_ms.saturating_sub(contact.wall_ms) < EARLIER_REPLICA_MS
-        };
-        let has_earlier = self.contacts.values().any(is_earlier);
-        for store in stores.iter_mut() {
-            let newest = has_earlier.then(|| self.newest(store.address().store()));
-            let earlier = newest
-                .into_iter()
-                .flatten()
-                .filter(|(_, contact)| is_earlier(contact));
-            store.set_earlier_replicas(
-                earlier
-                    .map(|(key, contact)| Neighbour {
-                        node: contact.node.clone(),
-                        key,
-                    })
-                    .collect(),
-            );
-        }
     }
 
     fn save_within(&mut self, now: Time, ms: u64) {
@@ -154,7 +126,6 @@ impl Replication {
     pub(super) fn note_contact(&mut self, router: &mut Router<'_>, link: FeedLinkId) {
         if self.refresh_link(router.now, router.stores, link) {
             self.roster.save_within(router.now, ROSTER_SAVE_MS);
-            self.roster.report_earlier(router.now, router.stores);
         }
     }
 
@@ -164,7 +135,6 @@ impl Replication {
             return;
         }
         self.refresh_roster(router.now, router.stores);
-        self.roster.report_earlier(router.now, router.stores);
         let rows = self
             .roster
             .contacts

@@ -4,7 +4,6 @@ mod law;
 
 use dhlrs_bag::{Edit, GuardedEdit, Name, marks};
 use dhlrs_reducer::RemovedRecord;
-use dhlrs_store::Neighbour;
 use dhlrs_wire::{ControlRequest, Extra, Read, ReadRow, ReadTree, Request, Selection, View, views};
 use serde::{Deserialize, Serialize};
 
@@ -189,20 +188,6 @@ fn the_files_of_both_editors_are_kept() {
     }
     compact(&mut mesh);
     assert_eq!(mesh.nodes[0].store.named_blobs().unwrap().len(), 2);
-}
-
-#[test]
-fn beside_an_earlier_release_a_removal_spares_the_edit_and_the_status_says_so() {
-    let mut mesh = apart();
-    mesh.nodes[0].store.set_earlier_replicas(vec![Neighbour {
-        node: "m/old".parse().unwrap(),
-        key: key(2),
-    }]);
-    mesh.nodes[0].remove("pumps.p");
-    mesh.nodes[1].set("pumps.p.hours", 7);
-    mesh.meet(&[0, 1]);
-    assert!(mesh.nodes[0].shown("pumps.p.hours").is_some());
-    assert_eq!(mesh.nodes[0].problems(), ["partial_removals"]);
 }
 
 #[test]

@@ -78,7 +78,7 @@ impl Planner<'_> {
         state: &mut State,
         edits: Edits<'_>,
     ) -> Result<Plan, Refusal> {
-        let removes_whole = replica.earlier_replica(state).is_none() && !begins_rewrite(edits);
+        let removes_whole = !begins_rewrite(edits);
         let State {
             head,
             config,

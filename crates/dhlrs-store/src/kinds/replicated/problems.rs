@@ -7,7 +7,6 @@ use dhlrs_wire::{AuthorStanding, Problem, ProblemKind};
 
 use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::replica::Replica;
-use crate::port::Neighbour;
 use crate::state::State;
 
 /// The maximum number of bag nodes that one report scans for bags under a policy. Monitors poll often, so a report must
@@ -22,7 +21,7 @@ impl Replicated {
         let replica = &self.replica;
         let mut problems = self.policy_problems(&state.head.bag);
         problems.extend(replica.control_problem());
-        problems.extend(replica.removal_problems(state));
+        problems.extend(replica.removal_problems());
         let mut add = |kind, message: &str| problems.push(Problem::new(kind, message));
         let drafts: u64 = replica.drafts.values().map(|draft| draft.count()).sum();
         if drafts > 0 {
@@ -125,15 +124,7 @@ impl Replicated {
 }
 
 impl Replica {
-    /// Returns a replica that keeps this one from removing records whole.
-    pub(super) fn earlier_replica<'a>(&self, state: &'a State) -> Option<&'a Neighbour> {
-        state
-            .earlier_replicas
-            .iter()
-            .find(|earlier| !self.is_revoked(&earlier.key))
-    }
-
-    fn removal_problems(&self, state: &State) -> Vec<Problem> {
+    fn removal_problems(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
         let mut overruled = self.reducer.overruled_of(self.key());
         if let Some(first) = overruled.next() {
@@ -143,17 +134,11 @@ impl Replica {
             );
             problems.push(Problem::new(ProblemKind::EditsOverruled, message));
         }
-        let effect = "so a record that is edited and removed concurrently is only partly removed";
-        if let Some(Neighbour { node, .. }) = self.earlier_replica(state) {
-            problems.push(Problem::new(
-                ProblemKind::PartialRemovals,
-                format!("{node} runs an earlier release, {effect}"),
-            ));
-        }
         if self.reducer.has_too_many_overruled() {
             problems.push(Problem::new(
                 ProblemKind::ConflictsFull,
-                format!("the table of removed records with open conflicts is full, {effect}"),
+                "the table of removed records with open conflicts is full, so a record that is edited and removed \
+                 concurrently is only partly removed",
             ));
         }
         problems
