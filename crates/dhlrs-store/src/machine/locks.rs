@@ -2,7 +2,7 @@
 
 use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_wire::{AnyAnswer, AnyReply, Extra, Intent, LockRequest, Refusal, RefusalKind};
+use dhlrs_wire::{AnyAnswer, AnyReply, Extra, Intent, Refusal, RefusalKind};
 
 use crate::kinds::Kind;
 use crate::kinds::strong::Strong;
@@ -48,46 +48,31 @@ impl Store {
         while !self.state.tickets.is_full() {
             let head = &self.state.head;
             let locks = &mut self.serving.locks;
-            let Some(ask) = locks.next_turn(now.monotonic_ms, &head.bag, head.revision) else {
+            let Some(ask) = locks.next_turn(&head.bag, head.revision) else {
                 return;
             };
             self.grant(now, &ask, out);
         }
     }
 
-    /// Records the writes that concern a queue: the release by a waiter that gives up, and the attempt of a polling
-    /// client.
+    /// Removes a waiter from its queue if it gives up. It then sends the write that would release the lock, and that
+    /// write fails its condition.
     pub(super) fn note_lock_write(
         &mut self,
-        now: Time,
-        (intent, extras): (&Intent, &[Extra]),
+        extras: &[Extra],
         result: &AnyAnswer,
         out: &mut Outputs,
     ) {
-        let refusal = result.as_ref().err().map(Refusal::kind);
-        if refusal.is_some_and(|kind| kind != RefusalKind::PreconditionFailed) {
+        if result.as_ref().err().map(Refusal::kind) != Some(RefusalKind::PreconditionFailed) {
             return;
         }
-        let locks = &mut self.serving.locks;
         for extra in extras {
-            match extra {
-                Extra::Locked(holder) if result.is_err() => {
-                    if let (Some(lock), Some(label)) = (holder.parent(), holder.last()) {
-                        locks.leave(&lock.into_owned(), &label.to_string(), out);
-                    }
-                }
-                Extra::Expire {
-                    path,
-                    ttl: Some(ttl),
-                } if ttl.is_held && !intent.edits.is_empty() => {
-                    let lock = self.state.head.bag.stored_node(path);
-                    if let Some(child) = lock.and_then(|lock| lock.child_at(0))
-                        && (child.label().as_str()).starts_with(LockRequest::LABEL_PREFIX)
-                    {
-                        locks.note_poller(now.monotonic_ms, path, result.is_ok());
-                    }
-                }
-                _ => {}
+            if let Extra::Locked(holder) = extra
+                && let (Some(lock), Some(label)) = (holder.parent(), holder.last())
+            {
+                self.serving
+                    .locks
+                    .leave(&lock.into_owned(), &label.to_string(), out);
             }
         }
     }

@@ -72,7 +72,7 @@ impl Store {
                 let warning = self.serving.forwards.replica_echo_warning(&intent.cause);
                 out.extend(warning.map(Output::Warning));
                 let result = self.execute(now, caller, intent, extras, session);
-                self.note_lock_write(now, (intent, extras), &result, out);
+                self.note_lock_write(extras, &result, out);
                 self.warn_of_equal_value(intent, &result, out);
                 if requires_sync(intent, extras, &result) {
                     self.state.tickets.require_sync();

@@ -35,7 +35,7 @@ impl LockQueues {
     }
 
     pub(crate) fn waiters(&self) -> usize {
-        self.by_path.values().map(Queue::waiters).sum()
+        self.by_path.values().map(Queue::present).sum()
     }
 
     /// Whether a free lock is reserved for a waiter other than the sender of `ask`.
@@ -47,28 +47,14 @@ impl LockQueues {
     /// Enqueues a new waiter, or parks the request of a waiter that is already queued.
     pub(crate) fn wait(&mut self, now_ms: u64, ask: Ask, out: &mut Outputs) {
         let known = self.by_path.get_mut(&ask.request.path);
-        if (known.as_ref()).is_some_and(|queue| queue.open_until_ms.is_some()) {
-            self.settled_at = None;
-        }
         let due_ms = match known.and_then(|queue| queue.waiter_mut(&ask.request.label)) {
             Some(waiter) => waiter.hold(now_ms, ask, out),
-            None => match self.with_room(now_ms, &ask.request.path) {
+            None => match self.with_room(&ask.request.path) {
                 Ok(queue) => queue.push_waiter(now_ms, &ask, out),
                 Err(refusal) => return ask.refuse(refusal, out),
             },
         };
         self.due_ms = self.due_ms.into_iter().chain([due_ms]).min();
-    }
-
-    /// Records that a polling client has tried to acquire a lock with a write.
-    pub(crate) fn note_poller(&mut self, now_ms: u64, path: &Path<'static>, has_taken: bool) {
-        if has_taken {
-            if let Some(queue) = self.by_path.get_mut(path) {
-                queue.remove_poller();
-            }
-        } else if let Ok(queue) = self.with_room(now_ms, path) {
-            queue.note_refused_poller();
-        }
     }
 
     /// Removes the waiter with this label from the queue.
@@ -107,24 +93,23 @@ impl LockQueues {
     }
 
     /// Removes and returns a request that is next in line for a free lock. Costs `O(queues)` after a change.
-    pub(crate) fn next_turn(&mut self, now_ms: u64, tree: &Tree, revision: u64) -> Option<Ask> {
+    pub(crate) fn next_turn(&mut self, tree: &Tree, revision: u64) -> Option<Ask> {
         if self.settled_at == Some(revision) {
             return None;
         }
         for (path, queue) in &mut self.by_path {
-            if tree.stored_node(path).is_some() {
-                queue.open_until_ms = None;
-            } else if let Some(ask) = queue.next_turn(now_ms) {
+            if tree.stored_node(path).is_none()
+                && let Some(ask) = queue.next_turn()
+            {
                 return Some(ask);
             }
-            self.due_ms = self.due_ms.into_iter().chain(queue.open_until_ms).min();
         }
-        self.by_path.retain(|_, queue| queue.is_needed());
+        self.by_path.retain(|_, queue| !queue.is_empty());
         self.settled_at = Some(revision);
         None
     }
 
-    fn with_room(&mut self, now_ms: u64, path: &Path<'static>) -> Result<&mut Queue, Refusal> {
+    fn with_room(&mut self, path: &Path<'static>) -> Result<&mut Queue, Refusal> {
         if self.by_path.values().map(Queue::len).sum::<usize>() >= LOCK_WAITERS_MAX
             || self.by_path.len() >= LOCK_QUEUES_MAX && !self.by_path.contains_key(path)
         {
@@ -133,7 +118,6 @@ impl LockQueues {
             );
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
-        let entry = self.by_path.entry(path.clone());
-        Ok(entry.or_insert_with(|| Queue::new(now_ms)))
+        Ok(self.by_path.entry(path.clone()).or_default())
     }
 }

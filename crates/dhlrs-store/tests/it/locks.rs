@@ -72,8 +72,8 @@ fn release(bench: &mut Bench) -> Option<u64> {
     holder(bench)
 }
 
-/// Tries to take the lock as a client of 47a1107 does.
-fn poll(bench: &mut Bench, number: u64) -> bool {
+/// Tries to take the lock with a conditional write, without a place in the queue.
+fn take_by_write(bench: &mut Bench, number: u64) -> bool {
     let request = request(number);
     let intent = intent([0; 16], 0, request.edits().unwrap());
     let extra = Extra::Expire {
@@ -135,72 +135,28 @@ fn a_waiter_that_has_given_up_gets_no_lock() {
 }
 
 #[test]
-fn a_poller_gets_its_turn_and_an_unused_turn_ends_all_its_places() {
-    let mut bench = with_waiters(&[1]);
-    assert_eq!([7, 8, 9].map(|number| poll(&mut bench, number)), [false; 3]);
-    join(&mut bench, 2);
-    assert_eq!([release(&mut bench), release(&mut bench)], [Some(1), None]);
-    assert!(poll(&mut bench, 7));
+fn a_conditional_write_and_the_queue_exclude_each_other() {
+    let mut bench = with_waiters(&[]);
+    assert!(!take_by_write(&mut bench, 7));
+    join(&mut bench, 1);
+    assert_eq!(release(&mut bench), Some(1));
+
+    // The lock is free between two requests of the next waiter.
+    assert_eq!(ask(&mut bench, 2), BUSY);
     assert_eq!(release(&mut bench), None);
-    bench.pass_ms(800);
-    assert_eq!(holder(&bench), Some(2));
-}
-
-/// Lets a new waiter follow the holder. Returns the time in ms for which the lock has stayed free.
-fn free_ms_before(bench: &mut Bench, number: u64) -> u64 {
-    join(bench, number);
-    release(bench);
-    let mut free_ms = 0;
-    while holder(bench).is_none() {
-        ask(bench, number);
-        bench.pass_ms(250);
-        free_ms += 250;
-    }
-    free_ms
+    assert!(take_by_write(&mut bench, 7));
+    assert_eq!((ask(&mut bench, 2), holder(&bench)), (None, Some(7)));
+    assert_eq!(release(&mut bench), Some(2));
 }
 
 #[test]
-fn a_silent_poller_gets_longer_turns_until_it_counts_as_gone() {
-    let mut bench = with_waiters(&[]);
-    assert!(!poll(&mut bench, 9));
-    let turns_ms = [1, 2, 3, 4, 5].map(|number| {
-        bench.pass_ms(10_000);
-        free_ms_before(&mut bench, number)
-    });
-    assert_eq!(turns_ms, [750, 1_500, 3_000, 6_000, 0]);
-}
-
-#[test]
-fn a_poller_that_was_late_gets_a_longer_turn_at_once() {
-    let mut bench = with_waiters(&[]);
-    for (number, turn_ms) in [(1, 750), (2, 1_500)] {
-        assert!(!poll(&mut bench, 9));
-        assert_eq!(free_ms_before(&mut bench, number), turn_ms);
-    }
-}
-
-#[test]
-fn the_limit_of_a_waiter_does_not_end_in_the_turn_of_a_poller() {
-    let mut bench = with_waiters(&[]);
-    assert!(!poll(&mut bench, 9));
-    assert_eq!(release(&mut bench), None);
-    let mut brief = request(1);
-    brief.wait_ms = 300;
-    send(&mut bench, 1, brief.clone());
-    send(&mut bench, 1, brief);
-    assert_eq!(holder(&bench), Some(1));
-    assert_eq!(free_ms_before(&mut bench, 2), 750);
-}
-
-#[test]
-fn a_queue_that_never_empties_leaves_a_turn_to_unknown_pollers() {
+fn a_queue_that_never_empties_never_leaves_the_lock_free() {
     let mut bench = with_waiters(&[1]);
-    let first_gap = (2..100).find(|number| {
-        join(&mut bench, *number);
+    for number in 2..100 {
+        join(&mut bench, number);
         bench.pass_ms(400);
-        release(&mut bench).is_none()
-    });
-    assert_eq!(first_gap, Some(53));
+        assert_eq!(release(&mut bench), Some(number - 1));
+    }
 }
 
 #[test]

@@ -51,7 +51,7 @@ impl Claim {
             if is_limited {
                 timeout = timeout.min(left().max(Duration::from_millis(LAST_ANSWER_MS)));
             }
-            let result = self.attempt(left(), timeout, &mut has_reached_store).await;
+            let result = self.attempt(left(), timeout).await;
             self.is_in_doubt = result.as_ref().is_err_and(may_pass);
             let Err(error) = &result else {
                 return result;
@@ -72,49 +72,17 @@ impl Claim {
         }
     }
 
-    async fn attempt(
-        &self,
-        wait: Duration,
-        timeout: Duration,
-        has_reached_store: &mut bool,
-    ) -> Result<(u64, Instant), Error> {
+    async fn attempt(&self, wait: Duration, timeout: Duration) -> Result<(u64, Instant), Error> {
         let began = Instant::now();
         let request = LockRequest {
             wait_ms: u64::try_from(wait.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX),
             ..self.request.clone()
         };
         let store = &self.options.handle;
-        let token = match store.ask_for_lock(request, timeout).await {
-            Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => {
-                self.poll(wait, has_reached_store).await?
-            }
-            granted => granted?.number,
-        };
+        let token = store.ask_for_lock(request, timeout).await?.number;
         match began.elapsed() < self.ttl() / 3 {
             true => Ok((token, began)),
             false => Ok((token, self.renew().await?)),
-        }
-    }
-
-    /// One attempt at a node of release 47a1107, which has no wait queue. If the lock is held, this
-    /// waits until it is free, and then fails.
-    async fn poll(&self, wait: Duration, has_reached_store: &mut bool) -> Result<u64, Error> {
-        let began = Instant::now();
-        let store = &self.options.handle;
-        match self.timed(store.transaction(self.request.edits()?)).await {
-            Err(error) if is_busy(&error) => *has_reached_store = true,
-            taken => return Ok(taken?.revision.number),
-        }
-        // Poll with reads, because each refused write adds a record to the store's log.
-        let mut pause = RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX);
-        loop {
-            let read = store.time_to_live(&self.request.path);
-            match read.timeout(self.options.timeout()).await {
-                Ok(None) => return Err(self.request.occupied().into()),
-                Ok(Some(_)) if began.elapsed() < wait => sleep(pause.advance()).await,
-                Err(error) if error.refusal() != Some(RefusalKind::Missing) => return Err(error),
-                _ => return Err(self.request.busy().into()),
-            }
         }
     }
 
@@ -139,7 +107,12 @@ impl Claim {
 
     async fn renew(&self) -> Result<Instant, Error> {
         let began = Instant::now();
-        let write = self.timed(self.options.handle.transaction(Vec::new()));
+        let write = self
+            .options
+            .handle
+            .transaction(Vec::new())
+            .with_ttl(&self.request.path, Some(self.request.ttl()))
+            .timeout(self.options.timeout());
         write.if_locked(&self.holder).await.map(|_| began)
     }
 
@@ -147,13 +120,6 @@ impl Claim {
         let write = self.options.handle.remove(&self.request.path);
         write
             .if_locked(&self.holder)
-            .timeout(self.options.timeout())
-    }
-
-    /// Sets the lock's TTL and the request timeout on a write.
-    fn timed(&self, write: WriteBuilder) -> WriteBuilder {
-        write
-            .with_ttl(&self.request.path, Some(self.request.ttl()))
             .timeout(self.options.timeout())
     }
 
