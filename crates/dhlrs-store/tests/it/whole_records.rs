@@ -157,24 +157,26 @@ fn a_confirmed_save_and_a_record_that_is_created_again_survive() {
 }
 
 #[test]
-fn a_second_removal_or_a_confirmed_save_closes_the_conflict() {
+fn a_second_removal_or_a_save_keeps_the_overruled_edit() {
     let remove = Edit::Remove {
         path: path("pumps.p"),
     }
     .into();
     let new = || save("pumps.p", &pump("new", 0));
-    for (edit, extras, left) in [
-        (remove, vec![], 0),
-        (new(), vec![Extra::Confirm], 0),
-        (new(), vec![], 1),
+    for (edit, extras) in [
+        (remove, vec![]),
+        (new(), vec![Extra::Confirm]),
+        (new(), vec![]),
     ] {
         let mut mesh = apart();
         mesh.nodes[0].remove("pumps.p");
         mesh.nodes[1].set("pumps.p.hours", 7);
         mesh.meet(&[0, 1]);
-        write(&mut mesh.nodes[0], vec![edit], extras);
+        assert!(write(&mut mesh.nodes[0], vec![edit], extras));
         mesh.meet(&[0, 1]);
-        assert_eq!(removed_pumps(&mut mesh.nodes[1]).len(), left);
+        for node in &mut mesh.nodes[..2] {
+            assert_eq!(removed_pumps(node), [pump("old", 7)]);
+        }
     }
 }
 

@@ -112,7 +112,7 @@ impl Planner<'_> {
         if *continues_shares {
             trial.attempt = trial.attempt.continuing_shares(replica.feed_of_shares());
         }
-        let mut ordered = order(
+        let ordered = order(
             &mut trial,
             &mut head.materialised,
             &config.bindings,
@@ -129,14 +129,7 @@ impl Planner<'_> {
             false => attempt.into_transactions(),
         };
         let mut transactions = replica.below_grant(with_emitted(transactions, emitted, atomic)?);
-        let granted = capability.or_else(|| replica.capability());
-        let settling = settling_events(
-            &replica.reducer,
-            &head.bag,
-            edits,
-            granted,
-            &mut ordered.notes,
-        );
+        let settling = settling_events(&replica.reducer, edits.extras);
         transactions.extend(settling.into_iter().map(|event| vec![event]));
         let transactions = below(capability, transactions);
         let caller_bytes = match self.grant {
