@@ -5,10 +5,10 @@
 //! the packets are lost.
 //!
 //! A side that has no airtime for further acknowledgements asks for a *pause*: it adds 128 to the number of an
-//! acknowledgement, and appends the minutes as one byte. Earlier releases drop that byte as out of sequence.
+//! acknowledgement, and appends the minutes as one byte.  
 //!
 //! A silent peer is sent *probes* instead of further retransmissions. A probe is one byte under the previous sequence
-//! number, and every version acknowledges it. So little airtime is wasted on a peer that has left.
+//! number, and the peer acknowledges it. So little airtime is wasted on a peer that has left.
 
 use crate::PACKET_BYTES_MAX;
 use crate::ledger::SLOT_MS;

@@ -106,9 +106,6 @@ pub(crate) struct Mirror {
     /// The index in `addresses` of the address that is being polled.
     asks: usize,
     phase: Phase,
-    /// Monotonic time in ms until which the source is polled with ordinary reads, because the source runs an older
-    /// release.
-    reads_until_ms: u64,
     /// The addresses of the upstream mirrors, including the source itself if it is a mirror.
     pub(crate) upstream: Vec<String>,
     /// Whether the store itself is writing.
@@ -151,7 +148,6 @@ impl Mirror {
             up_to_date: UpToDate::NEVER,
             asks: 0,
             phase: Phase::Paused(0),
-            reads_until_ms: 0,
             upstream: Vec::new(),
             is_writing: false,
             health: Health::default(),
@@ -268,7 +264,7 @@ impl Mirror {
             && (ticket <= state.tickets.released() || state.tickets.is_idle())
         {
             out.extend(self.health.published(now, self.up_to_date));
-            self.phase = Phase::Paused(now.monotonic_ms.saturating_add(self.pause_ms(now)));
+            self.phase = Phase::Paused(now.monotonic_ms.saturating_add(self.options.every_ms));
         }
         if matches!(self.phase, Phase::Paused(until_ms) if until_ms <= now.monotonic_ms) {
             self.ask(state, now, out);

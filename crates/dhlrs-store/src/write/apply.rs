@@ -118,7 +118,7 @@ impl Judged {
         outcome.skipped = skipped;
         outcome.refusals = first_skipped;
         outcome.notes = notes;
-        // Forwards of earlier releases mistake replaced bags for refusals.
+        // A forward has no use for the replaced bags, so its answers stay small.
         if intent.origin() != WriteOrigin::Forward {
             outcome.replaced = replaced(&list);
         }

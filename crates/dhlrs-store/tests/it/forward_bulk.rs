@@ -99,13 +99,3 @@ fn after_a_lost_request_messages_go_alone_until_the_forward_has_caught_up() {
     bench.sync();
     assert_eq!(shared(&mut bench)[0].1, [4, 5]);
 }
-
-#[test]
-fn an_older_target_gets_the_messages_one_by_one() {
-    let mut bench = waiting(&["a", "b"]);
-    refuse(&mut bench, RefusalKind::Unsupported);
-    assert_eq!(
-        (alone(&mut bench), shared(&mut bench)),
-        (vec![1, 2], Vec::new())
-    );
-}

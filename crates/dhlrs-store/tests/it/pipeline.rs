@@ -139,7 +139,7 @@ fn a_batch_tells_the_bags_that_gave_way_beside_its_refusals() {
         (1, vec![RefusalKind::ThroughScalar])
     );
 
-    // Forwards of older versions would take it for a refusal.
+    // The answer to a forward lists no replaced bags.
     bench.set("b.x", 1);
     let done = written(
         bench

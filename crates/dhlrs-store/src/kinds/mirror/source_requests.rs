@@ -1,12 +1,9 @@
 //! The requests of a mirror, their answers, and their failures.
 
-use dhlrs_bag::{Edit, Label};
+use dhlrs_bag::Edit;
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Step};
-use dhlrs_wire::{
-    AnyAnswer, AnyReply, AnyRequest, ChangedRow, ChangesPage, Page, Read, ReadTree, RefusalKind,
-    Revision, Selection, View,
-};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ChangedRow, ChangesPage, Revision};
 
 use crate::durable::freshness::UpToDate;
 use crate::kinds::difference::TreeDifference;
@@ -20,13 +17,6 @@ use crate::state::State;
 
 /// The request timeout in ms.
 const REQUEST_MS_MAX: u64 = 30_000;
-
-/// If the source runs an older release, the mirror polls it with ordinary reads. After this many ms, the mirror tries a
-/// request for changes again.
-const READS_MS: u64 = 60_000;
-
-/// The minimum interval in ms between two polls of a source that runs an older release.
-const READ_PAUSE_MS_MIN: u64 = 1_000;
 
 /// The estimated memory overhead in bytes of a row and its edit, excluding their content.
 const ROW_BYTES: u64 = 400;
@@ -55,21 +45,10 @@ struct Collected {
 }
 
 impl Mirror {
-    /// Returns the pause in ms between an answer and the next poll.
-    pub(super) fn pause_ms(&self, now: Time) -> u64 {
-        match now.monotonic_ms < self.reads_until_ms {
-            true => self.options.every_ms.max(READ_PAUSE_MS_MIN),
-            false => self.options.every_ms,
-        }
-    }
-
     pub(super) fn ask(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
-        let first = match now.monotonic_ms < self.reads_until_ms {
-            true => read(Path::ROOT, 0),
-            false => AnyRequest::Changes {
-                path: self.path.clone(),
-                since: self.since,
-            },
+        let first = AnyRequest::Changes {
+            path: self.path.clone(),
+            since: self.since,
         };
         self.send(state, first, (now.monotonic_ms, None), out);
     }
@@ -141,16 +120,7 @@ impl Mirror {
             return;
         };
         let done = match answer {
-            Ok(AnyReply::Page(page)) => self.take_page(state, asking, &page, out),
             Ok(reply) => self.take_changes(state, now, asking, reply, out),
-            Err(refusal)
-                if refusal.kind() == RefusalKind::Unsupported
-                    && now.monotonic_ms >= self.reads_until_ms =>
-            {
-                self.reads_until_ms = now.monotonic_ms + READS_MS;
-                self.upstream.clear();
-                Ok(())
-            }
             Err(refusal) => Err(refusal.message().to_owned()),
         };
         if let Err(error) = done {
@@ -216,50 +186,6 @@ impl Mirror {
             return Err(unfit());
         }
         let next = next.map(AnyRequest::NextChanges);
-        self.collect(state, (sent_ms, collected), (rows, next), out)
-    }
-
-    /// Handles a page from a source that runs an earlier version: first the page for its root, then the pages of a full
-    /// copy.
-    fn take_page(
-        &mut self,
-        state: &mut State,
-        asking: Asking,
-        page: &Page,
-        out: &mut Outputs,
-    ) -> Result<(), String> {
-        let Asking {
-            sent_ms, collected, ..
-        } = asking;
-        let Some(mut collected) = collected else {
-            let is_full = self.since != Some(page.revision);
-            let collected = Collected::new(page.revision, is_full, UpToDate::aged(sent_ms, 0));
-            let next = is_full.then(|| read(self.path.clone(), u16::MAX));
-            return self.collect(state, (sent_ms, collected), (Vec::new(), next), out);
-        };
-        collected.revision = page.revision;
-        let rows = page.rows.iter().map(|row| {
-            let (value, attributes) = (row.value.clone(), row.attributes.clone());
-            Some(match row.depth.checked_sub(1) {
-                None => ChangedRow::Top {
-                    path: self.path.clone(),
-                    is_whole: true,
-                    value,
-                    attributes,
-                },
-                Some(depth) => ChangedRow::Below {
-                    depth,
-                    label: Label::new(&row.name).ok()?,
-                    value,
-                    attributes,
-                },
-            })
-        });
-        let mut rows: Vec<_> = rows.collect::<Option<_>>().ok_or_else(unfit)?;
-        if rows.is_empty() && collected.rows.is_empty() {
-            rows.push(ChangedRow::Missing(self.path.clone()));
-        }
-        let next = page.next.map(AnyRequest::NextPage);
         self.collect(state, (sent_ms, collected), (rows, next), out)
     }
 
@@ -363,7 +289,6 @@ impl Mirror {
         let (pause_ms, warning) = self.health.failed(now, address, error);
         out.extend(warning);
         self.asks = (self.asks + 1) % self.addresses.len().max(1);
-        self.reads_until_ms = 0;
         self.phase = Phase::Paused(now.monotonic_ms + pause_ms);
     }
 }
@@ -378,16 +303,6 @@ impl Collected {
             bytes: 0,
         }
     }
-}
-
-fn read(path: Path<'static>, depth: u16) -> AnyRequest {
-    AnyRequest::Read(Box::new(Read {
-        selection: Selection::Path(path),
-        depth,
-        view: View::Stored,
-        arguments: Default::default(),
-        tree: ReadTree::Present,
-    }))
 }
 
 /// Converts a source path to the path in the mirror, where a `LABEL~ID` step of a replicated source becomes an ordinary

@@ -1,7 +1,7 @@
 //! The ids in a change's cause, which distinguish a copy from a reaction (an *answer*).
 //!
-//! Forwards and publications *copy* a change. Rules and triggers *answer* it. Every release passes the 16 bytes of an
-//! id on unchanged, so the id itself encodes its role. Decision 0078 has the reasons.
+//! Forwards and publications *copy* a change. Rules and triggers *answer* it. The 16 bytes of an id encode its
+//! role. Decision 0078 has the reasons.
 
 use std::ops::Range;
 

@@ -2,13 +2,12 @@
 //! the path's current content.
 
 use dhlrs_bag::{Edit, GuardedEdit, SubscriberId};
-use dhlrs_path::{Path, Pattern, StoreAddress, StoreName};
+use dhlrs_path::{Path, Pattern, StoreName};
 use dhlrs_wire::{Intent, WritePurpose, source_of_reason};
 
 use crate::config::Forward;
 use crate::serving::forward::Forwards;
 use crate::serving::forward::cause::{self, Role};
-use crate::serving::forward::forward_state::Running;
 
 /// The data needed to recognise the echoes of one forward or publication.
 #[derive(Clone, Debug)]
@@ -54,8 +53,8 @@ impl EchoFilter {
             || self.publications.iter().any(|own| returns(own, true))
     }
 
-    /// Lets the store publish a reaction to one of its own published changes. This is needed for older releases, whose
-    /// ids do not distinguish reactions from copies.
+    /// Lets the store publish a reaction to one of its own published changes. A topic may hold messages with plain ids,
+    /// which do not distinguish reactions from copies.
     pub fn mark_answered(&self, cause: &mut [SubscriberId], reason: Option<&str>) {
         for own in &self.publications {
             if own
@@ -95,13 +94,8 @@ impl Forwards {
         }
         let returns = |route| cause::keeps_path(route) == Some(true);
         let senders = self.outlets().map(|outlet| &outlet.sender);
-        let senders = senders.filter(|sender| sender.route(&intent.cause).is_some_and(returns));
-        let by_release = self
-            .list
-            .iter()
-            .filter(|running| running.is_returned_by_release(intent));
         let senders: Vec<&Sender> = senders
-            .chain(by_release.map(|running| &running.outlet.sender))
+            .filter(|sender| sender.route(&intent.cause).is_some_and(returns))
             .collect();
         let is_echo = |edit: &GuardedEdit| senders.iter().any(|own| own.covers(&edit.edit));
         intent.edits.iter().any(is_echo).then(|| {
@@ -145,72 +139,8 @@ pub(super) fn returns_to_original(
         && cause::keeps_path(cause) == Some(true)
 }
 
-impl Running {
-    /// Whether the write is an echo of one of this forward's changes, sent back by a reverse forward on an older
-    /// release. That release's ids do not distinguish copies from reactions.
-    fn is_returned_by_release(&self, intent: &Intent) -> bool {
-        let (Some([_, last]), Some(edit)) =
-            (self.outlet.sender.route(&intent.cause), intent.edits.last())
-        else {
-            return false;
-        };
-        let (here, prefix) = (
-            written_path(&edit.edit),
-            self.forward.pattern.literal_prefix(),
-        );
-        (here.strip_prefix(&prefix))
-            .is_some_and(|rest| is_opposite(last, &self.store, &self.forward, &rest))
-    }
-}
-
-/// Whether `edit` would echo a change back to a reverse forward on an older release. That release's ids do not
-/// distinguish copies from reactions, so it would apply the echo.
-pub(super) fn returns_to_release(
-    store: &StoreAddress,
-    forward: &Forward,
-    last_subscriber: Option<&SubscriberId>,
-    edit: &Edit,
-) -> bool {
-    last_subscriber.is_some_and(|last| {
-        (written_path(edit).strip_prefix(forward.to.path()))
-            .is_some_and(|rest| is_opposite(last, store, forward, &rest))
-    })
-}
-
-/// Whether a plain id belongs to the reverse of this forward, at a path below the prefixes of both. The id is a hash,
-/// so this tries every forward that maps one path to the other.
-fn is_opposite(
-    id: &SubscriberId,
-    store: &StoreAddress,
-    forward: &Forward,
-    rest: &Path<'_>,
-) -> bool {
-    let prefix = forward.pattern.literal_prefix();
-    let (Role::Unknown, Ok(here), Ok(there)) = (
-        Role::of(id),
-        prefix.join(rest),
-        forward.to.path().join(rest),
-    ) else {
-        return false;
-    };
-    let wildcards: Vec<&str> = forward.pattern.step_texts().skip(prefix.depth()).collect();
-    let steps = there.step_texts().rev().zip(here.step_texts().rev());
-    (0..=steps.take_while(|(theirs, ours)| theirs == ours).count()).any(|common| {
-        let from = there.head(there.depth() - common);
-        [&["**"], wildcards.as_slice()].into_iter().any(|end| {
-            let steps: Vec<&str> = from.step_texts().chain(end.iter().copied()).collect();
-            let to = store
-                .clone()
-                .at(here.head(here.depth() - common).into_owned());
-            Pattern::parse(&steps.join(".")).is_ok_and(|pattern| {
-                cause::plain_id(forward.to.store(), &Forward { pattern, to }) == *id
-            })
-        })
-    })
-}
-
-/// Whether a rule or a trigger has reacted on this route. The ids of older releases do not mark reactions, so for those
-/// releases only the write's reason reveals a rule.
+/// Whether a rule or a trigger has reacted on this route. Plain ids do not mark reactions, so with them only
+/// the write's reason reveals a rule.
 fn is_answered(route: &[SubscriberId], reason: Option<&str>) -> bool {
     let count = |role| {
         route

@@ -202,13 +202,9 @@ impl Running {
             mut messages,
         } = payload;
         let mut all = messages.iter().flatten().map(|edit| &edit.edit);
-        let last_subscriber = cause.iter().nth_back(1);
-        let may_be_mirrored = is_mirror || last_subscriber.is_some();
-        let is_echo = may_be_mirrored
-            && echo::returns_to_original(&self.forward, &cause, reason.as_deref())
-            || all.clone().next_back().is_some_and(|edit| {
-                echo::returns_to_release(&self.store, &self.forward, last_subscriber, edit)
-            });
+        let may_be_mirrored = is_mirror || cause.len() > 1;
+        let is_echo =
+            may_be_mirrored && echo::returns_to_original(&self.forward, &cause, reason.as_deref());
         if self.may_warn_of_bags && all.any(|edit| matches!(edit, Edit::Merge { .. })) {
             self.may_warn_of_bags = false;
             self.outlet

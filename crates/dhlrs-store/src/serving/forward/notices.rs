@@ -10,7 +10,7 @@ use crate::serving::forward::sender::Sending;
 
 /// The interval in ms at which an open gap is reported, and a failed notice is retried.
 const NOTICE_MS: u64 = 15_000;
-/// The pause in ms after a notice was denied, or not understood by an earlier release.
+/// The pause in ms after a notice was denied.
 const REFUSED_MS: u64 = 600_000;
 
 #[derive(Debug, Default)]
@@ -76,7 +76,7 @@ impl Sending<'_> {
     pub(super) fn notice_answered(&mut self, result: &AnyAnswer) {
         let notices = &mut self.running.notices;
         notices.is_in_flight = false;
-        let is_refused = matches!(result, Err(refusal) if matches!(refusal.kind(), RefusalKind::Unsupported | RefusalKind::Denied));
+        let is_refused = matches!(result, Err(refusal) if refusal.kind() == RefusalKind::Denied);
         if matches!(notices.sent, Some((None, _))) && (is_refused || result.is_ok()) {
             return;
         }

@@ -227,7 +227,6 @@ impl Sending<'_> {
                 window.note_shared_failure();
                 if let Err(refusal) = result
                     && is_passing(refusal.kind())
-                    && refusal.kind() != RefusalKind::Unsupported
                 {
                     self.running.pause(self.now, Some(refusal));
                 }

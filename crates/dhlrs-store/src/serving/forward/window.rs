@@ -201,8 +201,7 @@ impl Window {
         }
     }
 
-    /// Records the failure of a batched request. A process of an earlier release cannot decode such a request, and a
-    /// slow link may not carry it in time.
+    /// Records the failure of a batched request. A slow link may not carry such a request in time.
     pub(super) fn note_shared_failure(&mut self) {
         if self.shares_requests() {
             self.singles = self.singles.saturating_mul(2).max(SINGLE_MESSAGES);

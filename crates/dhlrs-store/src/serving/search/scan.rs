@@ -144,8 +144,8 @@ fn find(
     })
 }
 
-/// Whether the search prepares a removal, and so must scan all records to produce complete notes. In every release,
-/// only a removal sends a filter without reading the records' content.
+/// Whether the search prepares a removal, and so must scan all records to produce complete notes. Only a
+/// removal sends a filter without reading the records' content.
 pub(super) const fn always_scans(search: &Search) -> bool {
     search.is_shallow && search.filter.is_some()
 }
