@@ -103,8 +103,7 @@ pub enum FileErrorKind {
     Unrestorable,
     /// The branch was written, but a merge policy kept a different value from the restored value.
     RestoreOverruled,
-    /// Rules would react to the restore. Their reactions cannot be suppressed, because the rules run at another replica
-    /// or at a node of an earlier version.
+    /// Rules would react to the restore. Their reactions cannot be suppressed, because the rules run at another replica.
     RulesWouldReact,
     /// The directory belongs to a cluster member, but this build lacks the feature `cluster`.
     NeedsFeature,

@@ -322,7 +322,6 @@ impl Restoring<'_> {
             .expiring_paths(self.path.clone(), only_held, self.timeout)
             .await
         {
-            Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => Ok(Vec::new()),
             Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) && !only_held => {
                 self.notes.add(FileNote::DeadlinesKept);
                 Ok(Vec::new())

@@ -487,9 +487,7 @@ impl Administration {
         let offered: Vec<KeyLine> = self.file()?.text.of_key(invitation).cloned().collect();
         if let Some(store) = self.stores.revoked_in(key, &offered).await? {
             let message = format!(
-                "the key of this data directory is revoked permanently in {store}. If the directory has a replica \
-                 of that store, upgrade this program and repeat `--join`, which keeps the unsent writes. Otherwise, \
-                 join with an empty directory"
+                "the key of this data directory is revoked permanently in {store}: join with an empty directory"
             );
             return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }

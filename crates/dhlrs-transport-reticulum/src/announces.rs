@@ -17,7 +17,7 @@ pub struct Heard {
 }
 
 impl Heard {
-    /// Builds the data of a node's announce.  
+    /// Builds the data of a node's announce.
     pub(crate) fn data_of(is_first: bool, card: &[u8]) -> Vec<u8> {
         [&[if is_first { FIRST } else { 0 }], card].concat()
     }

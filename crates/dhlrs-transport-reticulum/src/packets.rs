@@ -5,7 +5,7 @@
 //! the packets are lost.
 //!
 //! A side that has no airtime for further acknowledgements asks for a *pause*: it adds 128 to the number of an
-//! acknowledgement, and appends the minutes as one byte.  
+//! acknowledgement, and appends the minutes as one byte.
 //!
 //! A silent peer is sent *probes* instead of further retransmissions. A probe is one byte under the previous sequence
 //! number, and the peer acknowledges it. So little airtime is wasted on a peer that has left.

@@ -155,15 +155,10 @@ async fn welcome(shared: &Shared, seeds: &[[u8; 32]]) -> Result<Instruction> {
         [seed] => AdminRequest::enrol(&signer(seed), &key),
         [seed, old, ..] => AdminRequest::enrol_again(&signer(seed), &signer(old), &key),
     };
-    let ask = |request| shared.ask_base(None, AnyRequest::Admin(Box::new(request)));
-    let reply = match (ask(request).await, seeds) {
-        // A server of an earlier release treats the new key as a new replica.
-        (Err(failure), [seed, _]) if failure.is(RefusalKind::Unsupported) => {
-            ask(AdminRequest::enrol(&signer(*seed), &key)).await
-        }
-        (reply, _) => reply,
-    };
-    match reply? {
+    match shared
+        .ask_base(None, AnyRequest::Admin(Box::new(request)))
+        .await?
+    {
         AnyReply::Admin(ref reply) if let AdminReply::Welcome(welcome) = &**reply => {
             Ok(Instruction::answer(welcome_json(welcome)))
         }

@@ -53,26 +53,22 @@ async fn until_wanted(
     obstacle: &mut String,
 ) -> Result<Exit, Failure> {
     let mut pause = RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX);
-    let (mut watch, mut is_release) = (None, false);
+    let mut watch = None;
     loop {
         match read(client, address).await {
             Ok(found) if found.is_wanted(args) => return Ok(Exit::Done),
             Ok(found) => {
                 *obstacle = found.describe();
-                if !is_release {
-                    let store = client.node().remote(address.store());
-                    match store
-                        .is_resolved(address.path().clone(), client.timeout())
-                        .await
-                    {
-                        Ok(false) => watch = after_change(client, address, watch).await,
-                        // A resolver computes a new value only on a read, so poll the value instead of watching it.
-                        Ok(true) => watch = None,
-                        // If the error persists, the next read reports it.
-                        Err(error) => {
-                            is_release = error.refusal() == Some(RefusalKind::Unsupported)
-                        }
-                    }
+                let store = client.node().remote(address.store());
+                match store
+                    .is_resolved(address.path().clone(), client.timeout())
+                    .await
+                {
+                    Ok(false) => watch = after_change(client, address, watch).await,
+                    // A resolver computes a new value only on a read, so poll the value instead of watching it.
+                    Ok(true) => watch = None,
+                    // If the error persists, the next read reports it.
+                    Err(_) => {}
                 }
             }
             Err(failure) if failure.kind().exit() == Exit::Unreachable => {

@@ -74,7 +74,7 @@ pub(crate) fn connected(status: &Status) -> Vec<(PublicKey, NodeName)> {
     peers.chain([(status.key, status.node.clone())]).collect()
 }
 
-/// Asks a node for the names that it remembers for these keys. Nodes that run an earlier release return no names.
+/// Asks a node for the names that it remembers for these keys.  A request that fails returns no names.
 pub(crate) async fn remembered(
     client: &Client,
     node: NodeName,

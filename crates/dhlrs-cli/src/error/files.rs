@@ -111,7 +111,7 @@ fn of_kind(error: &FileError) -> Option<Failure> {
         Kind::FollowsOthers => (Usage, "restore the branch in the source store"),
         Kind::RulesWouldReact => (
             Usage,
-            "run the restore on the node that runs the reactions (it needs this version of dhlrs), or let the rules react with --react",
+            "run the restore on the node that runs the reactions, or let the rules react with --react",
         ),
         Kind::PathByPosition => (Usage, "write the path of the branch with labels only"),
         Kind::MissingThen => (

@@ -269,7 +269,7 @@ fn hint(kind: RefusalKind, cause: Option<RefusalCause>) -> Option<&'static str> 
         }
         RefusalKind::Unsupported => {
             "only replicated stores support this: `dhlrs export` the store, and import it into a new store created with \
-             `--store NAME=replicated`. If the store is already replicated, one of the nodes runs an older version of dhlrs: update that node"
+             `--store NAME=replicated`"
         }
         _ => return None,
     })

@@ -51,7 +51,7 @@ pub(super) async fn check(
     Ok(Exit::Done)
 }
 
-/// Returns why lines of the JWT file do not apply. A node of an earlier release does not say.
+/// Returns why lines of the JWT file do not apply.
 async fn unmet_lines(client: &Client, name: String) -> Vec<String> {
     if name.starts_with("jwt:")
         && let Ok(AdminReply::UnmetLines(lines)) =

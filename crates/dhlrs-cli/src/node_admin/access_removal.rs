@@ -35,8 +35,7 @@ impl Removal {
         }
     }
 
-    /// Returns the name being removed if an access token with that name also has rights in the affected scopes. Nodes
-    /// of earlier releases do not report token names.
+    /// Returns the name being removed if an access token with that name also has rights in the affected scopes.
     pub(super) async fn token(&self, client: &Client) -> Option<String> {
         let full = match &self.holder {
             Holder::Name(name) => name.clone(),

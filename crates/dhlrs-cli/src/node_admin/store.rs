@@ -69,19 +69,11 @@ fn request(store: &StoreOption) -> Result<AdminRequest, Failure> {
     let name = store.name.clone();
     let fetches_attachments = store.fetches_attachments;
     Ok(match store.kind {
-        StoreKind::Replicated { root, retains_all } if retains_all || fetches_attachments => {
-            AdminRequest::AddReplica {
-                name,
-                root,
-                fetches_attachments,
-                retains_all,
-            }
-        }
-        // Use `AddStore`, because earlier releases understand no other request type for adding a store.
-        StoreKind::Replicated { root, .. } => AdminRequest::AddStore {
+        StoreKind::Replicated { root, retains_all } => AdminRequest::AddReplica {
             name,
-            is_replicated: true,
             root,
+            fetches_attachments,
+            retains_all,
         },
         StoreKind::Owned => AdminRequest::AddStore {
             name,

@@ -2,12 +2,13 @@
 
 use dhlrs_bag::Value;
 use dhlrs_path::Path;
-use dhlrs_wire::{RefusalCause, views};
+use dhlrs_wire::views;
 use tokio::io::AsyncReadExt;
 
 use crate::client::Client;
 use crate::client::names::learn;
 use crate::command::{DraftsAction, DraftsArgs, EmitArgs, FeedsArgs};
+use crate::error::refusal::unexpected_reply;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::note;
@@ -74,10 +75,9 @@ pub(crate) async fn feeds(
     let address = args.store.target.at(client.via());
     let here = dhlrs::NodeHandle::from(client.node());
     let roots = here.other_roots(address.store(), &status).await;
-    let unconfirmed = unconfirmed(client, args).await?;
+    let (events, is_known) = unconfirmed(client, args).await?;
     if json {
         let object = feeds_json(&status, &names, &roots);
-        let events = serde_json::json!(unconfirmed.map(|(events, _)| events));
         let fields = object.strip_suffix('}').unwrap_or(&object);
         let copies = dhlrs_json::roster_value(&roster, &names);
         out.line(&format!(
@@ -91,9 +91,7 @@ pub(crate) async fn feeds(
     }
     // Print the number of unsent events only if there is no peer, because each peer's line already includes that
     // number.
-    if let Some((events, is_known)) =
-        unconfirmed.filter(|_| !status.peers.iter().any(|peer| peer.is_known))
-    {
+    if !status.peers.iter().any(|peer| peer.is_known) {
         let doubt = match events > 0 && !is_known {
             true => " (no peer has confirmed any since this node started)",
             false => "",
@@ -107,25 +105,19 @@ pub(crate) async fn feeds(
 }
 
 /// Returns the number of local events that no peer has acknowledged, and whether any acknowledgement has arrived since
-/// the node started. Returns `None` if the node is too old to report the number.
-async fn unconfirmed(client: &Client, args: &FeedsArgs) -> Result<Option<(u64, bool)>, Failure> {
+/// the node started.
+async fn unconfirmed(client: &Client, args: &FeedsArgs) -> Result<(u64, bool), Failure> {
     let read = client.store(&args.store.target).read(Path::ROOT);
-    let rows = match read
+    let read = read
         .reduced_by(views::UNCONFIRMED)
-        .timeout(client.timeout())
-        .await
-    {
-        Ok(rows) => rows.collect().await?,
-        Err(cause) if cause.refusal_cause() == Some(RefusalCause::NoReducer) => return Ok(None),
-        Err(cause) => return Err(cause.into()),
+        .timeout(client.timeout());
+    let rows = read.await?.collect().await?;
+    let row = rows.last().ok_or_else(unexpected_reply)?;
+    let Some(Value::Int(events)) = row.value else {
+        return Err(unexpected_reply());
     };
-    Ok(rows.last().and_then(|row| match row.value {
-        Some(Value::Int(events)) => {
-            let is_known = row.attributes.get(views::KNOWN) == Some(&Value::Bool(true));
-            Some((events.unsigned_abs(), is_known))
-        }
-        _ => None,
-    }))
+    let is_known = row.attributes.get(views::KNOWN) == Some(&Value::Bool(true));
+    Ok((events.unsigned_abs(), is_known))
 }
 
 pub(crate) async fn drafts(

@@ -68,11 +68,6 @@ fn not_in_sync(error: SyncError) -> Failure {
             Invalid,
             "`dhlrs drafts list` shows these withdrawn writes; apply or drop them",
         ),
-        SyncErrorKind::ContestedAttachment => (
-            Invalid,
-            "upgrade the node, or attach each file to a separate bag node and remove this one; `dhlrs conflicts` \
-             shows who attached the files",
-        ),
         SyncErrorKind::OtherRoot => (
             Invalid,
             "`dhlrs feeds` shows both root keys; all replicas need the same root=KEY",

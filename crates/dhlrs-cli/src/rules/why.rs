@@ -36,7 +36,7 @@ pub(super) async fn why(
     let mut search = Search::default();
     search.add_facts(client.store(&target.store).address(), &shown, 1);
     search.run(client).await;
-    // Nest the results from other stores under `further`, so that the JSON stays backward compatible.
+    // Nest the results from other stores under `further`.
     for (number, further) in search.found.iter().enumerate() {
         for visited in further.root().stored_walk() {
             if let Some(value) = visited.node.stored_value() {

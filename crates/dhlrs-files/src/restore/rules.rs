@@ -5,7 +5,7 @@ use std::time::Duration;
 use dhlrs_bag::{Attributes, Bag, Name, Value};
 use dhlrs_node::{Error, StoreHandle};
 use dhlrs_path::{Path, StoreAddress};
-use dhlrs_wire::{RefusalKind, views};
+use dhlrs_wire::views;
 
 use crate::note::{FileNote, Notes};
 
@@ -45,12 +45,6 @@ impl DependentRules {
             let ruled = node.handle(&StoreAddress::new(address.node().clone(), name));
             match reactions(&ruled, address.store().as_str(), branch, timeout).await {
                 Ok(shown) => rules.add(&listed.name, &shown, is_replica),
-                Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => {
-                    rules.obstacle = Some(format!(
-                        "the rules of {} may react again, because their node runs an earlier version of dhlrs",
-                        listed.name
-                    ));
-                }
                 Err(cause) => notes.add(FileNote::RulesUnknown(cause.to_string())),
             }
         }

@@ -1,4 +1,4 @@
-//! The notes `# removals KEY[=NAME] COUNT` of an access file.  
+//! The notes `# removals KEY[=NAME] COUNT` of an access file.
 
 use std::collections::BTreeMap;
 use std::fmt;

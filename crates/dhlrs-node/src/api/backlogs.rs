@@ -11,8 +11,7 @@ use crate::error::Error;
 
 impl StoreHandle {
     /// Reports the changes that wait in each forward and publication of the store. Each member of a cluster reports its
-    /// own backlogs. A process of an earlier release refuses this request, `repair_gaps` and `dismiss_gaps` as
-    /// `Unsupported`.
+    /// own backlogs.
     pub fn backlogs(&self) -> BacklogsBuilder {
         BacklogsBuilder::new(self, BacklogAction::Show)
     }
@@ -71,7 +70,7 @@ impl BacklogsBuilder {
 }
 
 impl NodeHandle {
-    /// Adds the backlogs to the report of a node. A store that refuses the request is omitted; earlier releases refuse it.
+    /// Adds the backlogs to the report of a node. A store that refuses the request is omitted.
     #[doc(hidden)]
     pub async fn with_backlogs(&self, mut report: NodeReport) -> NodeReport {
         let sending = report.stores().filter(|(store, details)| {

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use dhlrs_clock::Stamp;
 use dhlrs_wire::{
-    AnyReply, AnyRequest, ChangeLogPager, HistoryBound, HistoryFilter, LoggedChange,
-    MissingHistory, RefusalKind,
+    AnyReply, AnyRequest, ChangeLogPager, HistoryBound, HistoryFilter, LoggedChange, MissingHistory,
 };
 
 use crate::api::conversions::IntoSelection;
@@ -41,19 +40,9 @@ impl StoreHandle {
     /// Whether the store has a [`change_log`](Self::change_log) rather than a [`history`](Self::history).
     #[doc(hidden)]
     pub async fn has_change_log(&self, timeout: Option<Duration>) -> Result<bool, Error> {
-        match self.ask_within(AnyRequest::IsReplica, timeout).await {
-            Ok(AnyReply::IsReplica(is_replica)) => Ok(!is_replica),
-            Ok(_) => Err(Error::unexpected()),
-            // An earlier release has only the history of replicas. It denies a limited key each request that it cannot decode.
-            Err(error)
-                if matches!(
-                    error.refusal(),
-                    Some(RefusalKind::Unsupported | RefusalKind::Denied)
-                ) =>
-            {
-                Ok(false)
-            }
-            Err(error) => Err(error),
+        match self.ask_within(AnyRequest::IsReplica, timeout).await? {
+            AnyReply::IsReplica(is_replica) => Ok(!is_replica),
+            _ => Err(Error::unexpected()),
         }
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use dhlrs_json::FoundConflict;
 use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, AnyRequest, RefusalCause, RefusalKind, View, views};
+use dhlrs_wire::{AnyReply, AnyRequest, RefusalKind, View};
 use tokio::time::{Instant, sleep};
 
 use crate::api::read::rows::RowStream;
@@ -55,24 +55,6 @@ impl Documents<'_> {
             }
         }
     }
-
-    /// Asks a store of 0.1.2 or earlier for a view that only replicas have.
-    async fn is_earlier_replica(self) -> Result<bool, Error> {
-        match self
-            .retrying(|| {
-                self.store
-                    .get(Path::ROOT)
-                    .reduced_by(views::UNCONFIRMED)
-                    .timeout(self.timeout)
-            })
-            .await
-        {
-            Ok(_) => Ok(true),
-            Err(error) if error.refusal_cause() == Some(RefusalCause::NoReducer) => Ok(true),
-            Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => Ok(false),
-            Err(error) => Err(error),
-        }
-    }
 }
 
 impl<E: From<Error>> OldContent<E> for Documents<'_> {
@@ -98,20 +80,10 @@ impl<E: From<Error>> OldContent<E> for Documents<'_> {
         Box::pin(async move {
             match self
                 .retrying(|| self.store.ask(AnyRequest::IsReplica, self.timeout))
-                .await
+                .await?
             {
-                Ok(AnyReply::IsReplica(is_replica)) => Ok(is_replica),
-                Ok(_) => Err(Error::unexpected().into()),
-                // An earlier release denies a limited key each request that it cannot decode.
-                Err(error)
-                    if matches!(
-                        error.refusal(),
-                        Some(RefusalKind::Unsupported | RefusalKind::Denied)
-                    ) =>
-                {
-                    Ok(self.is_earlier_replica().await?)
-                }
-                Err(error) => Err(error.into()),
+                AnyReply::IsReplica(is_replica) => Ok(is_replica),
+                _ => Err(Error::unexpected().into()),
             }
         })
     }

@@ -137,7 +137,7 @@ impl NodeHandle {
         }
     }
 
-    /// Adds the indexes to the report of a node. Earlier releases report no indexes.
+    /// Adds the indexes to the report of a node.
     #[doc(hidden)]
     pub async fn with_indexes(&self, mut report: NodeReport) -> NodeReport {
         let node = Some(&report.status.node);
@@ -147,8 +147,7 @@ impl NodeHandle {
         report
     }
 
-    /// Returns the link details of a node, keyed by neighbour. Empty if the node runs an earlier release, or does not
-    /// answer in time.
+    /// Returns the link details of a node, keyed by neighbour. Empty if the node does not answer in time.
     #[doc(hidden)]
     pub async fn lines_of(
         &self,
@@ -217,7 +216,7 @@ impl NodeHandle {
     ///
     /// # Errors
     ///
-    /// `Unsupported` from a node of an earlier release; `NoRoute`, `Timeout`.
+    /// `NoRoute`, `Timeout`.
     #[doc(hidden)]
     pub async fn names_at(
         &self,

@@ -15,8 +15,7 @@ use dhlrs_json::Listing;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{
     AnyReply, AnyRequest, Draft, Drafts, DraftsApplied, DraftsRequest, EventPager, EventRow,
-    FeedsStatus, HistoryFilter, OtherEvent, OtherEventError, RefusalKind, Selection, Written,
-    covered_since,
+    FeedsStatus, HistoryFilter, OtherEvent, OtherEventError, Selection, Written, covered_since,
 };
 use futures_util::future::BoxFuture;
 
@@ -200,11 +199,7 @@ async fn with_cut<T>(
     view: &str,
     arguments: Attributes,
 ) -> Result<Listing<T>, Error> {
-    let cut = match options.view(view, Path::ROOT, arguments).await {
-        // Earlier releases do not report missing events.
-        Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => Vec::new(),
-        cut => cut?,
-    };
+    let cut = options.view(view, Path::ROOT, arguments).await?;
     Ok(Listing::new(rows, &cut))
 }
 

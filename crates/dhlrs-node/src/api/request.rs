@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dhlrs_bag::Attributes;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, AnyRequest, ReadRow, Refusal, RefusalCause, RefusalKind, views};
+use dhlrs_wire::{AnyReply, AnyRequest, ReadRow};
 
 use crate::api::read::ReadBuilder;
 use crate::api::store_handle::{DEFAULT_TIMEOUT, StoreHandle};
@@ -47,22 +47,7 @@ impl RequestOptions {
         arguments: Attributes,
     ) -> Result<Vec<ReadRow>, Error> {
         let read = self.handle.read(path).reduced_by(name).arguments(arguments);
-        let mut rows = self
-            .timed(read, ReadBuilder::timeout)
-            .await
-            .map_err(|error| {
-                let subject = views::subject(name).unwrap_or(name);
-                // Earlier releases mistake the name for a custom reducer.
-                match error.refusal_cause() {
-                    Some(RefusalCause::NoReducer) => {
-                        let node = self.handle.address.node();
-                        let message =
-                            format!("{node} runs a version without {subject}: upgrade it");
-                        Refusal::new(RefusalKind::Unsupported, message).into()
-                    }
-                    _ => error,
-                }
-            })?;
+        let mut rows = self.timed(read, ReadBuilder::timeout).await?;
         rows.next().await?;
         rows.collect().await
     }

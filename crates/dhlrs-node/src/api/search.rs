@@ -29,7 +29,6 @@ use crate::error::{Error, ErrorKind};
 impl StoreHandle {
     /// Finds the records that match a pattern such as `orders.*`, all at one revision. Without an
     /// [index](crate::StoreOptions::index), the store's process examines them one by one, and keeps serving meanwhile.
-    /// A store of an earlier release refuses as `Unsupported`.
     ///
     /// ```
     #[doc = example_with_store!()]

@@ -65,8 +65,7 @@ macro_rules! write_builder {
             }
 
             /// Compare-and-swap on a branch: writes only if the bag node exists, and nothing at or below it has changed since
-            /// this revision, typically from an earlier read. Releases without this precondition refuse the write as
-            /// `Unsupported`.
+            /// this revision, typically from an earlier read.
             pub fn if_unchanged_since(mut self, revision: impl Into<RevisionFrom>) -> Self {
                 self.envelope.unchanged_since = Some(revision.into());
                 self
@@ -192,8 +191,7 @@ impl SetBuilder {
     }
 
     /// In a replicated store, writes the value even if this replica already has it, so that the write wins over an
-    /// earlier concurrent write. Without this option, setting an unchanged value writes nothing. A store of an earlier
-    /// release refuses the write as `Unsupported`.
+    /// earlier concurrent write. Without this option, setting an unchanged value writes nothing.
     pub fn confirm(mut self) -> Self {
         self.envelope.extras.push(Extra::Confirm);
         self
@@ -300,7 +298,7 @@ impl SetBuilder {
     }
 }
 
-/// A no-op edit that is refused if the bag node has a child. Every version validates it atomically
+/// A no-op edit that is refused if the bag node has a child. The store validates it atomically
 /// with the write that follows. `None` if no check is needed: the root accepts no value, and
 /// neither an attribute nor a bag node at the path limits can have children.
 fn no_child(path: &Path<'static>) -> Result<Option<GuardedEdit>, ParsePathError> {
@@ -556,8 +554,7 @@ impl WriteBuilder {
     ///
     /// # Errors
     ///
-    /// The errors of the write; `Invalid` for a batch, and for a write without an add; `Unsupported` from a store of version
-    /// 0.1.0.
+    /// The errors of the write; `Invalid` for a batch, and for a write without an add.
     pub async fn sum(self) -> Result<Value, Error> {
         let shared = self.envelope.handle.shared.clone();
         let (sum, outcome) = self.sum_and_outcome().await?;
@@ -624,8 +621,7 @@ impl WriteBuilder {
         self
     }
 
-    /// Sets an idempotency key, so that the store applies the write at most once. Earlier releases refuse the write as
-    /// `Unsupported`.
+    /// Sets an idempotency key, so that the store applies the write at most once.
     #[doc(hidden)]
     pub fn once(mut self, once: Option<Once>) -> Self {
         self.envelope.extras.extend(once.map(Extra::Once));

@@ -190,15 +190,7 @@ async fn ask(
         inviter => inviter?,
     };
     let handle = NodeHandle::from(&node);
-    let mut answer = handle.administer(&inviter, request.clone(), timeout).await;
-    if let (AdminRequest::EnrolAgain { key, proof, .. }, Err(error)) = (request, &answer)
-        && error.refusal() == Some(RefusalKind::Unsupported)
-    {
-        // An inviter of an earlier release treats the new key as the key of a new node.
-        answer = handle
-            .administer(&inviter, AdminRequest::Enrol { key, proof }, timeout)
-            .await;
-    }
+    let answer = handle.administer(&inviter, request, timeout).await;
     node.shutdown().await;
     match answer {
         Ok(AdminReply::Welcome(welcome)) => Ok(Some(welcome)),

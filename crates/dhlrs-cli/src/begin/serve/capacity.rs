@@ -4,7 +4,7 @@ use dhlrs::{MemoryLimit, default_memory_limit};
 
 use crate::command::ServeArgs;
 
-/// Lower bounds of the defaults. They give one key or token as many slots as earlier releases had in total.
+/// Lower bounds of the defaults. They apply if the process may open only few files.
 const LINKS_MIN: u64 = 1_280;
 const STREAMS_MIN: u64 = 320;
 /// The status lists every link, and must fit in one message.

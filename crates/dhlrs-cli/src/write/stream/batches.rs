@@ -1,7 +1,7 @@
 //! `set --stdin --batch`: sends the input lines read so far as one transaction.
 //!
 //! A refused transaction is split in half and retried, down to single lines. Each line therefore has the same effect or error as
-//! if it were sent alone, whichever release the node runs. Later lines must not overtake these retries, so only one write is in
+//! if it were sent alone. Later lines must not overtake these retries, so only one write is in
 //! flight at a time.
 
 use std::pin::pin;

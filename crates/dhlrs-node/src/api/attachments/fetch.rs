@@ -30,8 +30,8 @@ pub(crate) const PIECES_UNDER_WAY: usize = 4;
 const PATIENCE_MS: u64 = 30_000;
 /// The pause after a transient error.
 const RETRY_MS: u64 = 200;
-/// How many lost links may restart the timeout of one piece. Between nodes of earlier releases, the
-/// piece itself may break every link.
+/// How many lost links may restart the timeout of one piece. The limit ends a fetch whose links keep
+/// breaking.
 const BREAKS_MAX: u32 = 3;
 
 impl StoreHandle {

@@ -14,8 +14,7 @@ impl StoreHandle {
     /// concurrent value, draft or field record refers to it, so attachments of past trees may be deleted too. Other
     /// replicas are not affected.
     ///
-    /// To prune, the process reads the whole tree, and does nothing else meanwhile. A process of an earlier release
-    /// refuses the request as `Unsupported`.
+    /// To prune, the process reads the whole tree, and does nothing else meanwhile.
     pub fn prune_attachments(&self) -> PruneAttachmentsBuilder {
         PruneAttachmentsBuilder {
             options: RequestOptions::of(self),

@@ -34,7 +34,7 @@ impl StoreHandle {
     ///
     /// # Errors
     ///
-    /// `Unsupported` from an earlier release; `NoRoute`, `Timeout`.
+    /// `NoRoute`, `Timeout`.
     #[doc(hidden)]
     pub async fn is_resolved(&self, path: Path<'static>, timeout: Duration) -> Result<bool, Error> {
         match self.ask(AnyRequest::IsResolved { path }, timeout).await? {

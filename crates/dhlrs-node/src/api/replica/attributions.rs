@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{
-    AnyReply, AnyRequest, Attribution, EventRow, HISTORY_ROWS_MAX, HistoryCursor, RefusalKind,
-};
+use dhlrs_wire::{AnyReply, AnyRequest, Attribution, EventRow, HISTORY_ROWS_MAX, HistoryCursor};
 
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
@@ -49,16 +47,12 @@ impl AttributionsBuilder {
             match self
                 .options
                 .send(AnyRequest::Attributions(page.to_vec()))
-                .await
+                .await?
             {
-                Ok(AnyReply::Attributions(found)) if found.len() == page.len() => all.extend(found),
-                Ok(_) => return Err(Error::unexpected()),
-                // A node of an earlier release records no attributions.
-                Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => break,
-                Err(error) => return Err(error),
+                AnyReply::Attributions(found) if found.len() == page.len() => all.extend(found),
+                _ => return Err(Error::unexpected()),
             }
         }
-        all.resize_with(self.events.len(), Attribution::default);
         Ok(all)
     }
 }

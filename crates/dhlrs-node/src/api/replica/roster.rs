@@ -1,13 +1,13 @@
 //! The other replicas that the node of a store knows.
 
-use dhlrs_wire::{AnyReply, AnyRequest, KnownReplica, RefusalKind};
+use dhlrs_wire::{AnyReply, AnyRequest, KnownReplica};
 
 use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
 impl StoreHandle {
-    /// Reads the roster. It is empty if the node runs an earlier release.
+    /// Reads the roster.
     #[doc(hidden)]
     pub fn roster(&self) -> RosterBuilder {
         RosterBuilder {
@@ -40,7 +40,6 @@ impl RosterBuilder {
         match sent.answer().await {
             Ok(AnyReply::Roster(rows)) => Ok(rows),
             Ok(_) => Err(Error::unexpected()),
-            Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => Ok(Vec::new()),
             Err(error) => Err(error),
         }
     }

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use dhlrs_bag::Attributes;
 use dhlrs_clock::RetryDelay;
 use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::{ContactState, FeedPeer, FeedsStatus, LineReport, RefusalKind};
@@ -157,7 +156,7 @@ async fn sync(mut builder: SyncBuilder) -> Result<Synced, SyncError> {
         before = Some(distance);
         sleep(pause.advance()).await;
     };
-    refuse_leftovers(&options, &status, builder.with_attachments).await?;
+    refuse_drafts(&status)?;
     let lacking_attachments = match builder.with_attachments {
         true => lacking_at_peers(&store, &status, timeout).await,
         false => Vec::new(),
@@ -198,38 +197,16 @@ async fn lacking_at_peers(
     lacking
 }
 
-/// Fails if the replicas are equal, and yet some data has not reached them all. A script may wipe this node after a success.
-async fn refuse_leftovers(
-    options: &RequestOptions,
-    status: &FeedsStatus,
-    with_files: bool,
-) -> Result<(), SyncError> {
-    if status.drafts > 0 {
-        let message = format!(
-            "the replicas are equal, but no peer accepts {} of this node",
-            counted(status.drafts, "draft")
-        );
-        return Err(SyncError::new(SyncErrorKind::Drafts, message));
-    }
-    if !with_files {
+/// Fails if the replicas are equal, and yet some writes have not reached them all. A script may wipe this node after a success.
+fn refuse_drafts(status: &FeedsStatus) -> Result<(), SyncError> {
+    if status.drafts == 0 {
         return Ok(());
     }
-    let conflicts = options.handle.conflicts(Path::ROOT);
-    let conflicts = options
-        .timed(conflicts, |read, timeout| read.timeout(timeout))
-        .await?;
-    // Nodes up to 47a1107 neither describe nor fetch the files of a conflict.
-    let Some(contested) = conflicts
-        .iter()
-        .find(|own| !own.files.is_empty() && own.files.iter().all(Attributes::is_empty))
-    else {
-        return Ok(());
-    };
     let message = format!(
-        "several files were attached to {} concurrently, and this node's version of dhlrs fetches only the latest",
-        contested.path
+        "the replicas are equal, but no peer accepts {} of this node",
+        counted(status.drafts, "draft")
     );
-    Err(SyncError::new(SyncErrorKind::ContestedAttachment, message))
+    Err(SyncError::new(SyncErrorKind::Drafts, message))
 }
 
 async fn distance(

@@ -24,7 +24,7 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl SearchBuilder {
     /// Starts a live query. It yields the result now and whenever it changes, even if only in [`Hits::more`]. A write
-    /// that cannot change the result causes no search, unless the store's process runs an earlier release.
+    /// that cannot change the result causes no search.
     ///
     /// With a [`timeout`](Self::timeout), each search that takes longer yields an error. Without a timeout, the result is
     /// only delayed.
@@ -134,9 +134,8 @@ pub struct SearchFollower {
 #[derive(Debug)]
 struct Notices {
     watch: Watch,
-    /// The token of the live query. `None`: the store runs an earlier release, so the watch reports every change around
-    /// the records.
-    token: Option<u64>,
+    /// The token of the live query.
+    token: u64,
 }
 
 impl SearchFollower {
@@ -204,7 +203,7 @@ impl SearchFollower {
             .search
             .clone()
             .timeout(self.timeout.unwrap_or(TURN_TIMEOUT));
-        let mut searched = pin!(search.ask_as(notices.token));
+        let mut searched = pin!(search.ask_as(Some(notices.token)));
         let mut is_outdated = false;
         let hits = loop {
             tokio::select! {
@@ -237,22 +236,16 @@ impl Notices {
         // The store must see the search as it is sent.
         _ = ask_for_more(&mut search);
         let around = search.pattern.literal_prefix().into_owned();
-        let watch = || {
-            builder
-                .handle
-                .watch(&around)
-                .ends_if_away(ends_if_away)
-                .timeout(builder.timeout)
-        };
         let random =
             random_bytes().map_err(|error| Refusal::new(RefusalKind::Unavailable, error))?;
         let token = u64::from_le_bytes(std::array::from_fn(|at| random[at]));
-        let (watch, token) = match watch().of_search(LiveSearch { token, search }).await {
-            Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => {
-                (watch().await?, None)
-            }
-            notices => (notices?, Some(token)),
-        };
+        let watch = builder
+            .handle
+            .watch(&around)
+            .ends_if_away(ends_if_away)
+            .timeout(builder.timeout)
+            .of_search(LiveSearch { token, search })
+            .await?;
         Ok(Self { watch, token })
     }
 }

@@ -110,9 +110,6 @@ pub enum SyncErrorKind {
     OtherRoot,
     /// The replicas are equal, but this one has drafts, which are not replicated.
     Drafts,
-    /// The replicas are equal, but files were attached to one bag node concurrently. The node runs release 47a1107 or
-    /// earlier, and fetches only the latest file.
-    ContestedAttachment,
     /// The control log of a peer has forked from that of this replica. Waiting cannot help.
     Forked,
 }

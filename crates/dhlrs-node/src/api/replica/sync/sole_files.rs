@@ -27,15 +27,8 @@ pub(super) struct FileCheck<'a> {
 impl FileCheck<'_> {
     pub(super) async fn note(&self) -> Option<Note> {
         let (files, mut is_complete) = match self.files().await {
-            // The replica runs 0.1.0, or the caller may not read its files.
-            Err(error)
-                if matches!(
-                    error.refusal(),
-                    Some(RefusalKind::Unsupported | RefusalKind::Denied)
-                ) =>
-            {
-                return None;
-            }
+            // The caller may not read the files.
+            Err(error) if error.refusal() == Some(RefusalKind::Denied) => return None,
             listed => listed.unwrap_or_default(),
         };
         let began = Instant::now();
