@@ -77,7 +77,7 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
             .base(&step.options["base"])
             .await
             .map(done),
-        Op::Restore => store.restore_record(path).await.map(done),
+        Op::Restore => store.restore_record(path).outcome().await.map(written),
         Op::Dismiss => store.dismiss_records(path).await.map(done),
         Op::Removed => {
             let conflicts = store.conflicts(path).await?;
