@@ -98,7 +98,7 @@ impl Session {
                     Event::Disconnected | Event::Closed => {
                         disconnected.send_replace(true);
                     }
-                    // Earlier versions did not need permission to delete consumers, so only warn.
+                    // The server removes an unused consumer by itself, so only warn.
                     Event::ServerError(ServerError::Other(why))
                         if why.contains(".CONSUMER.DELETE.") =>
                     {

@@ -10,8 +10,7 @@ use crate::durable::session::SessionId;
 /// therefore found after a restart, even if the process was renamed.
 pub(crate) type ForwardId = [u8; 16];
 
-/// The session id that is logged when a forward abandons its session. To earlier releases, it looks like a session that
-/// the target does not know.
+/// The session id that is logged when a forward abandons its session. No target knows this id.
 pub(crate) const NO_SESSION: SessionId = [0; 16];
 
 /// The cursors of all forwards and publications of a store.

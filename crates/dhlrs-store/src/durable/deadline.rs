@@ -30,8 +30,7 @@ pub(crate) type DeadlineChange = (NodeId, Option<Deadline>);
 /// Returns the header of a record that corrects stored expiry times without renewing any TTL. `wall_ms` is the writer's
 /// clock.
 ///
-/// The header sets a deadline on the root and then clears it, which no write can do. Release 47a1107 reads such a
-/// header without harm.
+/// The header sets a deadline on the root and then clears it, which no write can do.
 pub(crate) const fn correction_header(wall_ms: u64) -> [DeadlineChange; 2] {
     let ttl = Ttl {
         ms: 0,

@@ -1,6 +1,6 @@
 //! The logged state of gaps: changes that the target of a forward or publication has missed.
 //!
-//! Gaps are stored as the cursor of a non-existent topic, so that members of earlier releases can replay the record.
+//! Gaps are stored as the cursor of a non-existent topic.
 
 use dhlrs_wire::Incarnation;
 use serde::de::DeserializeOwned;

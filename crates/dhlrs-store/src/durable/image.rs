@@ -96,8 +96,7 @@ pub(crate) enum Part {
     /// The options of a mirror, and the source state that the mirror has copied.
     Mirror(MirrorOptions, Option<Mirrored>),
     Keyed(KeyedWrite),
-    /// The store has had a deadline, so all its members understand deadline records. The [first](Deadline::is_first) deadlines
-    /// follow a second such part, which earlier releases ignore.
+    /// The store has had a deadline. The [first](Deadline::is_first) deadlines follow a second such part.
     HadDeadlines,
     Deadline(NodeId, Deadline),
     /// This session was open at a power cut.

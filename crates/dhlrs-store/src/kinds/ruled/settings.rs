@@ -1,4 +1,4 @@
-//! The options of a rule store across restarts. The released log record cannot grow, so the pace is a root attribute.
+//! The options of a rule store across restarts. The pace is stored as a root attribute.
 
 use std::num::NonZeroU64;
 
