@@ -156,7 +156,14 @@ async fn sync(mut builder: SyncBuilder) -> Result<Synced, SyncError> {
         before = Some(distance);
         sleep(pause.advance()).await;
     };
-    refuse_drafts(&status)?;
+    // A script may wipe this node after a success, which would lose its drafts.
+    if status.drafts > 0 {
+        let message = format!(
+            "the replicas are equal, but no peer accepts {} of this node",
+            counted(status.drafts, "draft")
+        );
+        return Err(SyncError::new(SyncErrorKind::Drafts, message));
+    }
     let lacking_attachments = match builder.with_attachments {
         true => lacking_at_peers(&store, &status, timeout).await,
         false => Vec::new(),
@@ -195,18 +202,6 @@ async fn lacking_at_peers(
         }
     }
     lacking
-}
-
-/// Fails if the replicas are equal, and yet some writes have not reached them all. A script may wipe this node after a success.
-fn refuse_drafts(status: &FeedsStatus) -> Result<(), SyncError> {
-    if status.drafts == 0 {
-        return Ok(());
-    }
-    let message = format!(
-        "the replicas are equal, but no peer accepts {} of this node",
-        counted(status.drafts, "draft")
-    );
-    Err(SyncError::new(SyncErrorKind::Drafts, message))
 }
 
 async fn distance(
