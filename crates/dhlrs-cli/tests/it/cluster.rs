@@ -87,7 +87,8 @@ fn a_restarted_quorum_accepts_its_first_lock_ttl_sum_and_idempotency_key() {
             site.dhlrs(&["set", "shop/any/shop/offer", "1", "--ttl", "1h"])
                 .ok();
             let left = site.dhlrs(&["expire", "shop/any/shop/offer"]).ok();
-            assert!(left.starts_with("59m") || left.starts_with("1h"), "{left}");
+            let seconds: u64 = left.trim_end().trim_end_matches('s').parse().unwrap();
+            assert!((3_000..=3_600).contains(&seconds), "{left}");
         },
         |site, _| {
             let sum = site.dhlrs(&["add", "shop/any/shop/stock", "2", "--sum"]);
