@@ -91,7 +91,7 @@ async fn serve() {
     let (mut input, mut byte) = (tokio::io::stdin(), [0]);
     tokio::select! {
         never = api.serve(dhlrs::http::router(&node, Options::new().trust_all_callers())) => match never {},
-        never = bare.serve(axum::Router::new().route("/stores/{*rest}", handler)) => match never {},
+        never = bare.serve(axum::Router::new().route("/v2/stores/{*rest}", handler)) => match never {},
         _ = input.read(&mut byte) => node.shutdown().await,
     }
 }
@@ -118,7 +118,7 @@ async fn requests(address: &str, method: &str) -> f64 {
             } else {
                 String::new()
             };
-            let head = format!("{method} /stores/main/k{caller} HTTP/1.1\r\nHost: localhost");
+            let head = format!("{method} /v2/stores/main/k{caller} HTTP/1.1\r\nHost: localhost");
             let request = format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
             socket.write_all(request.as_bytes()).await.unwrap();
             answer.clear();

@@ -12,8 +12,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use dhlrs_bag::formats::{
-    JsonDocumentWriter, PlainJsonWriter, TypedJsonWriter, append_document, attributes_to_json,
-    value_to_json,
+    JsonDocumentWriter, TypedJsonWriter, append_document, attributes_to_json, value_to_json,
 };
 use dhlrs_bag::{Attributes, Row, Value};
 use dhlrs_clock::Stamp;
@@ -34,7 +33,7 @@ use crate::response::failure::Failure;
 use crate::response::notes::with_notes;
 use crate::response::spool::Spool;
 use crate::response::tags::Tag;
-use crate::response::{JSON, answer, with_etag};
+use crate::response::{JSON, answer};
 use crate::state::Api;
 
 /// The maximum number of rows in a response to `?children` or `?history`.
@@ -45,28 +44,28 @@ const LIST_BYTES_MAX: usize = 64 << 10;
 /// The maximum size in bytes of a document that is written straight from the published tree.
 pub(crate) const LOCAL_BYTES_MAX: usize = 32 << 10;
 
+/// The options of a read that is not a query. `lists` asks for the default.
+const OPTIONS: [&str; 11] = [
+    "typed",
+    "lists",
+    "at",
+    "files",
+    "items",
+    "children",
+    "history",
+    "attachment",
+    "conflicts",
+    "token",
+    "why",
+];
+
 /// The JSON form of a branch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// Each bag is an object.
-    Plain,
-    /// The form that `export` prints: a bag with the labels 0, 1, 2 … is a list.
-    Lists,
-    /// The form used under `/v2`: lists are preserved, and values of types that JSON lacks are tagged with their type.
+    /// Lists are preserved, and values of types that JSON lacks are tagged with their type.
     Document,
+    /// The form of `export --typed`, which also has the attributes.
     Typed,
-}
-
-impl Form {
-    pub(crate) fn of(target: &Target, parameters: &Parameters) -> Result<Self, Failure> {
-        match (parameters.flag("typed")?, parameters.flag("lists")?) {
-            (false, false) if target.is_v2 => Ok(Self::Document),
-            (false, false) => Ok(Self::Plain),
-            (false, true) => Ok(Self::Lists),
-            (true, false) => Ok(Self::Typed),
-            (true, true) => Err(Failure::usage("`typed` and `lists` cannot be combined")),
-        }
-    }
 }
 
 /// The JSON of a path or a pattern, at one revision.
@@ -105,12 +104,16 @@ impl Reader {
         view: View,
         search: Option<SearchBuilder>,
     ) -> Result<Self, Failure> {
-        let form = Form::of(target, parameters)?;
+        let form = if parameters.flag("typed")? {
+            Form::Typed
+        } else {
+            Form::Document
+        };
         let shows_files = parameters.flag("files")?;
         let shows_items = parameters.flag("items")?;
         if (shows_files || shows_items) && form != Form::Document {
             return Err(Failure::usage(
-                "`files` and `items` need a URL below /v2, without `typed`",
+                "`files` and `items` cannot be combined with `typed`",
             ));
         }
         if shows_items {
@@ -145,27 +148,7 @@ pub(crate) async fn get(
         parameters,
         &["files"],
     )?;
-    match target.is_v2 {
-        true => parameters.only(
-            &[
-                &[
-                    "typed",
-                    "at",
-                    "files",
-                    "items",
-                    "children",
-                    "history",
-                    "attachment",
-                    "conflicts",
-                    "token",
-                    "why",
-                ][..],
-                &search::OPTIONS,
-            ]
-            .concat(),
-        )?,
-        false => parameters.only(&["typed", "lists", "children", "history", "attachment"])?,
-    }
+    parameters.only(&[&OPTIONS[..], &search::OPTIONS].concat())?;
     let wrong = || {
         Failure::usage(
             "the option `at` must be a time such as 2026-01-31T12:00:00Z, or a timestamp from the history",
@@ -202,18 +185,16 @@ pub(crate) async fn get(
         return Ok(with_notes(missing(target).into_response(), &found.notes));
     }
     found.notes.extend(note);
-    let noted_answer =
-        |json: Spool| with_notes(answer(StatusCode::OK, JSON, json.into_body()), &found.notes);
-    if !target.is_v2 {
-        return Ok(with_etag(noted_answer(found.json), found.revision));
-    }
     let tag = Tag {
         revision: found.revision,
         hash: &found.json.hash()?,
     };
     match tag.not_modified(request) {
         Some(answer) => Ok(answer),
-        None => Ok(tag.put_on(noted_answer(found.json))),
+        None => Ok(tag.put_on(with_notes(
+            answer(StatusCode::OK, JSON, found.json.into_body()),
+            &found.notes,
+        ))),
     }
 }
 
@@ -341,9 +322,7 @@ fn attributes(
     let chosen = chosen(&row.attributes, Some(query));
     match form {
         Form::Typed => value(&Value::Null, &chosen, form, out)?,
-        Form::Plain | Form::Lists | Form::Document => {
-            out.write_all(attributes_to_json(&chosen).as_bytes())?
-        }
+        Form::Document => out.write_all(attributes_to_json(&chosen).as_bytes())?,
     }
     Ok(true)
 }
@@ -357,7 +336,6 @@ fn value(
     match form {
         Form::Typed => TypedJsonWriter::value(out, value, attributes),
         Form::Document => out.write_all(value_to_json(value).as_bytes()),
-        Form::Plain | Form::Lists => PlainJsonWriter::value(out, value, attributes).map(drop),
     }
 }
 
@@ -378,16 +356,11 @@ async fn branch(
         }};
     }
     match form {
-        Form::Plain => write_with!(PlainJsonWriter::begin(out)?),
         Form::Typed => write_with!(TypedJsonWriter::begin(out)?),
-        Form::Lists | Form::Document => {
+        Form::Document => {
             let writer = JsonDocumentWriter::new(out, SpooledTempFile::new(LIST_BYTES_MAX), None)
                 .of(attributes);
-            write_with!(if form == Form::Lists {
-                writer
-            } else {
-                writer.with_types().with_files(shows_files)
-            });
+            write_with!(writer.with_types().with_files(shows_files));
         }
     }
     Ok(())

@@ -3,26 +3,20 @@
 pub(crate) mod attachments;
 pub(crate) mod documents;
 pub(crate) mod expiry;
-
 pub(crate) mod lock;
-mod patch;
-mod stored_types;
 
 use std::sync::Arc;
 
-use axum::extract::OriginalUri;
 use axum::http::request::Parts;
-use axum::http::{Method, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::response::Response;
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition};
-use dhlrs_json::document::{Action, PlanError};
-use dhlrs_json::{Transaction, amount_from_json};
+use dhlrs_json::document::PlanError;
 use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::access::{Principal, Right};
-use dhlrs_wire::{EDITS_MAX, Note, Once, Receipt, RefusalKind, RevisionFrom, WriteOutcome};
-use serde_json::value::RawValue;
+use dhlrs_wire::{Note, Once, Receipt, RefusalKind, RevisionFrom, WriteOutcome};
 
 use crate::access::{check_edit, check_place, keys};
 use crate::request::body;
@@ -31,13 +25,7 @@ use crate::request::target::{Target, with_encoded_slashes};
 use crate::response::failure::Failure;
 use crate::response::notes::with_notes;
 use crate::response::{with_header, written};
-use crate::write::documents::DocumentWriter;
 use crate::write::expiry::ttl_of;
-use crate::write::patch::Patch;
-use crate::write::stored_types::keep_types;
-
-/// The maximum number of attempts for a patch that finds a value where it needs a bag.
-const PATCH_ATTEMPTS_MAX: usize = 8;
 
 /// A request whose token may write to the store.
 #[derive(Debug)]
@@ -52,18 +40,11 @@ pub(crate) struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    pub(crate) async fn put(&self) -> Result<Response, Failure> {
-        if let Some(documents) = DocumentWriter::of(self)? {
-            return documents.put().await;
-        }
+    pub(crate) async fn put_typed(&self) -> Result<Response, Failure> {
         self.parameters
             .only(&["typed", "reason", "attachment", "ttl", "held", "lock"])?;
         let path = self.target.path()?.clone();
-        let is_typed = self.parameters.flag("typed")?;
-        let (mut content, attributes) = body::content(&self.body, is_typed)?;
-        if !is_typed && path.query().is_none() {
-            content = keep_types(&self.store, &path, content).await?;
-        }
+        let (content, attributes) = body::typed_content(&self.body)?;
         let edits = match (content, attributes) {
             (Content::Branch(branch), attributes) if path.is_root() && path.query().is_none() => {
                 let dressed = attributes.map(|own| set(Path::ROOT, (None, Some(own))));
@@ -78,50 +59,14 @@ impl Writer<'_> {
             }
             (content, attributes) => vec![set(path, (Some(content), attributes))],
         };
-        self.edit(edits).await
+        Ok(self.written(
+            StatusCode::OK,
+            &self.write(edits, Receipt::Nothing).await?,
+            "",
+        ))
     }
 
-    pub(crate) async fn delete(&self) -> Result<Response, Failure> {
-        self.parameters.only(&["reason", "lock"])?;
-        let path = self.target.path()?.clone();
-        match DocumentWriter::of(self)? {
-            Some(documents) => documents.answer(&path, Action::Remove).await,
-            None => self.edit(vec![Edit::Remove { path }]).await,
-        }
-    }
-
-    pub(crate) async fn patch(&self) -> Result<Response, Failure> {
-        let media_type = self.request.headers.get(header::CONTENT_TYPE);
-        // Refuse JSON Patch: treated as a merge patch, its list of operations would replace the bag node.
-        if media_type.is_some_and(|own| own.as_bytes().starts_with(b"application/json-patch")) {
-            return Err(Failure::new(
-                StatusCode::UNSUPPORTED_MEDIA_TYPE,
-                "usage",
-                "JSON Patch (RFC 6902) is not supported",
-            )
-            .hint("send a JSON Merge Patch, or POST /transactions/STORE"));
-        }
-        if let Some(documents) = DocumentWriter::of(self)? {
-            return documents.patch().await;
-        }
-        self.parameters.only(&["reason", "ttl", "lock"])?;
-        let patch = Patch::parse(self.target.bag_node()?, &self.body)?;
-        let mut edits = patch.edits();
-        for _ in 1..PATCH_ATTEMPTS_MAX {
-            match self.write(of_edits(edits)).await {
-                Err(failure) if failure.is(RefusalKind::ThroughScalar) => {
-                    edits = patch.edits_over_values(&self.store).await?;
-                }
-                result => return Ok(self.written(StatusCode::OK, &result?, "")),
-            }
-        }
-        Ok(self.written(StatusCode::OK, &self.write(of_edits(edits)).await?, ""))
-    }
-
-    pub(crate) async fn append(&self) -> Result<Response, Failure> {
-        if let Some(documents) = DocumentWriter::of(self)? {
-            return documents.insert().await;
-        }
+    pub(crate) async fn append_typed(&self) -> Result<Response, Failure> {
         self.parameters
             .only(&["typed", "reason", "add", "ttl", "lock"])?;
         let bag = self.target.bag_node()?;
@@ -148,7 +93,7 @@ impl Writer<'_> {
         &self,
         bag: &Path<'static>,
     ) -> Result<(Path<'static>, WriteOutcome), Failure> {
-        let (content, attributes) = body::content(&self.body, self.parameters.flag("typed")?)?;
+        let (content, attributes) = body::typed_content(&self.body)?;
         let path = self
             .store
             .append(bag, dhlrs_bag::Value::Null)
@@ -161,83 +106,18 @@ impl Writer<'_> {
             ));
         }
         let edit = set(path.clone(), (Some(content), attributes));
-        Ok((
-            path,
-            self.write_with(of_edits(vec![edit.into()]), Some(Receipt::Label))
-                .await?,
-        ))
+        Ok((path, self.write(vec![edit], Receipt::Label).await?))
     }
 
-    /// Below `/v2`, the location is relative, so that it works behind a proxy with a path prefix.
+    /// The location is relative, so that it works behind a proxy with a path prefix.
     fn location(&self, label: &str) -> String {
-        let url = self
-            .request
-            .extensions
-            .get()
-            .map_or(&self.request.uri, |OriginalUri(url)| url);
-        match with_encoded_slashes(url.path())
+        match with_encoded_slashes(self.request.uri.path())
             .rsplit('/')
             .next()
-            .filter(|_| self.target.is_v2)
         {
-            Some("") => format!("./{label}"),
+            None | Some("") => format!("./{label}"),
             Some(bag) => format!("./{bag}/{label}"),
-            None => format!("{}/{label}", url.path().trim_end_matches('/')),
         }
-    }
-
-    pub(crate) async fn add(&self) -> Result<Response, Failure> {
-        self.parameters.only(&["add", "reason", "ttl", "lock"])?;
-        let amount = amount_from_json(&self.body).map_err(Failure::bad_input)?;
-        let path = self.target.bag_node()?;
-        if let Some(documents) = DocumentWriter::of(self)? {
-            return documents.answer(path, Action::Add(amount)).await;
-        }
-        let mut transaction = Transaction::default();
-        transaction.adds.push((path.clone(), amount));
-        Ok(self.written(StatusCode::OK, &self.write(transaction).await?, ""))
-    }
-
-    pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
-        let steps: Vec<&RawValue> = serde_json::from_str(&self.body).map_err(|error| {
-            Failure::bad_input(error)
-                .hint(r#"the body must be a list: [{"op":"set","path":"a.b","value":1}]"#)
-        })?;
-        if steps.len() > EDITS_MAX {
-            let message = format!(
-                "the transaction has {} steps, limit {EDITS_MAX}",
-                steps.len()
-            );
-            return Err(Failure::refused(RefusalKind::TooLarge, message));
-        }
-        self.refuse_conditions("a step of a transaction must specify its condition in `if`")?;
-        if let Some(documents) = DocumentWriter::of(self)? {
-            return documents.transaction(&steps).await;
-        }
-        self.parameters.only(&["reason", "lock"])?;
-        let mut transaction = Transaction::default();
-        for (number, step) in (1..).zip(steps) {
-            let pushed = transaction.push(&Path::ROOT, step.get());
-            pushed.map_err(|why| Failure::bad_input(format!("step {number}: {why}")))?;
-        }
-        if transaction.edits.is_empty() && transaction.adds.is_empty() {
-            return Err(Failure::bad_input(
-                "the transaction must have a step that writes",
-            ));
-        }
-        let answer = self
-            .send(&mut transaction, Some(Receipt::Nothing))
-            .await
-            .map_err(|mut failure| {
-                if let Some(number) = failure
-                    .take_edit()
-                    .and_then(|edit| transaction.step_of(edit))
-                {
-                    failure.message.insert_str(0, &format!("step {number}: "));
-                }
-                failure
-            })?;
-        Ok(self.written(StatusCode::OK, &answer, ""))
     }
 
     /// Formats the answer. A retry lacks the details, and must get the same body as the first attempt. So a request with an
@@ -271,42 +151,42 @@ impl Writer<'_> {
         }
     }
 
-    async fn edit(&self, edits: Vec<Edit>) -> Result<Response, Failure> {
-        let edits = edits.into_iter().map(GuardedEdit::from).collect();
-        Ok(self.written(StatusCode::OK, &self.write(of_edits(edits)).await?, ""))
-    }
-
-    pub(crate) async fn write(&self, transaction: Transaction) -> Result<WriteOutcome, Failure> {
-        self.write_with(transaction, Some(Receipt::Nothing)).await
-    }
-
-    /// Sends a write with the preconditions in the request's headers, which apply to the URL's bag node. If `receipt` is
-    /// `None`, no idempotency key is sent.
-    pub(crate) async fn write_with(
+    /// Sends edits with the preconditions in the request's headers, which apply to the URL's bag node.
+    pub(crate) async fn write(
         &self,
-        mut transaction: Transaction,
-        receipt: Option<Receipt>,
+        edits: Vec<Edit>,
+        receipt: Receipt,
     ) -> Result<WriteOutcome, Failure> {
         let path = self.target.path()?;
         let (precondition, since) = self.conditions()?;
-        transaction.edits.splice(
-            ..0,
-            precondition.map(|condition| dhlrs_json::check_edit(path, condition)),
+        let subject = match edits.last() {
+            Some(appended) if receipt == Receipt::Label => appended.path().clone(),
+            _ => path.clone(),
+        };
+        let check = precondition.map(|condition| dhlrs_json::check_edit(path, condition));
+        let edits = Vec::from_iter(
+            check
+                .into_iter()
+                .chain(edits.into_iter().map(GuardedEdit::from)),
         );
-        transaction
-            .guards
-            .extend(since.map(|since| (path.without_query().into_owned(), since)));
+        for guarded in &edits {
+            check_edit(self.principal, self.target, &self.store, &guarded.edit).await?;
+        }
+        let mut write = self.store.transaction(edits);
+        if let Some(since) = since {
+            let bag_node = path.without_query().into_owned();
+            check_place(self.principal, Right::Write, self.target, &bag_node)?;
+            write = write.guard(bag_node, since);
+        }
         let mut outcome = self
-            .send(&mut transaction, receipt)
+            .send_with_options(write, &subject, Some(receipt))
             .await
             .map_err(|mut failure| {
                 // The store's edit numbers mean nothing to the caller.
                 failure.take_edit();
                 failure
             })?;
-        if self.request.method != Method::DELETE {
-            Note::merge(&mut outcome.notes, dhlrs_json::dots_note(path));
-        }
+        Note::merge(&mut outcome.notes, dhlrs_json::dots_note(path));
         Ok(outcome)
     }
 
@@ -342,38 +222,8 @@ impl Writer<'_> {
         }
     }
 
-    async fn send(
-        &self,
-        transaction: &mut Transaction,
-        receipt: Option<Receipt>,
-    ) -> Result<WriteOutcome, Failure> {
-        for edit in &transaction.edits {
-            check_edit(self.principal, self.target, &self.store, &edit.edit).await?;
-        }
-        let appended = transaction
-            .edits
-            .last()
-            .filter(|_| receipt == Some(Receipt::Label))
-            .map(|last| last.edit.path().clone());
-        let mut write = self
-            .store
-            .transaction(std::mem::take(&mut transaction.edits));
-        for (path, revision) in transaction.guards.drain(..) {
-            check_place(self.principal, Right::Write, self.target, &path)?;
-            write = write.guard(path, revision);
-        }
-        for (path, amount) in transaction.adds.drain(..) {
-            check_place(self.principal, Right::Write, self.target, &path)?;
-            write = write.add(path, amount);
-        }
-        let subject = match &appended {
-            Some(child) => child,
-            None => self.target.path()?,
-        };
-        self.send_with_options(write, subject, receipt).await
-    }
-
-    /// Sends a write with the request's options. The TTL applies to the bag node at `subject`.
+    /// Sends a write with the request's options. The TTL applies to the bag node at `subject`. If `receipt` is `None`, no
+    /// idempotency key is sent.
     async fn send_with_options(
         &self,
         mut write: WriteBuilder,
@@ -393,7 +243,7 @@ impl Writer<'_> {
         if let Some(reason) = self.parameters.text("reason") {
             write = write.reason(reason);
         }
-        if let Some(receipt) = receipt.filter(|_| self.target.is_v2)
+        if let Some(receipt) = receipt
             && let Some(once) = keys::once(self.request, &self.body)?
         {
             write = write
@@ -420,12 +270,6 @@ fn set(
         position: None,
         overwrite: false,
     }
-}
-
-pub(crate) fn of_edits(edits: Vec<GuardedEdit>) -> Transaction {
-    let mut transaction = Transaction::default();
-    transaction.edits = edits;
-    transaction
 }
 
 /// Parses the revision in an `ETag`. Accepts weak tags, because a proxy that compresses a response marks the tag as

@@ -42,7 +42,7 @@ pub use rows::{asked, chosen, match_json, query_value, row_json, shown};
 pub use status::{status_value, store_value};
 pub use test_documents::{TestDocuments, TestRecords};
 pub use transaction::{
-    Transaction, TransactionError, amount_from_json, amount_of_float, check_edit, sum_from_json,
+    TransactionError, amount_from_json, amount_of_float, check_edit, sum_from_json,
 };
 
 // For the other crates of this workspace.

@@ -6,26 +6,10 @@ use std::fmt;
 use dhlrs_bag::formats::content_from_json;
 use dhlrs_bag::{Content, Edit, GuardedEdit, Label, Position, Precondition, Value};
 use dhlrs_path::Path;
-use dhlrs_wire::RevisionFrom;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 use crate::document::{Action, Document, WriteStep};
-
-/// The steps of a transaction, grouped into preconditions, edits and additions.
-#[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct Transaction {
-    /// Preconditions, validated first: each branch must be unchanged since the given revision.
-    pub guards: Vec<(Path<'static>, RevisionFrom)>,
-    /// The edits, in order.
-    pub edits: Vec<GuardedEdit>,
-    /// Amounts that are added after the edits.
-    pub adds: Vec<(Path<'static>, Value)>,
-    /// For each edit, the number of its step, from 1.
-    steps_of_edits: Vec<usize>,
-    steps: usize,
-}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object with `op` and `path`")]
@@ -57,69 +41,7 @@ fn also_null<'a, D: Deserializer<'a>>(from: D) -> Result<Option<&'a RawValue>, D
     Deserialize::deserialize(from).map(Some)
 }
 
-impl Transaction {
-    /// Adds a step `{"op","path","value","if"}`, whose path is relative to `base`.
-    ///
-    /// `op` is `set`, `remove`, `add` or `check`. `if` is `missing`, `present` or a revision.
-    ///
-    /// # Errors
-    ///
-    /// The JSON is not a valid step, or the step edits the target of an earlier `add` step.
-    pub fn push(&mut self, base: &Path<'_>, json: &str) -> Result<(), TransactionError> {
-        let set = |path: &Path<'static>, json: &str| {
-            Ok(Action::Edit(Edit::set(path.clone(), content(json)?)))
-        };
-        let step = parse_with(base, json, set)?;
-        self.steps += 1;
-        check_adds(&step, self.adds.iter().map(|(path, _)| path))?;
-        let WriteStep {
-            path,
-            action,
-            precondition,
-            unchanged_since,
-        } = step;
-        self.guards
-            .extend(unchanged_since.map(|since| (path.without_query().into_owned(), since)));
-        let check = precondition.map(|condition| check_edit(&path, condition));
-        let edit = match action {
-            Action::Edit(edit) => Some(GuardedEdit { edit, precondition }),
-            Action::Remove => Some(GuardedEdit {
-                edit: Edit::Remove { path },
-                precondition,
-            }),
-            Action::Add(amount) => {
-                self.adds.push((path, amount));
-                check
-            }
-            Action::Check => check,
-            _ => {
-                return Err(TransactionError::new(
-                    "`insert` and `move` are allowed only in document transactions, such as those under /v2",
-                ));
-            }
-        };
-        self.steps_of_edits
-            .extend(edit.is_some().then_some(self.steps));
-        self.edits.extend(edit);
-        Ok(())
-    }
-
-    /// Splits a store's error message into the position of the refused step (counted from 1) and the reason. `None`:
-    /// the message mentions no step.
-    #[must_use]
-    pub fn refused_step<'m>(&self, message: &'m str) -> Option<(usize, &'m str)> {
-        let (edit, why) = dhlrs_wire::refused_edit(message)?;
-        Some((self.step_of(edit)?, why))
-    }
-
-    /// Returns the position, counted from 1, of the step that has become the edit with this index.
-    #[must_use]
-    pub fn step_of(&self, edit: usize) -> Option<usize> {
-        self.steps_of_edits.get(edit).copied()
-    }
-}
-
-/// Parses the steps of a document transaction.
+/// Parses the steps of a transaction.
 ///
 /// # Errors
 ///
@@ -141,17 +63,19 @@ pub fn parse_steps(steps: &[&RawValue]) -> Result<Vec<WriteStep>, TransactionErr
     }
 }
 
-/// Like [`Transaction::push`], but a value is a document, and `op` can also be `insert` or `move`.
+/// Parses a step `{"op","path","value","if"}`, whose path is relative to `base`, and whose value is a document.
+///
+/// `op` is `set`, `remove`, `add`, `check`, `insert` or `move`. `if` is `missing`, `present` or a revision.
 ///
 /// # Errors
 ///
-/// Fails like `push`.
+/// The JSON is not a valid step, or the step edits the target of an earlier `add` step.
 pub fn parse_step(
     base: &Path<'_>,
     json: &str,
     earlier: &[WriteStep],
 ) -> Result<WriteStep, TransactionError> {
-    let step = parse_with(base, json, |_, json| Ok(Action::set(document(json)?)))?;
+    let step = parse_alone(base, json)?;
     let adds = earlier
         .iter()
         .filter(|step| matches!(step.action, Action::Add(_)));
@@ -192,11 +116,7 @@ pub const fn position_at(index: i64) -> Position {
     }
 }
 
-fn parse_with(
-    base: &Path<'_>,
-    json: &str,
-    set: impl FnOnce(&Path<'static>, &str) -> Result<Action, TransactionError>,
-) -> Result<WriteStep, TransactionError> {
+fn parse_alone(base: &Path<'_>, json: &str) -> Result<WriteStep, TransactionError> {
     let step: Step<'_> = serde_json::from_str(json).map_err(TransactionError::new)?;
     let path_of = |name: &str, text: &str| {
         let path = Path::parse(text).and_then(|path| base.join(&path));
@@ -217,7 +137,7 @@ fn parse_with(
         _ if position.is_some() => {
             return wrong("only `insert` and `move` take `at`, `before` or `after`");
         }
-        (Op::Set, Some(json)) => set(&path, json)?,
+        (Op::Set, Some(json)) => Action::set(document(json)?),
         (Op::Add, Some(json)) => Action::Add(amount_from_json(json)?),
         (Op::Remove, None) => Action::Remove,
         (Op::Check, None) if step.condition.is_none() => return wrong("`check` needs an `if`"),

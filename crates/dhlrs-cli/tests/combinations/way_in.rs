@@ -36,8 +36,9 @@ row!(WayIn {
     /// `set_from` and `update`, over a link.
     Struct,
     CommandLine,
+    /// HTTP without keys, by a client that writes lists whole.
     Http,
-    /// HTTP below `/v2`, where each write is sent twice under one key.
+    /// HTTP, where each write is sent twice under one key.
     Documents,
     /// `dhlrs transaction`.
     Transaction,
@@ -117,7 +118,6 @@ impl WayIn {
             (Self::Topic | Self::Rule, Write::Attach(..) | Write::Expire(..)) => Self::Rust,
             // An upload needs rights to the whole store, which the client may lack.
             (Self::Struct, Write::Attach(..)) => Self::Rust,
-            (Self::Http, Write::Expire(..)) => Self::Documents,
             _ => self,
         }
     }
@@ -133,11 +133,11 @@ impl WayIn {
             Self::Rust => call(&doors.store, write).await,
             Self::Struct => typed(client.reach().await?, write).await,
             Self::CommandLine => command_line(client, doors, seen, write).await,
-            Self::Http => http(doors, "", "", write).await,
+            Self::Http => http(doors, "", write).await,
             Self::Documents => {
                 let key = format!("Idempotency-Key: {}\r\n", client.number());
-                http(doors, "/v2", &key, write).await?;
-                http(doors, "/v2", &key, write).await
+                http(doors, &key, write).await?;
+                http(doors, &key, write).await
             }
             Self::Transaction => transaction(client, doors, write).await,
             Self::Import => import(client, doors, seen, write).await,
@@ -295,9 +295,9 @@ fn lacks(write: &Write) -> Result<Outcome> {
     Err(format!("the way in has no verb for {write:?}").into())
 }
 
-async fn http(doors: &Doors, prefix: &str, key: &str, write: &Write) -> Result<Outcome> {
+async fn http(doors: &Doors, key: &str, write: &Write) -> Result<Outcome> {
     let url = format!(
-        "{prefix}/stores/main/{}",
+        "/v2/stores/main/{}",
         in_store(write.path())
             .replace('?', "%3F")
             .replace('#', "%23")

@@ -1,4 +1,4 @@
-//! The steps as requests below `/v2`.
+//! The steps as HTTP requests.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

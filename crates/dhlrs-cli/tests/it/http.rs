@@ -82,13 +82,13 @@ fn with_a_certificate_the_port_speaks_https() {
     assert_eq!(
         curl(
             &world,
-            &format!("--cacert cert.pem https://{address}/stores/main")
+            &format!("--cacert cert.pem https://{address}/v2/stores/main")
         )
         .ok(),
         "{}\n"
     );
     assert_ne!(
-        curl(&world, &format!("http://{address}/stores/main")).code,
+        curl(&world, &format!("http://{address}/v2/stores/main")).code,
         0
     );
 }
@@ -116,7 +116,7 @@ fn a_member_of_a_cluster_shows_its_leader() {
     );
     curl(
         &world,
-        &format!("-X PUT -d 1 {address}/nodes/shop/any/stores/shop/a"),
+        &format!("-X PUT -d 1 {address}/v2/nodes/shop/any/stores/shop/a"),
     )
     .ok();
     let status: serde_json::Value =
@@ -185,7 +185,7 @@ fn the_demo_stays_and_its_teams_keep_writing() {
     demo.line();
     let line: serde_json::Value = serde_json::from_str(&demo.line()).unwrap();
     let readings = format!(
-        "{}/stores/field/live/readings",
+        "{}/v2/stores/field/live/readings",
         line["http"].as_str().unwrap()
     );
     until("three readings arrive", || {
@@ -207,7 +207,7 @@ fn unread_streams_cost_no_memory_and_the_others_miss_nothing() {
         socket
             .set_read_timeout(Some(Duration::from_secs(60)))
             .unwrap();
-        write!(socket, "GET /stores/main/{path} HTTP/1.0\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n").unwrap();
+        write!(socket, "GET /v2/stores/main/{path} HTTP/1.0\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n").unwrap();
         let mut lines = BufReader::new(socket).lines().map(Result::unwrap);
         assert!(lines.any(|line| line == "data: null"));
         lines

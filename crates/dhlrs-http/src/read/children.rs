@@ -31,7 +31,7 @@ pub(crate) async fn children(
         api.node.handle(&target.store),
     );
     let after = parameters.text("after").filter(|_| limit > 0);
-    let is_searched = target.is_v2 && limit > 0 && can_be_searched(&store, path).await?;
+    let is_searched = limit > 0 && can_be_searched(&store, path).await?;
     let read = || async {
         let mut rows = store
             .read(path)

@@ -1,4 +1,4 @@
-//! Queries: a pattern with options, below `/v2`.
+//! Queries: a pattern with options.
 
 use std::io::Write;
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(crate) fn of(
     parameters: &Parameters,
     others: &[&str],
 ) -> Result<Option<SearchBuilder>, Failure> {
-    if !target.is_v2 || OPTIONS.iter().all(|name| parameters.text(name).is_none()) {
+    if OPTIONS.iter().all(|name| parameters.text(name).is_none()) {
         return Ok(None);
     }
     parameters.only(&[&OPTIONS, others].concat())?;

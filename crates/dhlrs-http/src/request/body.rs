@@ -125,13 +125,7 @@ pub(crate) async fn next_piece(
 
 /// Returns the content of a body, and its attributes. `None`: the body has no attributes, so the stored attributes are
 /// kept.
-pub(crate) fn content(
-    json: &str,
-    is_typed: bool,
-) -> Result<(Content, Option<Attributes>), Failure> {
-    if !is_typed {
-        return Ok((dhlrs_store::content_from_json(json.as_bytes())?, None));
-    }
+pub(crate) fn typed_content(json: &str) -> Result<(Content, Option<Attributes>), Failure> {
     let (mut rows, mut value, mut attributes) = (Vec::new(), None, None);
     for item in TypedJsonReader::new(json.as_bytes()) {
         match item? {

@@ -16,6 +16,7 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'_')
     .remove(b'~');
 
+/// The prefix of each store's URL.
 pub(crate) const V2: &str = "/v2";
 
 /// The store and the bag nodes that a URL refers to.
@@ -25,15 +26,12 @@ pub(crate) struct Target {
     /// Whether the store is at this node.
     pub(crate) is_here: bool,
     pub(crate) selection: Selection,
-    /// Whether the URL is below [`V2`], where JSON round-trips unchanged.
-    pub(crate) is_v2: bool,
 }
 
 impl Target {
     /// Parses `[/v2][/nodes/MACHINE/PROCESS]/KIND/STORE[/PATH]`. The router has already checked the literal segments.
     pub(crate) fn parse(url_path: &str, here: &NodeName) -> Result<Self, Failure> {
-        let below_v2 = url_path.strip_prefix(V2);
-        let url_path = below_v2.map_or(url_path.into(), with_encoded_slashes);
+        let url_path = with_encoded_slashes(url_path.strip_prefix(V2).unwrap_or(url_path));
         let url_path = url_path.strip_suffix('/').unwrap_or(&url_path);
         let mut segments = url_path.split('/').skip(1);
         let mut next = || decoded(segments.next().unwrap_or_default());
@@ -51,7 +49,6 @@ impl Target {
             is_here: store.node() == here,
             store,
             selection,
-            is_v2: below_v2.is_some(),
         })
     }
 
@@ -61,7 +58,6 @@ impl Target {
             store: store.clone(),
             is_here: true,
             selection: joined(with_encoded_slashes(url_path).split('/'))?.into_selection()?,
-            is_v2: true,
         })
     }
 

@@ -93,7 +93,7 @@ const fn status(kind: RefusalKind) -> StatusCode {
 const fn hint(kind: RefusalKind) -> Option<&'static str> {
     Some(match kind {
         RefusalKind::NoStore | RefusalKind::NoRoute => {
-            "`/stores` lists the stores that this node reaches"
+            "`/v2/stores` lists the stores that this node reaches"
         }
         RefusalKind::PreconditionFailed => "read the current value, then decide whether to retry",
         RefusalKind::ThroughScalar => {

@@ -1,4 +1,4 @@
-//! The `ETag` of a read below `/v2`: `"INCARNATION/REVISION;HASH"`.
+//! The `ETag` of a read: `"INCARNATION/REVISION;HASH"`.
 //!
 //! A write's `If-Match` needs the revision. A read's `If-None-Match` needs the hash of the content: revisions also
 //! advance with changes elsewhere, and a resolved value changes without a new revision.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::body::{Body, HttpBody};
-use axum::extract::{Request, State};
+use axum::extract::{OriginalUri, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -54,6 +54,8 @@ enum Route {
     Evaluation,
     Streams,
     Batch,
+    /// The URL of a store that lacks [`V2`].
+    Unversioned,
 }
 
 const ROUTES: &[(&str, Route)] = &[
@@ -94,15 +96,13 @@ const ROUTES: &[(&str, Route)] = &[
 pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
     let mut router = Router::new();
     for &(path, route) in ROUTES {
-        let prefixes: &[&str] = match route {
+        let mounts: &[(&str, Route)] = match route {
             // Leave `/app/` free for the embedding program's own routes.
             Route::Files if options.files.is_none() => &[],
             Route::Link if !options.has_links => &[],
-            Route::Page | Route::Files | Route::Link => &[""],
-            Route::Streams | Route::Batch => &[V2],
-            _ => &["", V2],
+            _ => &route.mounts(),
         };
-        for prefix in prefixes {
+        for &(prefix, route) in mounts {
             router = router.route(
                 &format!("{prefix}{path}"),
                 any(move |State(api), request| handle(api, route, request)),
@@ -179,6 +179,10 @@ async fn dispatch(
     principal: Result<&Arc<Principal>, &Failure>,
     body: Body,
 ) -> Result<Response, Failure> {
+    // If its preflight failed, a page of another origin could not read the hint.
+    if route == Route::Unversioned && !is_preflight(request) {
+        return Err(unversioned(request));
+    }
     if request.method == Method::OPTIONS {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
@@ -214,6 +218,7 @@ async fn dispatch(
     };
     match route {
         Route::Page => page::file(request.uri.path()).ok_or_else(unknown),
+        Route::Unversioned => Err(unversioned(request)),
         Route::Files => Box::pin(files::get(api.options.files.as_ref(), request)).await,
         Route::Link => Box::pin(link::open(api, request)).await,
         Route::OpenApi => Ok(json_answer(StatusCode::OK, openapi::document().to_string())),
@@ -274,9 +279,28 @@ async fn dispatch(
 }
 
 impl Route {
+    /// Returns each prefix of this route's path, with the route that answers there.
+    fn mounts(self) -> Vec<(&'static str, Self)> {
+        match self {
+            Self::Page | Self::Files | Self::Link | Self::Unversioned => vec![("", self)],
+            Self::Streams | Self::Batch => vec![(V2, self)],
+            Self::Stores | Self::Tree | Self::Transaction => {
+                vec![(V2, self), ("", Self::Unversioned)]
+            }
+            Self::OpenApi
+            | Self::Health
+            | Self::Readiness
+            | Self::Status
+            | Self::Metrics
+            | Self::Evaluation => {
+                vec![(V2, self), ("", self)]
+            }
+        }
+    }
+
     const fn methods(self) -> &'static str {
         match self {
-            Self::Tree => "GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS",
+            Self::Tree | Self::Unversioned => "GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS",
             Self::Transaction | Self::Evaluation | Self::Streams | Self::Batch => "POST, OPTIONS",
             _ => "GET, HEAD, OPTIONS",
         }
@@ -293,6 +317,34 @@ pub(crate) async fn fallback() -> Response {
 fn unknown() -> Failure {
     Failure::new(StatusCode::NOT_FOUND, "no_url", "there is no such URL")
         .hint("a bag node is at /v2/stores/STORE/PATH; /openapi.json describes all URLs")
+}
+
+/// The answer depends on the URL alone, so it tells a caller without a token nothing about the stores.
+fn unversioned(request: &Parts) -> Failure {
+    let path = request.uri.path();
+    // A nested router gets the path without the prefix at which it is mounted.
+    let mount = request
+        .extensions
+        .get()
+        .and_then(|OriginalUri(url)| url.path().strip_suffix(path))
+        .unwrap_or_default();
+    let url = request
+        .uri
+        .path_and_query()
+        .map_or(path, |url| url.as_str());
+    Failure::new(
+        StatusCode::NOT_FOUND,
+        "no_url",
+        "the URL of a store needs the prefix /v2",
+    )
+    .hint(format!("use {mount}{V2}{url}"))
+}
+
+fn is_preflight(request: &Parts) -> bool {
+    request.method == Method::OPTIONS
+        && request
+            .headers
+            .contains_key(header::ACCESS_CONTROL_REQUEST_METHOD)
 }
 
 fn protect(answer: &mut Response, policy: &'static str) {
@@ -334,20 +386,20 @@ mod tests {
         let description = openapi::document();
         let aliases = ["/app", "/stores/"];
         for (path, route) in ROUTES.iter().filter(|(path, _)| !aliases.contains(path)) {
-            let prefix = if matches!(route, Route::Streams | Route::Batch) {
-                V2
-            } else {
-                ""
-            };
             let path = path.replace("{*rest}", "{store}/{path}").replace('*', "");
-            let operations = &description["paths"][format!("{prefix}{path}")];
-            let methods = route.methods().to_lowercase();
-            for method in methods.split(", ") {
-                let is_implied = ["head", "options"].contains(&method);
-                assert!(
-                    is_implied || operations[method].is_object(),
-                    "{method} {path}"
-                );
+            for (prefix, route) in route.mounts() {
+                let operations = &description["paths"][format!("{prefix}{path}")];
+                if route == Route::Unversioned {
+                    assert!(operations.is_null(), "{path}");
+                    continue;
+                }
+                for method in route.methods().to_lowercase().split(", ") {
+                    let is_implied = ["head", "options"].contains(&method);
+                    assert!(
+                        is_implied || operations[method].is_object(),
+                        "{method} {prefix}{path}"
+                    );
+                }
             }
         }
     }

@@ -46,13 +46,10 @@ pub(super) async fn execute(
         return Err(unreadable);
     }
     let mut parameters = Parameters::parse(request.uri.query())?;
-    if target.is_v2
-        && let Some(token) = parameters.take("reach")?
-    {
+    if let Some(token) = parameters.take("reach")? {
         api.node.handle(&target.store).reach(&token).await?;
     }
     if let Selection::Path(path) = &mut target.selection
-        && target.is_v2
         && !path.labels_only()
         && parameters.text("move").is_none()
         && !stream::is_wanted(request)
@@ -92,11 +89,11 @@ async fn read(
         Box::pin(children::children(api, &target, parameters)).await
     } else if parameters.flag("history")? {
         Box::pin(replicas::history(api, principal, &target, parameters)).await
-    } else if target.is_v2 && parameters.flag("conflicts")? {
+    } else if parameters.flag("conflicts")? {
         Box::pin(replicas::conflicts(api, &target, parameters)).await
-    } else if target.is_v2 && parameters.flag("token")? {
+    } else if parameters.flag("token")? {
         Box::pin(replicas::token(api, &target, parameters)).await
-    } else if target.is_v2 && parameters.flag("why")? {
+    } else if parameters.flag("why")? {
         Box::pin(why(api, principal, &target, parameters)).await
     } else if stream::is_wanted(request) {
         Box::pin(stream::open(api, target, request, parameters)).await
@@ -155,11 +152,13 @@ async fn write(
         _ => writer.body = body::text(body).await?,
     }
     let _turn = api.large_bodies.turn(&api.node, writer.body.len()).await;
+    let documents = DocumentWriter(&writer);
     match request.method {
-        _ if resource == Resource::Transaction => writer.transaction().await,
+        _ if resource == Resource::Transaction => documents.transaction().await,
         Method::PUT if parameters.flag("acquire")? => lock::acquire(api, &writer).await,
-        Method::PUT => writer.put().await,
-        Method::PATCH => writer.patch().await,
+        Method::PUT if parameters.flag("typed")? => writer.put_typed().await,
+        Method::PUT => documents.put().await,
+        Method::PATCH => documents.patch().await,
         Method::DELETE
             if let Some(search) = search::of(&writer.store, target, parameters, &["reason"])? =>
         {
@@ -171,20 +170,13 @@ async fn write(
                 search::remove(search, parameters).await?,
             ))
         }
-        Method::DELETE => writer.delete().await,
+        Method::DELETE => documents.delete().await,
         _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
-        _ if target.is_v2 && parameters.flag("move")? => DocumentWriter(&writer).shift().await,
-        _ if target.is_v2 && parameters.flag("restore")? => {
-            DocumentWriter(&writer)
-                .settle("restore", Action::Restore)
-                .await
-        }
-        _ if target.is_v2 && parameters.flag("dismiss")? => {
-            DocumentWriter(&writer)
-                .settle("dismiss", Action::Dismiss)
-                .await
-        }
-        _ if parameters.flag("add")? => writer.add().await,
-        _ => writer.append().await,
+        _ if parameters.flag("move")? => documents.shift().await,
+        _ if parameters.flag("restore")? => documents.settle("restore", Action::Restore).await,
+        _ if parameters.flag("dismiss")? => documents.settle("dismiss", Action::Dismiss).await,
+        _ if parameters.flag("add")? => documents.add().await,
+        _ if parameters.flag("typed")? => writer.append_typed().await,
+        _ => documents.insert().await,
     }
 }

@@ -103,16 +103,13 @@ impl Followed {
 
     fn share(&self, events: Events, last: Revision) -> Source {
         let Target {
-            store,
-            selection,
-            is_v2,
-            ..
+            store, selection, ..
         } = &self.target;
         let selection = match selection {
             Selection::Path(path) => path.as_str(),
             Selection::Pattern(pattern) => pattern.as_str(),
         };
-        let url = format!("{is_v2} {store} {selection:?} {:?}", self.parameters);
+        let url = format!("{store} {selection:?} {:?}", self.parameters);
         self.api
             .broadcasts
             .join(url, events, last)

@@ -253,7 +253,6 @@ impl Subscription {
                 is_here: self.target.is_here,
                 store: self.target.store.clone(),
                 selection: Selection::Path(path.parse()?),
-                is_v2: true,
             };
             let list = document(&self.api, &target, &self.reader).await?;
             write!(
@@ -329,7 +328,7 @@ impl Manner {
         reader: &Reader,
         parameters: &Parameters,
     ) -> Result<(Self, Pattern), Failure> {
-        if reader.search.is_some() || target.is_v2 && parameters.flag("whole")? {
+        if reader.search.is_some() || parameters.flag("whole")? {
             if reader.search.is_none() {
                 parameters.only(&["whole", "typed", "live", "files"])?;
             }
@@ -341,10 +340,7 @@ impl Manner {
                 pattern,
             ));
         }
-        match target.is_v2 {
-            true => parameters.only(&["typed", "state", "live", "items", "files"])?,
-            false => parameters.only(&["typed", "state", "live"])?,
-        }
+        parameters.only(&["typed", "state", "live", "items", "files"])?;
         if reader.shows_files && !reader.shows_items {
             return Err(Failure::usage(
                 "a stream supports `files` only with `whole`, `items` or a query",

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::formats::{PlainJsonWriter, text_to_json, value_to_json};
-use dhlrs_bag::{Attributes, ChangeKind, Shown, Value};
+use dhlrs_bag::formats::{text_to_json, value_to_json};
+use dhlrs_bag::{ChangeKind, Shown, Value};
 use dhlrs_path::{Path, Pattern, PatternStep};
 use dhlrs_wire::{WatchedChange, WatchedChanges};
 
@@ -89,7 +89,7 @@ impl Translation {
             _ if change.kind == ChangeKind::Remove => r#","removed":true"#.to_owned(),
             _ if change.kind == ChangeKind::Attributes => String::new(),
             Shown::Absent => String::new(),
-            Shown::Scalar(value) => format!(r#","value":{}"#, self.value(value)),
+            Shown::Scalar(value) => format!(r#","value":{}"#, value_to_json(value)),
             Shown::Branch { nodes } if !self.is_branch => {
                 format!(r#","value":{{"$branch":{nodes}}}"#)
             }
@@ -113,16 +113,6 @@ impl Translation {
         let path = text_to_json(change.path.as_str());
         let reason = reason.map_or_else(|| "null".to_owned(), text_to_json);
         (!fields.is_empty()).then(|| format!(r#"{{"path":{path}{fields},"reason":{reason}}}"#))
-    }
-
-    fn value(&self, value: &Value) -> String {
-        if self.form != Form::Plain || !self.is_branch {
-            return value_to_json(value);
-        }
-        let mut json = Vec::new();
-        // Writing to memory cannot fail.
-        let _ = PlainJsonWriter::value(&mut json, value, &Attributes::new());
-        String::from_utf8_lossy(json.trim_ascii_end()).into_owned()
     }
 }
 

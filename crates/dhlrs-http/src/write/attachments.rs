@@ -24,7 +24,7 @@ use crate::request::ranges::range_of;
 use crate::request::target::{Target, encoded};
 use crate::response::failure::Failure;
 use crate::response::tags::Tag;
-use crate::response::{answer, with_etag, with_header, written};
+use crate::response::{answer, with_header, written};
 use crate::state::Api;
 use crate::state::users::Share;
 use crate::write::Writer;
@@ -115,10 +115,10 @@ pub(crate) async fn download(
         },
         size.unsigned_abs(),
     );
-    if let Some(answer) = tag.not_modified(request).filter(|_| target.is_v2) {
+    if let Some(answer) = tag.not_modified(request) {
         return Ok(answer);
     }
-    let part = asked_part(request, &tag, size).filter(|_| target.is_v2);
+    let part = asked_part(request, &tag, size);
     if part.as_ref().is_some_and(Range::is_empty) {
         let failure = Failure::new(
             StatusCode::RANGE_NOT_SATISFIABLE,
@@ -153,14 +153,11 @@ pub(crate) async fn download(
             format!("bytes {start}-{}/{size}", end - 1),
         );
     }
-    answer = match target.is_v2 {
-        true => with_header(
-            tag.put_on(answer),
-            header::ACCEPT_RANGES,
-            "bytes".to_owned(),
-        ),
-        false => with_etag(answer, reading.revision),
-    };
+    answer = with_header(
+        tag.put_on(answer),
+        header::ACCEPT_RANGES,
+        "bytes".to_owned(),
+    );
     Ok(described(answer, text("mime"), text("file")))
 }
 

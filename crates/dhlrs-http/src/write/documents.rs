@@ -1,10 +1,11 @@
-//! The bodies of writes below `/v2`, which are documents.
+//! The writes of documents: all writes of values, except those with `?typed`.
 
 use std::time::Duration;
 
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use dhlrs_bag::Position;
+use dhlrs_json::amount_from_json;
 use dhlrs_json::document::{
     Action, Document, DocumentDriver, DocumentOutcome, Pending, PlannedWrite, WriteOptions,
     WriteStep, WriteTarget, last_label, parse_steps, position_of,
@@ -12,7 +13,7 @@ use dhlrs_json::document::{
 use dhlrs_node::{DEFAULT_TIMEOUT_MS, Documents, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::access::Right;
-use dhlrs_wire::{RefusalKind, WriteOutcome};
+use dhlrs_wire::{EDITS_MAX, RefusalKind, WriteOutcome};
 use serde_json::value::RawValue;
 
 use crate::access::{check_edit, check_place, keys};
@@ -26,12 +27,7 @@ pub(crate) const fn documents_of(store: &StoreHandle) -> Documents<'_> {
 
 pub(crate) struct DocumentWriter<'a>(pub(crate) &'a Writer<'a>);
 
-impl<'a> DocumentWriter<'a> {
-    /// Returns `None` if the body is not in document form.
-    pub(crate) fn of(writer: &'a Writer<'a>) -> Result<Option<Self>, Failure> {
-        Ok((writer.target.is_v2 && !writer.parameters.flag("typed")?).then_some(Self(writer)))
-    }
-
+impl DocumentWriter<'_> {
     pub(crate) async fn put(&self) -> Result<Response, Failure> {
         let Writer {
             parameters,
@@ -78,6 +74,16 @@ impl<'a> DocumentWriter<'a> {
     }
 
     pub(crate) async fn patch(&self) -> Result<Response, Failure> {
+        let media_type = self.0.request.headers.get(header::CONTENT_TYPE);
+        // Refuse JSON Patch: treated as a merge patch, its list of operations would replace the bag node.
+        if media_type.is_some_and(|own| own.as_bytes().starts_with(b"application/json-patch")) {
+            return Err(Failure::new(
+                StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                "usage",
+                "JSON Patch (RFC 6902) is not supported",
+            )
+            .hint("send a JSON Merge Patch, or POST /v2/transactions/STORE"));
+        }
         self.0
             .parameters
             .only(&["reason", "files", "ttl", "lock"])?;
@@ -86,6 +92,18 @@ impl<'a> DocumentWriter<'a> {
             Action::Patch(Document::parse(&self.0.body)?),
         )
         .await
+    }
+
+    pub(crate) async fn delete(&self) -> Result<Response, Failure> {
+        self.0.parameters.only(&["reason", "lock"])?;
+        self.answer(self.0.target.path()?, Action::Remove).await
+    }
+
+    pub(crate) async fn add(&self) -> Result<Response, Failure> {
+        self.0.parameters.only(&["add", "reason", "ttl", "lock"])?;
+        let amount = amount_from_json(&self.0.body).map_err(Failure::bad_input)?;
+        self.answer(self.0.target.bag_node()?, Action::Add(amount))
+            .await
     }
 
     pub(crate) async fn insert(&self) -> Result<Response, Failure> {
@@ -140,9 +158,22 @@ impl<'a> DocumentWriter<'a> {
         self.answer(self.0.target.bag_node()?, action).await
     }
 
-    pub(crate) async fn transaction(&self, steps: &[&RawValue]) -> Result<Response, Failure> {
+    pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
+        let steps: Vec<&RawValue> = serde_json::from_str(&self.0.body).map_err(|error| {
+            Failure::bad_input(error)
+                .hint(r#"the body must be a list: [{"op":"set","path":"a.b","value":1}]"#)
+        })?;
+        if steps.len() > EDITS_MAX {
+            let message = format!(
+                "the transaction has {} steps, limit {EDITS_MAX}",
+                steps.len()
+            );
+            return Err(Failure::refused(RefusalKind::TooLarge, message));
+        }
+        self.0
+            .refuse_conditions("a step of a transaction must specify its condition in `if`")?;
         self.0.parameters.only(&["reason", "files", "lock"])?;
-        let steps = parse_steps(steps).map_err(Failure::bad_input)?;
+        let steps = parse_steps(&steps).map_err(Failure::bad_input)?;
         let answer = self
             .driver(&documents_of(&self.0.store))?
             .transaction(&steps)
@@ -150,11 +181,7 @@ impl<'a> DocumentWriter<'a> {
         Ok(self.0.written(StatusCode::OK, &answer, ""))
     }
 
-    pub(crate) async fn answer(
-        &self,
-        path: &Path<'static>,
-        action: Action,
-    ) -> Result<Response, Failure> {
+    async fn answer(&self, path: &Path<'static>, action: Action) -> Result<Response, Failure> {
         let outcome = self.write(path, action).await?;
         Ok(self
             .0

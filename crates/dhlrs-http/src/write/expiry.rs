@@ -2,8 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use dhlrs_json::Transaction;
-use dhlrs_wire::Ttl;
+use dhlrs_wire::{Receipt, Ttl};
 use serde_json::json;
 
 use crate::request::parameters::Parameters;
@@ -44,7 +43,7 @@ pub(crate) async fn expire(writer: &Writer<'_>) -> Result<Response, Failure> {
     }
     Ok(writer.written(
         StatusCode::OK,
-        &writer.write(Transaction::default()).await?,
+        &writer.write(Vec::new(), Receipt::Nothing).await?,
         "",
     ))
 }

@@ -31,7 +31,7 @@ async fn with_tokens() -> World {
     ] {
         assert_eq!(
             world
-                .ask_with(&format!("PUT /stores/{url}"), &[ALL], body)
+                .ask_with(&format!("PUT /v2/stores/{url}"), &[ALL], body)
                 .await
                 .status,
             200
@@ -44,7 +44,7 @@ async fn with_tokens() -> World {
 async fn no_token_keeps_rules_from_reacting() {
     let world = with_tokens().await;
     for (reason, status) in [("restored%20without%20reactions", 403), ("restored", 200)] {
-        let request = format!("PUT /stores/main/orders/o1?reason={reason}");
+        let request = format!("PUT /v2/stores/main/orders/o1?reason={reason}");
         for token in [TILL, ALL] {
             assert_eq!(world.ask_with(&request, &[token], "2").await.status, status);
         }
@@ -57,8 +57,8 @@ async fn a_router_without_options_refuses_everything() {
     for request in [
         "GET /",
         "GET /healthz",
-        "GET /stores/main",
-        "PUT /stores/main/a",
+        "GET /v2/stores/main",
+        "PUT /v2/stores/main/a",
     ] {
         assert_eq!(world.ask(request, "1").await.status, 403, "{request}");
     }
@@ -83,9 +83,9 @@ async fn foreign_pages_and_rebound_names_get_nothing() {
         "Host: 127.0.0.1.example.org",
     ] {
         for request in [
-            "GET /stores/main",
-            "POST /stores/main",
-            "OPTIONS /stores/main",
+            "GET /v2/stores/main",
+            "POST /v2/stores/main",
+            "OPTIONS /v2/stores/main",
             "GET /status",
         ] {
             let answer = world
@@ -101,7 +101,7 @@ async fn foreign_pages_and_rebound_names_get_nothing() {
             );
         }
     }
-    assert_eq!(world.json("/stores/main").await, json!({}));
+    assert_eq!(world.json("/v2/stores/main").await, json!({}));
     assert_eq!(
         world
             .ask_with("GET /", &["Sec-Fetch-Site: cross-site"], "")
@@ -116,7 +116,7 @@ async fn foreign_pages_and_rebound_names_get_nothing() {
     ] {
         assert_eq!(
             world
-                .ask_with("PUT /stores/main/a", &[header], "1")
+                .ask_with("PUT /v2/stores/main/a", &[header], "1")
                 .await
                 .status,
             200
@@ -124,7 +124,7 @@ async fn foreign_pages_and_rebound_names_get_nothing() {
     }
     let listed = world
         .ask_with(
-            "OPTIONS /stores/main",
+            "OPTIONS /v2/stores/main",
             &["Origin: https://app.example.org"],
             "",
         )
@@ -144,11 +144,11 @@ async fn only_the_page_and_the_probes_need_no_token() {
         "Authorization: Basic everything-0123456789",
     ] {
         for url in [
-            "/stores",
-            "/stores/main",
+            "/v2/stores",
+            "/v2/stores/main",
             "/status",
             "/metrics",
-            "/stores/nope/%FF",
+            "/v2/stores/nope/%FF",
         ] {
             let answer = world.ask_with(&format!("GET {url}"), &[header], "").await;
             assert_eq!(
@@ -167,19 +167,19 @@ async fn a_token_for_reading_writes_nothing_and_reaches_no_other_node() {
     let world = with_tokens().await;
     assert_eq!(
         world
-            .ask_with("GET /stores/main/secret", &[READER], "")
+            .ask_with("GET /v2/stores/main/secret", &[READER], "")
             .await
             .status,
         200
     );
     for request in [
-        "PUT /stores/main/a",
-        "PATCH /stores/main/a",
-        "POST /stores/main/a?add",
-        "DELETE /stores/main/secret",
-        "PUT /stores/main/a?attachment",
-        "POST /transactions/main",
-        "GET /nodes/far/away/stores/main",
+        "PUT /v2/stores/main/a",
+        "PATCH /v2/stores/main/a",
+        "POST /v2/stores/main/a?add",
+        "DELETE /v2/stores/main/secret",
+        "PUT /v2/stores/main/a?attachment",
+        "POST /v2/transactions/main",
+        "GET /v2/nodes/far/away/stores/main",
     ] {
         assert_eq!(
             world.ask_with(request, &[READER], "1").await.status,
@@ -194,60 +194,66 @@ async fn a_token_with_places_stays_in_them() {
     let world = with_tokens().await;
     let step = |op: &str| format!(r#"[{{"op":"set","path":"orders.o2","value":2}},{{{op}}}]"#);
     for (request, body) in [
-        ("GET /stores/main", String::new()),
-        ("GET /stores/main/orders2", String::new()),
-        ("GET /stores/main/orders/%23parent/secret", String::new()),
-        ("GET /stores/main/%232", String::new()),
-        ("GET /stores/main/*", String::new()),
-        ("GET /stores/main/**/orders", String::new()),
-        ("GET /stores/main?children", String::new()),
-        ("GET /stores/field?history", String::new()),
-        ("GET /stores/field/orders", String::new()),
-        ("GET /stores/main/secret?attachment", String::new()),
-        ("GET /nodes/test/main/stores/main/secret", String::new()),
+        ("GET /v2/stores/main", String::new()),
+        ("GET /v2/stores/main/orders2", String::new()),
+        ("GET /v2/stores/main/orders/%23parent/secret", String::new()),
+        ("GET /v2/stores/main/%232", String::new()),
+        ("GET /v2/stores/main/*", String::new()),
+        ("GET /v2/stores/main/**/orders", String::new()),
+        ("GET /v2/stores/main?children", String::new()),
+        ("GET /v2/stores/field?history", String::new()),
+        ("GET /v2/stores/field/orders", String::new()),
+        ("GET /v2/stores/main/secret?attachment", String::new()),
+        ("GET /v2/nodes/test/main/stores/main/secret", String::new()),
         ("GET /status", String::new()),
         ("GET /metrics", String::new()),
-        ("PATCH /stores/main", r#"{"orders":1}"#.to_owned()),
-        ("PUT /stores/main/secret?attachment", "x".to_owned()),
-        ("PUT /stores/main/orders/o1%3Fblob", r#""00""#.to_owned()),
+        ("PATCH /v2/stores/main", r#"{"orders":1}"#.to_owned()),
+        ("PUT /v2/stores/main/secret?attachment", "x".to_owned()),
+        ("PUT /v2/stores/main/orders/o1%3Fblob", r#""00""#.to_owned()),
         (
-            "PUT /stores/main/orders/o1?typed",
+            "PUT /v2/stores/main/orders/o1?typed",
             r#"{"$value":1,"attrs":{"blob":"00"}}"#.to_owned(),
         ),
         (
-            "PUT /stores/main/orders?typed",
+            "PUT /v2/stores/main/orders?typed",
             r#"{"$bag":[["a",1,{"blob":"00"}]]}"#.to_owned(),
         ),
-        ("POST /transactions/alarms", "[]".to_owned()),
+        ("POST /v2/transactions/alarms", "[]".to_owned()),
         (
-            "POST /transactions/main",
+            "POST /v2/transactions/main",
             step(r#""op":"remove","path":"secret""#),
         ),
         (
-            "POST /transactions/main",
+            "POST /v2/transactions/main",
             step(r#""op":"remove","path":"orders.#parent.secret""#),
         ),
         (
-            "POST /transactions/main",
+            "POST /v2/transactions/main",
             step(r#""op":"add","path":"n","value":1"#),
         ),
         (
-            "POST /transactions/main",
+            "POST /v2/transactions/main",
             step(r#""op":"check","path":"secret","if":"present""#),
         ),
         (
-            "POST /transactions/main",
+            "POST /v2/transactions/main",
             step(r#""op":"check","path":"secret","if":"1""#),
         ),
     ] {
         let answer = world.ask_with(request, &[TILL], &body).await;
         assert_eq!(answer.status, 403, "{request} {body}: {answer:?}");
     }
-    assert_eq!(world.follow("/stores/main", &[TILL]).await.head.status, 403);
+    assert_eq!(
+        world.follow("/v2/stores/main", &[TILL]).await.head.status,
+        403
+    );
     let get = async |url: &str| world.ask_with(&format!("GET {url}"), &[TILL], "").await;
-    assert_eq!(get("/stores/main/orders").await.json(), json!({ "o1": 1 }));
-    assert_eq!(get("/stores/main/orders/*").await.status, 200);
-    let stores = get("/stores").await;
+    assert_eq!(
+        get("/v2/stores/main/orders").await.json(),
+        json!({ "o1": 1 })
+    );
+    assert_eq!(get("/v2/stores/main/orders/*").await.status, 200);
+    let stores = get("/v2/stores").await;
     assert!(
         !stores.body.contains("alarms")
             && stores.json()["stores"][1]["places"] == json!(["orders"])
@@ -258,7 +264,7 @@ async fn a_token_with_places_stays_in_them() {
 async fn history_and_streams_do_not_name_other_places() {
     let world = with_tokens().await;
     let field = world.store("field").await;
-    let mut stream = world.follow("/stores/field/mine", &[TILL]).await;
+    let mut stream = world.follow("/v2/stores/field/mine", &[TILL]).await;
     stream.event().await;
     field.set("mine.a", 1).await.unwrap();
     assert_eq!(stream.event().await.name, "change");
@@ -269,7 +275,7 @@ async fn history_and_streams_do_not_name_other_places() {
     field.set("mine.a", "cleaned").await.unwrap();
     for url in ["mine?history", "mine/a?history", "mine/a?history&siblings"] {
         let history = world
-            .ask_with(&format!("GET /stores/field/{url}"), &[TILL], "")
+            .ask_with(&format!("GET /v2/stores/field/{url}"), &[TILL], "")
             .await;
         assert!(!history.body.contains("secret"), "{history:?}");
     }
@@ -279,16 +285,16 @@ async fn history_and_streams_do_not_name_other_places() {
 async fn a_token_with_places_writes_back_a_record_that_has_an_attachment() {
     let world = with_tokens().await;
     let ask = async |request: &str, body: &str| world.ask_with(request, &[TILL], body).await;
-    ask("PUT /stores/main/orders/o2/photo?attachment", "bytes").await;
-    let record = ask("GET /stores/main/orders/o2?typed", "").await.body;
+    ask("PUT /v2/stores/main/orders/o2/photo?attachment", "bytes").await;
+    let record = ask("GET /v2/stores/main/orders/o2?typed", "").await.body;
     assert_eq!(
-        ask("PUT /stores/main/orders/o2?typed", &record)
+        ask("PUT /v2/stores/main/orders/o2?typed", &record)
             .await
             .status,
         200
     );
     assert_eq!(
-        ask("GET /stores/main/orders/o2/photo?attachment", "")
+        ask("GET /v2/stores/main/orders/o2/photo?attachment", "")
             .await
             .body,
         "bytes"
@@ -299,23 +305,28 @@ async fn a_token_with_places_writes_back_a_record_that_has_an_attachment() {
 async fn rules_and_resolvers_are_not_written_by_every_caller() {
     let text = r#""fact A(x) at \"main/a.*\"""#;
     let open = World::new().await;
-    assert_eq!(open.ask("PUT /stores/alarms/rules", text).await.status, 403);
+    assert_eq!(
+        open.ask("PUT /v2/stores/alarms/rules", text).await.status,
+        403
+    );
     let resolver = r#"{"$bag":[["a",null,{},{"$res":{"name":"file","cache_time":0,"read_only":true,"kw":{}}}]]}"#;
     assert_eq!(
-        open.ask("PUT /stores/main/r?typed", resolver).await.status,
+        open.ask("PUT /v2/stores/main/r?typed", resolver)
+            .await
+            .status,
         403
     );
     let world = with_tokens().await;
     assert_eq!(
         world
-            .ask_with("PUT /stores/alarms/rules", &[ALL], text)
+            .ask_with("PUT /v2/stores/alarms/rules", &[ALL], text)
             .await
             .status,
         403
     );
     let named = world
         .ask_with(
-            "PUT /stores/alarms/rules",
+            "PUT /v2/stores/alarms/rules",
             &["Authorization: Bearer rules-0123456789abcd"],
             text,
         )

@@ -11,8 +11,10 @@ const POST: &str = "POST /rules/alarms/evaluate";
 #[tokio::test]
 async fn only_the_given_facts_count_and_nothing_changes() {
     let world = World::new().await;
-    world.ok("PUT /stores/main/wells/stored/level", "0").await;
-    let before = world.json("/stores/alarms").await;
+    world
+        .ok("PUT /v2/stores/main/wells/stored/level", "0")
+        .await;
+    let before = world.json("/v2/stores/alarms").await;
     let wells = r#"{"Well":[{"well":"a.b","level":"1.5"},{"well":"full","level":7},{"well":"c","level":0}]}"#;
     for (options, facts, conclusions) in [
         (
@@ -34,7 +36,7 @@ async fn only_the_given_facts_count_and_nothing_changes() {
             conclusions
         );
     }
-    assert_eq!(world.json("/stores/alarms").await, before);
+    assert_eq!(world.json("/v2/stores/alarms").await, before);
 }
 
 #[tokio::test]
@@ -93,7 +95,7 @@ async fn the_work_is_bounded_and_no_rule_reacts() {
         world.ask(POST, &facts(3)).await.json(),
         json!({ "Sum": [{ "v": 8 }] })
     );
-    assert_eq!(world.json("/stores/main").await, json!({}));
+    assert_eq!(world.json("/v2/stores/main").await, json!({}));
 }
 
 #[tokio::test]

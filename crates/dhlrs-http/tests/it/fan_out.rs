@@ -49,8 +49,8 @@ async fn a_reader_that_stands_still_delays_nobody_and_misses_nothing() {
     let world = World::new().await;
     let store = world.store("main").await;
     let (mut slow, mut quick) = (
-        world.follow("/stores/main/n", &[]).await,
-        world.follow("/stores/main/n", &[]).await,
+        world.follow("/v2/stores/main/n", &[]).await,
+        world.follow("/v2/stores/main/n", &[]).await,
     );
     let text = |number| format!("{number}{}", " ".repeat(200_000));
     quick.event().await;
@@ -89,9 +89,13 @@ async fn one_token_leaves_places_to_others_and_a_full_node_is_ready() {
     for (name, places) in [("greedy", 9), ("modest", 1)] {
         let header = format!("Authorization: Bearer {name}-0123456789");
         for _ in 0..places {
-            streams.push(world.follow("/stores/main", &[&header]).await);
+            streams.push(world.follow("/v2/stores/main", &[&header]).await);
         }
-        let refused = world.follow("/stores/main", &[&header]).await.whole().await;
+        let refused = world
+            .follow("/v2/stores/main", &[&header])
+            .await
+            .whole()
+            .await;
         assert!(refused.status == 503 && refused.json().to_string().contains("--streams-max"));
     }
     assert!(streams.iter().all(|stream| stream.head.status == 200));

@@ -151,7 +151,6 @@ async fn reads_and_streams_describe_a_file_on_request() {
 async fn a_stream_refuses_options_that_it_cannot_serve() {
     let world = World::new().await;
     for url in [
-        "/stores/main/list?items",
         "/v2/stores/main/list?files",
         "/v2/stores/main/list?items&typed",
         "/v2/stores/main/list/*?items",

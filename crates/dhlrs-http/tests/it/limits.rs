@@ -8,11 +8,15 @@ use crate::world::World;
 async fn a_body_over_the_limit_is_refused_before_it_has_come() {
     let world = World::new().await;
     let announced = world
-        .ask_with("PUT /stores/main/a", &["Content-Length: 99999999999"], "1")
+        .ask_with(
+            "PUT /v2/stores/main/a",
+            &["Content-Length: 99999999999"],
+            "1",
+        )
         .await;
     assert_eq!(announced.status, 413);
     let (size, chunk) = (BODY_BYTES_MAX + 1, " ".repeat(BODY_BYTES_MAX + 1));
-    let head = "PUT /stores/main/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked";
+    let head = "PUT /v2/stores/main/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked";
     assert_eq!(
         world
             .send(&format!("{head}\r\n\r\n{size:x}\r\n{chunk}\r\n"))
@@ -36,11 +40,11 @@ async fn json_that_is_nested_100_000_deep_is_refused() {
         let deep = format!("{}1{}", open.repeat(100_000), close.repeat(100_000));
         let step = format!(r#"[{{"op":"set","path":"a","value":{deep}}}]"#);
         for (request, body) in [
-            ("PUT /stores/main/a", &deep),
-            ("PUT /stores/main/a?typed", &deep),
-            ("PATCH /stores/main/a", &deep),
-            ("POST /stores/main/a?add", &deep),
-            ("POST /transactions/main", &step),
+            ("PUT /v2/stores/main/a", &deep),
+            ("PUT /v2/stores/main/a?typed", &deep),
+            ("PATCH /v2/stores/main/a", &deep),
+            ("POST /v2/stores/main/a?add", &deep),
+            ("POST /v2/transactions/main", &step),
         ] {
             assert_eq!(
                 world.ask(request, body).await.status,
@@ -56,9 +60,13 @@ async fn requests_that_never_end_are_ended() {
     let world = World::new().await;
     let (silent, head, body, upload) = tokio::join!(
         world.send(""),
-        world.send("GET /stores HTTP/1.1\r\nHost: loc"),
-        world.ask_with("PUT /stores/main/a", &["Content-Length: 5"], "1"),
-        world.ask_with("PUT /stores/main/a?attachment", &["Content-Length: 5"], "1"),
+        world.send("GET /v2/stores HTTP/1.1\r\nHost: loc"),
+        world.ask_with("PUT /v2/stores/main/a", &["Content-Length: 5"], "1"),
+        world.ask_with(
+            "PUT /v2/stores/main/a?attachment",
+            &["Content-Length: 5"],
+            "1"
+        ),
     );
     assert_eq!(
         [
@@ -69,7 +77,7 @@ async fn requests_that_never_end_are_ended() {
         ],
         [0, 0, 408, 408]
     );
-    assert_eq!(world.ask("GET /stores/main/a", "").await.status, 404);
+    assert_eq!(world.ask("GET /v2/stores/main/a", "").await.status, 404);
 }
 
 #[tokio::test]
@@ -77,11 +85,11 @@ async fn a_closed_stream_makes_room_for_another_one() {
     let world = World::new().await;
     let mut streams = Vec::new();
     for _ in 0..STREAMS_MAX {
-        streams.push(world.follow("/stores/main", &[]).await);
+        streams.push(world.follow("/v2/stores/main", &[]).await);
     }
-    assert_eq!(world.follow("/stores/main", &[]).await.head.status, 503);
+    assert_eq!(world.follow("/v2/stores/main", &[]).await.head.status, 503);
     streams.pop();
-    let room = async { while world.follow("/stores/main", &[]).await.head.status != 200 {} };
+    let room = async { while world.follow("/v2/stores/main", &[]).await.head.status != 200 {} };
     tokio::time::timeout(std::time::Duration::from_secs(60), room)
         .await
         .unwrap();

@@ -2,6 +2,7 @@
 
 mod access;
 mod batches;
+mod documents;
 mod evaluation;
 mod fan_out;
 mod items;
@@ -10,5 +11,5 @@ mod monitoring;
 mod requests;
 mod shortcuts;
 mod streams;
-mod v2;
+mod unversioned;
 mod world;

@@ -8,8 +8,8 @@ use crate::world::World;
 #[tokio::test]
 async fn metrics_have_the_numbers_of_the_status() {
     let world = World::new().await;
-    world.ok("PUT /stores/main/wells/w1/level", "1").await;
-    world.ok("PUT /stores/field/a", "1").await;
+    world.ok("PUT /v2/stores/main/wells/w1/level", "1").await;
+    world.ok("PUT /v2/stores/field/a", "1").await;
     let stores = &world.json("/status").await["stores"];
     assert_eq!(stores[0]["rules"]["health"], "healthy");
     let metrics = world.ok("GET /metrics", "").await;
@@ -53,7 +53,7 @@ async fn a_mirror_without_a_copy_is_not_ready_and_a_stopped_node_is_not_healthy(
         "failed"
     );
     world.ok("GET /healthz", "").await;
-    let mut stream = world.follow("/stores/copy?state=false", &[]).await;
+    let mut stream = world.follow("/v2/stores/copy?state=false", &[]).await;
     assert_eq!(stream.event().await.name, "begin");
     node.shutdown().await;
     assert_eq!(world.ask("GET /healthz", "").await.status, 503);
@@ -64,7 +64,7 @@ async fn a_mirror_without_a_copy_is_not_ready_and_a_stopped_node_is_not_healthy(
 async fn the_description_has_each_url_with_its_parameters() {
     let description = World::new().await.json("/openapi.json").await;
     let urls = description["paths"].as_object().unwrap();
-    assert!(urls.contains_key("/nodes/{machine}/{process}/stores/{store}"));
+    assert!(urls.contains_key("/v2/nodes/{machine}/{process}/stores/{store}"));
     for (url, operations) in urls {
         let parameters = operations["parameters"].as_array().map_or(0, Vec::len);
         assert_eq!(parameters, url.matches('{').count(), "{url}");

@@ -32,26 +32,24 @@ async fn a_read_of_the_published_tree_equals_that_of_the_store() {
     let mut random = Random::new(1);
     for case in 0..CASES {
         let store = ["main", "field"][case % 2];
-        // Without `/v2`, a write leaves no marks, and may be refused.
-        let api = ["/v2", "/v2", ""][case % 3];
-        let url = format!("/stores/{store}/all.r%5C.{}", case % 7);
-        world
-            .ask(
-                &format!("PUT {api}{url}"),
-                &document(&mut random, 3).to_string(),
-            )
-            .await;
-        world
-            .ask(&format!("POST /v2{url}.%230?move&at=1"), "")
-            .await;
+        let url = format!("/v2/stores/{store}/all.r%5C.{}", case % 7);
+        let json = document(&mut random, 3).to_string();
+        if case % 3 < 2 {
+            world.ask(&format!("PUT {url}"), &json).await;
+        } else if let Ok(content) = dhlrs_store::content_from_json(json.as_bytes()) {
+            // Content that is set directly has no marks, and may be refused.
+            let path = format!(r"all.r\.{}", case % 7);
+            _ = world.store(store).await.set(path, content).await;
+        }
+        world.ask(&format!("POST {url}.%230?move&at=1"), "").await;
         for url in [
             format!("{url}?"),
             format!("{url}.0?"),
             format!("{url}.a?"),
-            format!("/stores/{store}/all.*?limit=5&"),
+            format!("/v2/stores/{store}/all.*?limit=5&"),
         ] {
-            let short = world.ask(&format!("GET /v2{url}"), "").await;
-            let general = world.ask(&format!("GET /v2{url}files"), "").await;
+            let short = world.ask(&format!("GET {url}"), "").await;
+            let general = world.ask(&format!("GET {url}files"), "").await;
             assert_eq!(short.body, general.body, "{url}");
             for name in ["etag", "dhlrs-notes"] {
                 assert_eq!(short.header(name), general.header(name), "{url}");

@@ -88,7 +88,7 @@ async fn a_client_that_applies_the_events_has_the_values_of_the_tree() {
         let handle = world.store(store).await;
         let mut streams = Vec::new();
         for top in ["", "a", "a.a"] {
-            let url = format!("/stores/{store}/{top}");
+            let url = format!("/v2/stores/{store}/{top}");
             streams.push((top, world.follow(&url, &[]).await, url, Json::Null));
         }
         let mut changes = 0;
@@ -125,13 +125,16 @@ async fn a_client_that_applies_the_events_has_the_values_of_the_tree() {
 #[tokio::test]
 async fn a_stream_continues_behind_its_last_id_or_begins_with_the_state() {
     let world = World::new().await;
-    let first = world.follow("/stores/main/o", &[]).await.event().await;
+    let first = world.follow("/v2/stores/main/o", &[]).await.event().await;
     assert_eq!((&*first.name, &first.data), ("state", &Json::Null));
     world
-        .ok("PUT /stores/main/o?reason=new%0Aline", r#"{"a":"x\ny"}"#)
+        .ok("PUT /v2/stores/main/o?reason=new%0Aline", r#"{"a":"x\ny"}"#)
         .await;
     let mut resumed = world
-        .follow("/stores/main/o", &[&format!("Last-Event-ID: {}", first.id)])
+        .follow(
+            "/v2/stores/main/o",
+            &[&format!("Last-Event-ID: {}", first.id)],
+        )
         .await;
     let changes = json!([
         { "path": "o", "value": {}, "reason": "new\nline" },
@@ -148,7 +151,7 @@ async fn a_stream_continues_behind_its_last_id_or_begins_with_the_state() {
         let header = format!("Last-Event-ID: {id}");
         assert_eq!(
             world
-                .follow("/stores/main/o", &[&header])
+                .follow("/v2/stores/main/o", &[&header])
                 .await
                 .event()
                 .await
@@ -157,7 +160,7 @@ async fn a_stream_continues_behind_its_last_id_or_begins_with_the_state() {
         );
         assert_eq!(
             world
-                .follow("/stores/main/o?state=false", &[&header])
+                .follow("/v2/stores/main/o?state=false", &[&header])
                 .await
                 .event()
                 .await
@@ -171,13 +174,13 @@ async fn a_stream_continues_behind_its_last_id_or_begins_with_the_state() {
 async fn a_pattern_has_rows_and_a_typed_stream_has_attributes() {
     let world = World::new().await;
     world
-        .ok("PUT /stores/main", r#"{"o1":{"status":"new"}}"#)
+        .ok("PUT /v2/stores/main", r#"{"o1":{"status":"new"}}"#)
         .await;
-    let mut stream = world.follow("/stores/main/*/status?typed", &[]).await;
+    let mut stream = world.follow("/v2/stores/main/*/status?typed", &[]).await;
     assert_eq!(stream.event().await.data[0]["path"], "o1.status");
     world
         .ok(
-            "PUT /stores/main/o2",
+            "PUT /v2/stores/main/o2",
             r#"{"status":{"$dec":"1.50"},"total":1}"#,
         )
         .await;
@@ -185,12 +188,12 @@ async fn a_pattern_has_rows_and_a_typed_stream_has_attributes() {
         stream.event().await.data,
         json!([{ "path": "o2.status", "value": { "$dec": "1.50" }, "reason": null }])
     );
-    world.ok("PUT /stores/main/o2/status%3Fby", "7").await;
+    world.ok("PUT /v2/stores/main/o2/status%3Fby", "7").await;
     assert_eq!(
         stream.event().await.data,
         json!([{ "path": "o2.status", "attrs": { "by": 7 }, "reason": null }])
     );
-    world.ok("DELETE /stores/main/o1", "").await;
+    world.ok("DELETE /v2/stores/main/o1", "").await;
     assert_eq!(
         stream.event().await.data,
         json!([{ "path": "o1.status", "removed": true, "reason": null }])
@@ -200,20 +203,20 @@ async fn a_pattern_has_rows_and_a_typed_stream_has_attributes() {
 #[tokio::test]
 async fn a_branch_that_is_too_large_for_changes_comes_as_a_state() {
     let world = World::new().await;
-    let mut stream = world.follow("/stores/main/a", &[]).await;
+    let mut stream = world.follow("/v2/stores/main/a", &[]).await;
     stream.event().await;
-    let mut rows = world.follow("/stores/main/a/**", &[]).await;
+    let mut rows = world.follow("/v2/stores/main/a/**", &[]).await;
     rows.event().await;
     let large: Json = (0..30_000).map(|n| (format!("k{n}"), n)).collect();
     world
         .ok(
-            "PUT /stores/main",
+            "PUT /v2/stores/main",
             &json!({ "a": large, "outside": 1 }).to_string(),
         )
         .await;
     let event = stream.event().await;
     assert!(event.name == "state" && event.data == large);
     assert_eq!(rows.event().await.data.as_array().unwrap().len(), 30_001);
-    world.ok("DELETE /stores/main/a", "").await;
+    world.ok("DELETE /v2/stores/main/a", "").await;
     assert_eq!(rows.event().await.data, json!([]));
 }

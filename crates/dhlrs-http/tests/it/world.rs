@@ -159,6 +159,13 @@ impl Answer {
         found.map(|(_, value)| value.as_str())
     }
 
+    /// Resolves the header `Location` against the URL of the request.
+    pub(crate) fn location(&self, url: &str) -> String {
+        let (folder, _) = url.rsplit_once('/').unwrap();
+        let relative = self.header("location").unwrap().strip_prefix("./").unwrap();
+        format!("{folder}/{relative}")
+    }
+
     pub(crate) fn json(&self) -> Json {
         serde_json::from_str(&self.body).unwrap()
     }

@@ -128,7 +128,7 @@ fn with_require_auth_a_stranger_gets_nothing() {
             "GET /status",
             "GET /metrics",
             "GET /v2/stores",
-            "GET /stores/main",
+            "GET /v2/stores/main",
             "WATCH /v2/stores/main",
             "PUT /v2/stores/main/a 2",
         ] {

@@ -91,7 +91,7 @@ fn an_event_stream_ends_without_a_majority_and_resumes_without_a_gap() {
             "exec curl --noproxy '*' -fsSN {headers} '{http}{path}'"
         )))
     };
-    let far = format!("/nodes/{}/stores/shop/x", others[0].ready().0);
+    let far = format!("/v2/nodes/{}/stores/shop/x", others[0].ready().0);
     others[1].ready();
     site.dhlrs(&["set", "shop/any/shop/x", "1"]).ok();
     let metrics = curl(&site.world, &format!("{http}/metrics")).ok();
@@ -106,7 +106,7 @@ fn an_event_stream_ends_without_a_majority_and_resumes_without_a_gap() {
             "{metrics}"
         );
     }
-    let streams = ["/stores/shop/x", &format!("{far}?live"), &far].map(|path| follow(path, ""));
+    let streams = ["/v2/stores/shop/x", &format!("{far}?live"), &far].map(|path| follow(path, ""));
     streams
         .iter()
         .for_each(|stream| drop(stream.says("data: 1")));
@@ -117,7 +117,7 @@ fn an_event_stream_ends_without_a_majority_and_resumes_without_a_gap() {
     live.says("event: end");
     local.says("event: end");
     // With status 503, curl would fail, and a browser would give up.
-    let early = follow("/stores/shop/x", &id);
+    let early = follow("/v2/stores/shop/x", &id);
     early.says("event: end");
     assert_eq!((local.exit_code(), early.exit_code()), (Some(0), Some(0)));
 
@@ -125,7 +125,7 @@ fn an_event_stream_ends_without_a_majority_and_resumes_without_a_gap() {
     back.iter().for_each(|member| drop(member.ready()));
     site.dhlrs_at(&member, &["set", "shop/any/shop/x", "2"])
         .ok();
-    for stream in [follow("/stores/shop/x", &id), patient] {
+    for stream in [follow("/v2/stores/shop/x", &id), patient] {
         stream.says(r#"data: [{"path":"x","value":2"#);
     }
 }

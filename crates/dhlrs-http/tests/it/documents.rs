@@ -1,4 +1,4 @@
-//! The headers and routes that only `/v2` has. The tests of the Python client have random documents and queries.
+//! Idempotency keys, tags, ranges, shared streams and queries. The tests of the Python client have random documents and queries.
 
 use std::collections::BTreeMap;
 
