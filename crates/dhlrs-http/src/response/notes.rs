@@ -6,7 +6,7 @@ use axum::http::HeaderName;
 use axum::response::Response;
 use dhlrs_json::note_value;
 use dhlrs_path::Path;
-use dhlrs_wire::{Interface, Note, NoteKind};
+use dhlrs_wire::{Interface, Note};
 
 pub(crate) const HEADER: HeaderName = HeaderName::from_static("dhlrs-notes");
 /// The maximum length in bytes of one note in the header. A proxy may allow only 4 KiB for all headers.
@@ -24,13 +24,6 @@ pub(crate) fn with_notes(mut answer: Response, notes: &[Note]) -> Response {
     );
     if let Ok(list) = list.try_into() {
         answer.headers_mut().insert(HEADER, list);
-    }
-    // Released clients know only the note on shards.
-    let of_shards = notes
-        .iter()
-        .find(|note| matches!(note.kind, NoteKind::OtherShards | NoteKind::Other));
-    if let Some(message) = of_shards.and_then(|note| note.message.parse().ok()) {
-        answer.headers_mut().insert("dhlrs-note", message);
     }
     answer
 }
@@ -60,6 +53,8 @@ fn ascii_json(note: &Note) -> String {
 
 #[cfg(test)]
 mod tests {
+    use dhlrs_wire::NoteKind;
+
     use super::*;
 
     fn through_a_header(label: &str) -> serde_json::Value {
@@ -73,6 +68,19 @@ mod tests {
         let notes = through_a_header("Köln😀");
         assert_eq!(notes[0]["path"], "Köln😀");
         assert_eq!(notes[0]["message"], "a\r\nb");
+    }
+
+    #[test]
+    fn a_note_on_shards_is_in_the_list_and_in_no_other_header() {
+        let note = Note::new(NoteKind::OtherShards, &Path::ROOT, "one shard");
+        let answer = with_notes(Response::default(), &[note]);
+        assert_eq!(Vec::from_iter(answer.headers().keys()), [&HEADER]);
+        assert!(
+            answer.headers()[HEADER]
+                .to_str()
+                .unwrap()
+                .contains("one shard")
+        );
     }
 
     #[test]

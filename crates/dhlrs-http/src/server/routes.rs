@@ -367,7 +367,7 @@ fn share_with(answer: &mut Response, origin: HeaderValue, route: Route) {
     set(answer, header::ACCESS_CONTROL_MAX_AGE, "600");
     let sent = "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Range, Last-Event-ID, Range, Traceparent, Tracestate";
     set(answer, header::ACCESS_CONTROL_ALLOW_HEADERS, sent);
-    let read = "Accept-Ranges, Content-Disposition, Content-Range, Dhlrs-Incomplete-Until, Dhlrs-Leader, Dhlrs-Note, Dhlrs-Notes, ETag, Location, Retry-After";
+    let read = "Accept-Ranges, Content-Disposition, Content-Range, Dhlrs-Incomplete-Until, Dhlrs-Leader, Dhlrs-Notes, ETag, Location, Retry-After";
     set(answer, header::ACCESS_CONTROL_EXPOSE_HEADERS, read);
 }
 
