@@ -17,7 +17,6 @@ use dhlrs_bag::formats::{
 use dhlrs_bag::{Attributes, Row, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_json::document::value_json;
-use dhlrs_json::query::DEFAULT_RECORDS_MAX;
 use dhlrs_json::{chosen, match_json, moment, query_value};
 use dhlrs_node::{LocalLookup, ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
@@ -77,8 +76,6 @@ pub(crate) struct Document {
     pub(crate) is_there: bool,
     /// The notes that `json` does not contain.
     pub(crate) notes: Vec<Note>,
-    /// The hash that a stream uses to detect a changed state. `None`: use the hash of `json`.
-    pub(crate) state_hash: Option<String>,
 }
 
 /// The options of a read.
@@ -88,8 +85,6 @@ pub(crate) struct Reader {
     pub(crate) view: View,
     pub(crate) at: Option<Stamp>,
     pub(crate) search: Option<SearchBuilder>,
-    /// Whether the request specifies a non-default limit. The clients send the default limit automatically.
-    pub(crate) has_own_limit: bool,
     /// Whether a document describes its attachments. Otherwise they are null.
     pub(crate) shows_files: bool,
     /// Whether a list is read as the rows of its items.
@@ -126,9 +121,6 @@ impl Reader {
             view,
             at: None,
             search,
-            has_own_limit: parameters
-                .text("limit")
-                .is_some_and(|limit| limit.parse() != Ok(DEFAULT_RECORDS_MAX)),
             shows_files,
             shows_items,
         })
@@ -230,7 +222,6 @@ pub(crate) async fn document(
             revision,
             notes,
             is_there,
-            state_hash: None,
         })
     };
     api.rereads.run(read).await

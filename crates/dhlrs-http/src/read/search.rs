@@ -94,19 +94,13 @@ pub(crate) fn document(
     }
     let is_stream = reader.view != View::Resolve;
     let after = hits.after.filter(|_| !is_stream);
-    let summary = |more| summary_members(hits.count, after.as_deref(), &hits.note_details, more);
-    // Released clients rely on getting no event for a record beyond their own limit.
-    let state_hash = match is_stream && reader.has_own_limit {
-        true => Some(out.hash()? + &summary(false)),
-        false => None,
-    };
-    write!(out, "],{}}}", summary(hits.more))?;
+    let summary = summary_members(hits.count, after.as_deref(), &hits.note_details, hits.more);
+    write!(out, "],{summary}}}")?;
     Ok(read::Document {
         json: out,
         revision: hits.revision,
         is_there: true,
         notes: Vec::new(),
-        state_hash,
     })
 }
 

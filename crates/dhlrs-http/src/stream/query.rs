@@ -75,7 +75,7 @@ impl Results {
             ));
         }
         let mut state = search::document(hits, &self.reader, Spool::new(&self.api.room))?;
-        let hash = state.state_hash.map_or_else(|| state.json.hash(), Ok)?;
+        let hash = state.json.hash()?;
         Ok(Event {
             hash: Some(hash.into()),
             is_of_resolver: last == Some(revision),

@@ -239,7 +239,7 @@ async fn a_large_result_ends_early_with_a_cursor() {
 }
 
 #[tokio::test]
-async fn a_change_of_more_alone_is_an_event_at_the_default_limit() {
+async fn a_change_of_more_alone_is_an_event_at_each_limit() {
     let world = World::new().await;
     let seats = json!(BTreeMap::from_iter(
         (0..1_000).map(|n| (format!("a{n}"), n))
@@ -248,11 +248,7 @@ async fn a_change_of_more_alone_is_an_event_at_the_default_limit() {
         .ok("PUT /v2/stores/main/seats", &seats.to_string())
         .await;
     let url = "/v2/stores/main/seats.*";
-    let mut top = world
-        .follow(&format!("{url}?where=$value==0&limit=1"), &[])
-        .await;
-    top.event().await;
-    for option in ["where=true", "limit=1000"] {
+    for option in ["where=true", "limit=1000", "where=$value==0&limit=1"] {
         let mut stream = world.follow(&format!("{url}?{option}"), &[]).await;
         let mut result = stream.event().await.data;
         assert_eq!(result["more"], false);
@@ -264,6 +260,4 @@ async fn a_change_of_more_alone_is_an_event_at_the_default_limit() {
             assert_eq!(stream.event().await.data, result);
         }
     }
-    world.ok("DELETE /v2/stores/main/seats.a0", "").await;
-    assert_eq!(top.event().await.data["rows"], json!([]));
 }
