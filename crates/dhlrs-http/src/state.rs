@@ -68,7 +68,6 @@ impl Api {
             options.callers = Callers::With(Tokens::none());
         }
         if let Callers::With(tokens) = &options.callers {
-            tokens.withdraw_slips(&node);
             tokens.warn_of_lacking_stores(&node);
         }
         Self {

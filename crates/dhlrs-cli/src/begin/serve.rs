@@ -98,7 +98,6 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         () = Stop::new()?.asked() => return Ok(Exit::Done),
     };
     let node = builder(&args, &files, name, root_key)?.start().await?;
-    files.check_tokens(&(&node).into())?;
     dhlrs::NodeHandle::from(&node)
         .report_commit(version::commit())
         .await;

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::{fmt, fs};
 
 use dhlrs_node::{FileChange, NodeHandle};
-use dhlrs_path::StoreName;
 use dhlrs_storage::{OsVfs, Readers, Vfs};
 use dhlrs_wire::access::{Permit, Principal, PrincipalKind, words_of_lines};
 use tokio::sync::watch;
@@ -23,15 +22,7 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 pub struct Tokens(Arc<AssertUnwindSafe<watch::Sender<Entries>>>);
 
 /// Keyed by the hash of the token, which compares in constant time.
-type Entries = HashMap<blake3::Hash, Entry>;
-
-/// The lines of one token.
-#[derive(Debug)]
-struct Entry {
-    principal: Arc<Principal>,
-    /// Each bare `read`, `write` or `admin` among its scopes, with its line index. It is a mistake unless a store has that name.
-    bare_rights: Vec<(usize, StoreName)>,
-}
+type Entries = HashMap<blake3::Hash, Arc<Principal>>;
 
 impl Tokens {
     /// Reads a file of tokens; see [`parse`](Self::parse).
@@ -46,8 +37,7 @@ impl Tokens {
     /// Parses lines `TOKEN [name=NAME] read|write [nodes] [STORE[/PATH]]…`. A token can have several. Lines that begin with `#`
     /// are comments.
     ///
-    /// A line has one right. If a second one appears among its scopes, and the node has no store of that name, the
-    /// [`router`](crate::router) logs an error and refuses the token.
+    /// A line has one right. To name a store that is called `read`, `write` or `admin`, add a slash, as in `read/`.
     ///
     /// # Errors
     ///
@@ -70,16 +60,10 @@ impl Tokens {
     ///
     /// Fails like [`read`](Self::read), and then keeps the old tokens.
     #[doc(hidden)]
-    pub fn reload(
-        &self,
-        file: &std::path::Path,
-        change: FileChange,
-        node: &NodeHandle,
-    ) -> Result<(), TokensError> {
+    pub fn reload(&self, file: &std::path::Path, change: FileChange) -> Result<(), TokensError> {
         let text = text_of(file)?;
         let entries = entries_of(&text)?;
-        check_stores(&entries, node)?;
-        if principals(&entries) != principals(&self.0.borrow()) {
+        if entries != *self.0.borrow() {
             change
                 .check_complete(&text)
                 .map_err(|why| TokensError(why.to_owned()))?;
@@ -89,21 +73,6 @@ impl Tokens {
         Ok(())
     }
 
-    /// Refuses a line with a second right, unless the node has a store of that name.
-    #[doc(hidden)]
-    pub fn check_stores(&self, node: &NodeHandle) -> Result<(), TokensError> {
-        check_stores(&self.0.borrow(), node)
-    }
-
-    /// Like [`check_stores`](Self::check_stores), for a caller that cannot fail.
-    pub(crate) fn withdraw_slips(&self, node: &NodeHandle) {
-        if let Err(why) = self.check_stores(node) {
-            tracing::error!("an access token is refused: {why}");
-            self.0
-                .send_modify(|entries| entries.retain(|_, entry| entry.slip(node).is_none()));
-        }
-    }
-
     /// Logs each store that a token names, and that the node lacks.
     #[doc(hidden)]
     pub fn warn_of_lacking_stores(&self, node: &NodeHandle) {
@@ -111,7 +80,7 @@ impl Tokens {
             self.0
                 .borrow()
                 .values()
-                .flat_map(|token| token.principal.permits()),
+                .flat_map(|principal| principal.permits()),
         ) {
             // A long word may be a token in the wrong place.
             let name = Some(store.as_str()).filter(|name| name.len() < TOKEN_BYTES_MIN);
@@ -123,15 +92,12 @@ impl Tokens {
     }
 
     pub(crate) fn principal_of(&self, token: &[u8]) -> Option<Arc<Principal>> {
-        self.0
-            .borrow()
-            .get(&blake3::hash(token))
-            .map(|entry| entry.principal.clone())
+        self.0.borrow().get(&blake3::hash(token)).cloned()
     }
 
     pub(crate) fn named(&self, name: &str) -> Vec<Principal> {
         let entries = self.0.borrow();
-        let all = entries.values().map(|entry| &*entry.principal);
+        let all = entries.values().map(Arc::as_ref);
         all.filter(|own| own.name() == name).cloned().collect()
     }
 
@@ -148,7 +114,7 @@ impl Tokens {
                 .subscribe()
                 .wait_for(|now| {
                     now.get(&hash)
-                        .is_none_or(|entry| entry.principal.permits() != principal.permits())
+                        .is_none_or(|own| own.permits() != principal.permits())
                 })
                 .await
         }
@@ -187,9 +153,9 @@ pub(super) fn text_of(file: &std::path::Path) -> Result<String, TokensError> {
 }
 
 fn entries_of(text: &str) -> Result<Entries, TokensError> {
-    let mut lines = HashMap::<blake3::Hash, (Option<&str>, Vec<Permit>, Vec<_>)>::new();
+    let mut lines = HashMap::<blake3::Hash, (Option<&str>, Vec<Permit>)>::new();
     for (index, words) in words_of_lines(text) {
-        let wrong = |why: &str| at_line(index, why);
+        let wrong = |why: &str| TokensError(format!("line {}: {why}", index + 1));
         let mut words = words.peekable();
         let token = words.next().unwrap_or_default();
         if token.len() < TOKEN_BYTES_MIN || !token.bytes().all(|b| b.is_ascii_graphic()) {
@@ -197,7 +163,7 @@ fn entries_of(text: &str) -> Result<Entries, TokensError> {
                 "a token must have at least {TOKEN_BYTES_MIN} ASCII characters"
             )));
         }
-        let (name, permits, bare_rights) = lines.entry(blake3::hash(token.as_bytes())).or_default();
+        let (name, permits) = lines.entry(blake3::hash(token.as_bytes())).or_default();
         // `TOKEN=NAME` would be ambiguous, because a token can contain `=`.
         if let Some(given) = words.peek().and_then(|word| word.strip_prefix("name=")) {
             words.next();
@@ -215,68 +181,30 @@ fn entries_of(text: &str) -> Result<Entries, TokensError> {
                 "expected `read` or `write` after the token and its optional `name=NAME`",
             ));
         }
-        let bare = words.clone().skip(1).filter(|word| Permit::is_right(word));
-        bare_rights.extend(bare.flat_map(StoreName::new).map(|store| (index, store)));
-        permits.push(Permit::parse_leniently(words).map_err(wrong)?);
+        permits.push(Permit::parse(words).map_err(wrong)?);
     }
-    let entries = lines
-        .into_iter()
-        .map(|(hash, (name, permits, bare_rights))| {
-            let principal = Arc::new(Principal::new(
-                PrincipalKind::Token,
-                name.unwrap_or(UNNAMED),
-                permits,
-            ));
-            (
-                hash,
-                Entry {
-                    principal,
-                    bare_rights,
-                },
-            )
-        });
+    let entries = lines.into_iter().map(|(hash, (name, permits))| {
+        let principal = Principal::new(PrincipalKind::Token, name.unwrap_or(UNNAMED), permits);
+        (hash, Arc::new(principal))
+    });
     Ok(entries.collect())
-}
-
-fn principals(entries: &Entries) -> HashMap<&blake3::Hash, &Principal> {
-    entries
-        .iter()
-        .map(|(hash, entry)| (hash, &*entry.principal))
-        .collect()
 }
 
 /// The error quotes no scope, because any word may be a token.
 fn log_changes(old: &Entries, new: &Entries) {
-    let log = |change: &str, entry: &Entry| {
-        tracing::info!(target: "dhlrs::access", "an edit of the access token file has {change}: {}", entry.principal);
+    let log = |change: &str, principal: &Principal| {
+        tracing::info!(target: "dhlrs::access", "an edit of the access token file has {change}: {principal}");
     };
-    for (_, entry) in old.iter().filter(|(hash, _)| !new.contains_key(hash)) {
-        log("removed", entry);
+    for (_, principal) in old.iter().filter(|(hash, _)| !new.contains_key(hash)) {
+        log("removed", principal);
     }
-    for (hash, entry) in new {
+    for (hash, principal) in new {
         match old.get(hash) {
-            None => log("added", entry),
-            Some(earlier) if earlier.principal != entry.principal => log("changed", entry),
+            None => log("added", principal),
+            Some(earlier) if earlier != principal => log("changed", principal),
             Some(_) => {}
         }
     }
-}
-
-fn check_stores(entries: &Entries, node: &NodeHandle) -> Result<(), TokensError> {
-    let first = entries.values().filter_map(|entry| entry.slip(node)).min();
-    first.map_or(Ok(()), |index| Err(at_line(index, Permit::ONE_RIGHT)))
-}
-
-impl Entry {
-    /// The index of its first line with a second right.
-    fn slip(&self, node: &NodeHandle) -> Option<usize> {
-        let mut words = self.bare_rights.iter();
-        words.find_map(|(index, store)| (!node.has_store(store)).then_some(*index))
-    }
-}
-
-fn at_line(index: usize, why: &str) -> TokensError {
-    TokensError(format!("line {}: {why}", index + 1))
 }
 
 /// Why tokens cannot be used.

@@ -357,3 +357,24 @@ fn a_wrong_line_of_tokens_is_named_and_not_quoted() {
     }
     assert!(Tokens::parse("# none\n").is_err());
 }
+
+#[test]
+fn a_typo_in_the_scopes_of_a_token_is_refused_with_its_cause() {
+    for (scopes, cause) in [
+        ("main/a, main/b", "without commas or quotes"),
+        ("\"main/a\"", "without commas or quotes"),
+        ("main/", "the path after the slash is missing"),
+        ("main/a read field", "only one right"),
+        ("admin", "only one right"),
+        ("main #till", "a line of its own"),
+    ] {
+        let error =
+            Tokens::parse(&format!("# tills\n0123456789abcdef write {scopes}")).unwrap_err();
+        let message = error.to_string();
+        assert!(
+            message.starts_with("line 2: ") && message.contains(cause),
+            "{message}"
+        );
+    }
+    Tokens::parse("0123456789abcdef write nodes main/a read/").unwrap();
+}

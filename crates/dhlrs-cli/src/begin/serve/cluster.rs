@@ -38,10 +38,6 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     let Ok(node) = cluster.node() else {
         return Err(cluster.stopped().await.into());
     };
-    if let Err(failure) = files.check_tokens(&node) {
-        cluster.close().await;
-        return Err(failure);
-    }
     node.report_commit(version::commit()).await;
     warn_of_owned_stores(&node, cluster.name(), json).await;
     // Waiting for a quorum would block `systemctl start` on the first member, before the operator can start the others.

@@ -57,15 +57,6 @@ impl Reloading {
         })
     }
 
-    /// Rejects mistakes in the token file that can be detected only once the node's stores are known.
-    pub(super) fn check_tokens(&self, node: &NodeHandle) -> Result<(), Failure> {
-        self.tokens.iter().try_for_each(|(tokens, file)| {
-            tokens
-                .check_stores(node)
-                .map_err(|cause| bad_tokens(file, &cause))
-        })
-    }
-
     pub(super) async fn follow(self, node: NodeHandle) -> Infallible {
         let certificate = self.certificate_watch.follow(node.clone(), |_| {
             self.web_socket
@@ -75,7 +66,7 @@ impl Reloading {
         let tokens = self.tokens_watch.follow(node.clone(), |change| {
             self.tokens.iter().try_for_each(|(tokens, file)| {
                 tokens
-                    .reload(file, change, &node)
+                    .reload(file, change)
                     .map_err(|cause| format!("{}: {cause}", file.display()))?;
                 tokens.warn_of_lacking_stores(&node);
                 if let Err(cause) = Tokens::read(file) {

@@ -1,7 +1,5 @@
 //! `--require-auth`, the lines of tokens, and the commands that explain who gets in.
 
-use dhlrs::http::{Listener, Options, Tokens, router};
-use dhlrs::{Node, StoreOptions};
 use dhlrs_process_testkit::until;
 
 use super::callers::{TOKEN, jwt_file, private_file, status};
@@ -215,44 +213,29 @@ fn check_names_the_right_and_its_line() {
 }
 
 #[test]
-fn a_second_right_in_the_line_of_a_token_must_be_a_store() {
+fn a_second_right_in_the_line_of_a_token_is_refused() {
     let world = World::new();
-    let options = "--listen ws://127.0.0.1:0 --store main --http 127.0.0.1:0 --http-tokens tokens";
+    let options = "--listen ws://127.0.0.1:0 --store main --store admin --http 127.0.0.1:0 --http-tokens tokens";
     private_file(&world, "tokens", &format!("{TOKEN} write main/a admin\n"));
     says(
         &world.dhlrs(&words(&format!("serve {options}"))),
         2,
         &["line 1", "one right"],
     );
-    let mut node = world.serve(&words(&format!("{options} --store admin")));
+    private_file(&world, "tokens", &format!("{TOKEN} write main/a admin/\n"));
+    let mut node = world.serve(&words(options));
     let address = node.http_address();
     assert_eq!(status(&address, TOKEN, "PUT /v2/stores/admin/a 1"), 200);
-    private_file(&world, "draft", &format!("{TOKEN} write admin read main\n"));
+    private_file(
+        &world,
+        "draft",
+        &format!("{TOKEN} write admin/ read main\n"),
+    );
     std::fs::rename(world.path("draft"), world.path("tokens")).unwrap();
     until("the file is refused", || {
         problems(&world, &node) == ["file_refused"]
     });
     assert_eq!(status(&address, TOKEN, "PUT /v2/stores/main/b 1"), 403);
-}
-
-#[tokio::test]
-async fn a_router_refuses_a_token_with_a_second_right() {
-    let node = Node::builder("shop/main".parse().unwrap())
-        .store(StoreOptions::owned("main"))
-        .start()
-        .await
-        .unwrap();
-    let tokens = Tokens::parse(&format!("{TOKEN} write a read main")).unwrap();
-    let listener = Listener::bind(std::net::SocketAddr::from(([127, 0, 0, 1], 0)))
-        .await
-        .unwrap();
-    let address = listener.url().replace("http://", "");
-    let asked =
-        tokio::task::spawn_blocking(move || status(&address, TOKEN, "PUT /v2/stores/main/a 1"));
-    tokio::select! {
-        never = listener.serve(router(&node, Options::new().tokens(tokens))) => match never {},
-        status = asked => assert_eq!(status.unwrap(), 401),
-    }
 }
 
 #[test]
