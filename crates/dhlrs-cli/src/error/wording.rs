@@ -3,6 +3,7 @@
 /// The calls of Rust that errors name, and the options that do the same.
 const OPTIONS: &[(&str, &str)] = &[
     ("`Import::decimal_comma`", "--decimal-comma"),
+    ("`InputFormat::Yaml`", "--format yaml"),
     ("`InputFormat::Toml`", "--format toml"),
     ("`InputFormat::Env`", "--format env"),
     ("`InputFormat::Properties`", "--format properties"),

@@ -200,10 +200,6 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
             "no_separator",
             "write NAME=VALUE; a comment starts with # or !",
         ),
-        DoubtKind::ReadAsYaml => (
-            "read_as_yaml",
-            "--format properties reads each value as a string, as Java does",
-        ),
         DoubtKind::YamlColon => (
             "yaml_colon",
             "for a mapping entry, put a space after the colon; for a string, put it in quotes",

@@ -27,11 +27,8 @@ pub(super) fn read(text: &str, doubts: &mut Doubts) -> Result<(Document, Element
         }
         let invalid =
             |detail: String| syntax_error(&text, line, format!("not a .env file: {detail}"));
-        let (name, right) = split_name(rest).ok_or_else(|| {
-            invalid(
-                "expected NAME=VALUE, with a name of letters, digits, `_`, `.` and `-`".to_owned(),
-            )
-        })?;
+        let (name, right) =
+            split_name(rest).ok_or_else(|| invalid(why_no_setting(first).to_owned()))?;
         let written = Written::split(right)
             .map_err(|flaw| invalid(format!("the value of {} {flaw}", shown(name))))?;
         reader.assign(Assignment { name, line }, &written)?;
@@ -206,6 +203,17 @@ fn split_name(text: &str) -> Option<(&str, &str)> {
     };
     let name = name.trim_matches(BLANKS);
     (!name.is_empty() && name.chars().all(is_in_name)).then_some((name, right))
+}
+
+/// Quotes nothing, because the line may hold a secret.
+fn why_no_setting(line: &str) -> &'static str {
+    let has_colon = line
+        .split_once(": ")
+        .is_some_and(|(name, _)| name.trim_matches(BLANKS).chars().all(is_in_name));
+    if has_colon {
+        return "expected NAME=VALUE, but the line has the form `name: value`; for a YAML file add `InputFormat::Yaml`";
+    }
+    "expected NAME=VALUE, with a name of letters, digits, `_`, `.` and `-`"
 }
 
 fn is_in_name(character: char) -> bool {

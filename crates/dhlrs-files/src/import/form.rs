@@ -5,7 +5,6 @@ use std::path::Path;
 use dhlrs_bag::formats::{DocumentForm, FormatError, FormatErrorKind};
 
 use super::ImportOptions;
-use crate::note::ambiguities::{DoubtKind, Doubts};
 
 /// The number of content lines sampled to detect YAML and TOML.
 const SAMPLE_LINES_MAX: usize = 3;
@@ -47,11 +46,7 @@ impl From<DocumentForm> for InputFormat {
 }
 
 /// Determines the format from the options, else from the file name, else from the first bytes.
-pub(super) fn form(
-    options: &ImportOptions,
-    beginning: &[u8],
-    doubts: &mut Doubts,
-) -> Result<InputFormat, FormatError> {
+pub(super) fn form(options: &ImportOptions, beginning: &[u8]) -> Result<InputFormat, FormatError> {
     let name = options
         .file
         .as_deref()
@@ -74,13 +69,6 @@ pub(super) fn form(
         None => match (of_content(&text), of_settings_name(&name)) {
             (Some(InputFormat::Toml), _) if name.ends_with(".ini") => return Err(ini_not_read()),
             (Some(InputFormat::Toml), None) if is_env_variant(&name, &text) => InputFormat::Env,
-            // YAML keeps its types under these names, because scripts for earlier releases rely on them.
-            (Some(InputFormat::Yaml), Some(_)) if cfg!(feature = "yaml") => {
-                doubts.add(DoubtKind::ReadAsYaml, || {
-                    "the file begins with `name: value`, and is read as YAML".to_owned()
-                });
-                InputFormat::Yaml
-            }
             (None, Some(settings)) if !text.trim_start().starts_with(['{', '[', '<']) => settings,
             (Some(_), Some(settings)) => settings,
             (Some(form), None) => form,

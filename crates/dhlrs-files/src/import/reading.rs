@@ -49,7 +49,7 @@ pub(super) fn read(
 ) -> Result<(), FormatError> {
     let key = options.key.clone();
     let mut text = Utf8Reader::new(input, options.encoding);
-    let form = form::form(options, text.beginning().map_err(FormatError::io)?, doubts)?;
+    let form = form::form(options, text.beginning().map_err(FormatError::io)?)?;
     // Refuse to replace from an empty file, so that a failed download cannot empty the bag. A merging import treats an
     // empty log file as an empty list.
     if options.replace

@@ -71,8 +71,6 @@ pub enum DoubtKind {
     KeptInValue,
     /// A line of a `.properties` file has neither `=` nor `:` after its name.
     NoSeparator,
-    /// A `.env` or `.properties` file begins like YAML, and was read as YAML.
-    ReadAsYaml,
 }
 
 /// The first occurrence of each kind, and the number of further occurrences.

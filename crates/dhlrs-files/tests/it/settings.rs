@@ -118,14 +118,17 @@ async fn a_property_that_surprises_its_author_gets_a_note() {
 }
 
 #[tokio::test]
-async fn json_and_yaml_under_the_name_of_settings_keep_their_types() {
+async fn json_under_the_name_of_settings_keeps_its_types() {
     reads("a.env", r#"{"v":1}"#, json!({"v": 1}), &[]).await;
-    #[cfg(feature = "yaml")]
-    reads(
-        "a.properties",
-        "v: 1\n",
-        json!({"v": 1}),
-        &[DoubtKind::ReadAsYaml],
-    )
-    .await;
+}
+
+#[tokio::test]
+async fn a_colon_separates_a_property_and_is_refused_in_an_env_file() {
+    let text = "port: 007\nsecret: hunter2\nlist: [a, b]\n";
+    let strings = json!({"port": "007", "secret": "hunter2", "list": "[a, b]"});
+    reads("a.properties", text, strings, &[]).await;
+    let cause = "the line has the form `name: value`; for a YAML file add `InputFormat::Yaml`";
+    for name in ["a.env", ".env", ".env.local"] {
+        refuses(name, "secret: hunter2\n", FormatErrorKind::Syntax, cause).await;
+    }
 }
