@@ -13,7 +13,7 @@ pub struct Listing<T> {
     /// The entries.
     pub rows: Vec<T>,
     /// The timestamp up to which entries may be missing, because the replica has compacted them or never had them.
-    /// `None`: none are missing, or the node runs release 47a1107 or earlier.
+    /// `None`: none are missing.
     pub incomplete_until: Option<Stamp>,
 }
 

@@ -50,8 +50,7 @@ pub(crate) fn once(request: &Parts, body: &str) -> Result<Option<Once>, Failure>
     }))
 }
 
-/// Returns the series of a key `dhlrs-series:ID:NUMBER`, scoped to the caller. Earlier releases take it for an ordinary key,
-/// so a retry may go through any node.
+/// Returns the series of a key `dhlrs-series:ID:NUMBER`, scoped to the caller.
 pub(crate) fn series(request: &Parts) -> Option<KeySeries> {
     let key = request.headers.get(HEADER)?.to_str().ok()?;
     let (id, number) = key.strip_prefix("dhlrs-series:")?.rsplit_once(':')?;

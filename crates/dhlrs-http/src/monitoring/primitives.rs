@@ -42,8 +42,7 @@ fn queue_numbers(queue: BagNode<'_>, now_ms: i64) -> Option<Json> {
     }))
 }
 
-/// Returns the age of the oldest job. `None`: the jobs at the front were pushed by an earlier release, without
-/// timestamps.
+/// Returns the age of the oldest job. `None`: the jobs at the front are stored without timestamps.
 fn oldest_age_ms(queue: BagNode<'_>, now_ms: i64) -> Option<i64> {
     let Some(ready) = queue.child(READY).filter(|ready| !ready.is_empty()) else {
         return Some(0);

@@ -8,7 +8,7 @@ use axum::response::Response;
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_json::row_json;
 use dhlrs_node::{DEFAULT_TIMEOUT_MS, RowStream, SearchBuilder, StoreHandle};
-use dhlrs_path::Path;
+use dhlrs_path::{Path, Step};
 use dhlrs_wire::{ReadRow, RefusalKind, View};
 
 use crate::read::{limit, missing};
@@ -75,19 +75,13 @@ pub(crate) async fn children(
     api.rereads.run(read).await
 }
 
-/// Returns whether a search can list the children. Searches do not run resolvers, cannot match displaced steps, and are
-/// not supported by older releases.
+/// Returns whether a search can list the children. Searches do not run resolvers, and cannot match displaced steps.
 async fn can_be_searched(store: &StoreHandle, path: &Path<'static>) -> Result<bool, Failure> {
-    match store
-        .is_resolved(path.clone(), Duration::from_millis(DEFAULT_TIMEOUT_MS))
-        .await
-    {
-        Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => Ok(false),
-        is_resolved => Ok(!is_resolved?
-            && !path
-                .steps()
-                .any(|step| matches!(step, dhlrs_path::Step::Displaced { .. }))),
-    }
+    let timeout = Duration::from_millis(DEFAULT_TIMEOUT_MS);
+    let is_displaced = path
+        .steps()
+        .any(|step| matches!(step, Step::Displaced { .. }));
+    Ok(!store.is_resolved(path.clone(), timeout).await? && !is_displaced)
 }
 
 async fn by_cursor(search: SearchBuilder, out: &mut Spool) -> Result<Option<String>, Failure> {

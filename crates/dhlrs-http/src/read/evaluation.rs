@@ -53,10 +53,9 @@ pub(crate) async fn evaluate(
     let conclusions = read.instrument(span.clone()).await;
     debug!(target: "dhlrs::rules", parent: &span, has_answer = conclusions.is_ok(), "the evaluation has ended");
     let conclusions = conclusions.map_err(|error| match error.refusal() {
-        Some(RefusalKind::Unsupported) => Failure::refused(
-            RefusalKind::Unsupported,
-            format!("{store} has no rules, or its node runs an earlier version of dhlrs"),
-        ),
+        Some(RefusalKind::Unsupported) => {
+            Failure::refused(RefusalKind::Unsupported, format!("{store} has no rules"))
+        }
         _ => error.into(),
     })?;
     // Line breaks in strings are escaped.

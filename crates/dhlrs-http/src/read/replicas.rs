@@ -142,7 +142,7 @@ pub(crate) async fn token(
     ))
 }
 
-/// Looks up the node names of `keys`. This is best-effort: nodes of earlier releases report no names.
+/// Looks up the node names of `keys`. If the store's node does not answer, the keys stay without names.
 async fn names(api: &Api, target: &Target, keys: BTreeSet<PublicKey>) -> Names {
     let mut names = Names::default();
     names.insert(api.node.key(), api.node.name().clone());

@@ -415,8 +415,7 @@ impl<'a> Planter<'a> {
         self.moved.remove(&id)
     }
 
-    /// Returns whether the items of a list get the labels 0, 1, 2 …. Programs written for earlier releases may rely on
-    /// these labels.
+    /// Returns whether the items of a list get the labels 0, 1, 2 …. A path such as `list.1` then names an item.
     fn numbers_items(&self, old: Option<BagNode<'a>>) -> bool {
         let Style {
             is_replica,

@@ -10,10 +10,6 @@ use crate::document::old::{OldContent, PlanError};
 use crate::document::plan::{OnFailure, Plan};
 use crate::document::{Action, Document, last_label};
 
-/// Release 47a1107 resolves `#N` in tree order instead of list order. A list of up to this many items is read to
-/// correct the index.
-const COMPARED_ITEMS_MAX: u64 = 256;
-
 /// Specifies which of the list items along a path must already exist.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Reach {
@@ -22,7 +18,7 @@ pub(super) enum Reach {
     Below,
 }
 
-/// Resolves the list indexes in a path, for reading a document.
+/// Resolves the item numbers in a path, such as the `1` in `list.1`, for reading a document.
 ///
 /// # Errors
 ///
@@ -51,7 +47,9 @@ pub(super) async fn placed<E: PlanError>(
             placed = marks::with_label(&placed, depth, &last_label(&item.path)).unwrap_or(placed);
             plan.rely_on_place(&item);
         }
-        let Step::Index(index) = step else { continue };
+        if !matches!(step, Step::Index(_)) {
+            continue;
+        }
         let Some(list) = plan.read(store, &placed.head(depth), 0).await? else {
             break;
         };
@@ -66,24 +64,6 @@ pub(super) async fn placed<E: PlanError>(
                 list.path
             );
             return Err(Refusal::new(RefusalKind::BadPosition, message).into());
-        }
-        if marks::is_marked_list(list.node())
-            && list.children <= COMPARED_ITEMS_MAX
-            && let Some(list) = plan.read(store, &list.path, 1).await?
-            && let Some(item) = marks::child_at(list.node(), index)
-            && Some(item) != list.node().child_at(index)
-        {
-            // A number in the path would look like a mistake of the caller.
-            if marks::is_number(item.label())
-                && store
-                    .read(&placed.head(depth + 1), 0)
-                    .await?
-                    .is_some_and(|found| last_label(&found.path) == item.label().as_str())
-                && list.revision.is_some()
-            {
-                continue;
-            }
-            placed = marks::with_label(&placed, depth, item.label()).unwrap_or(placed);
         }
     }
     Ok(placed)
