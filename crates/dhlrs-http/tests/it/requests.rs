@@ -62,12 +62,17 @@ async fn wrong_requests_get_their_status_and_change_nothing() {
             400,
             "at most 1000",
         ),
-        ("GET /v2/stores/main?children&after=z", "", 409, "no child"),
+        (
+            "GET /v2/stores/main?children&after=z",
+            "",
+            400,
+            "not a cursor",
+        ),
         ("GET /v2/stores/main?history", "", 409, "in memory"),
         ("DELETE /v2/stores/main/", "", 400, "%230"),
         ("GET /v2/stores/main/a//b", "", 400, "two slashes"),
         ("GET /v2/stores/main/%FF", "", 400, "UTF-8"),
-        ("PUT /v2/stores/main/x%5C/y", "1", 400, "bad_address"),
+        ("PUT /v2/stores/main/x%5C", "1", 400, "bad_address"),
         ("PUT /v2/stores/main/x%3Fa/y", "1", 400, "last segment"),
         ("PUT /v2/stores/main/*", "1", 400, "pattern"),
         ("PUT /v2/stores/main/a", "paid", 400, "quotes"),
@@ -326,6 +331,33 @@ async fn appended_children_are_listed_page_by_page() {
     assert_eq!(
         world.json("/v2/stores/field/log?history&limit=1").await[0]["value"],
         4
+    );
+}
+
+#[tokio::test]
+async fn the_children_of_a_resolver_are_paged_by_label() {
+    let node = Node::builder("test/main".parse().unwrap())
+        .resolver("letters", Default::default(), async |_| {
+            Ok(dhlrs_store::content_from_json(br#"{"a":1,"b":2,"c":3}"#).unwrap())
+        })
+        .store(StoreOptions::owned("main").bind("lazy", "letters", None));
+    let node = node.start().await.unwrap();
+    let router = dhlrs_http::router(&node, Options::new().trust_all_callers());
+    let world = World::of(node, router).await;
+    world.ok("PUT /v2/stores/main/lazy", "null").await;
+    let url = "/v2/stores/main/lazy?children&limit=2";
+    let first = world.json(url).await;
+    assert_eq!(first["rows"].as_array().unwrap().len(), 2);
+    assert_eq!(first["after"], "b");
+    let last = world.json(&format!("{url}&after=b")).await;
+    assert_eq!(
+        (&last["rows"][0]["label"], &last["after"]),
+        (&json!("c"), &json!(null))
+    );
+    let gone = world.ask(&format!("GET {url}&after=z"), "").await;
+    assert!(
+        gone.status == 409 && gone.body.contains("no child"),
+        "{gone:?}"
     );
 }
 
