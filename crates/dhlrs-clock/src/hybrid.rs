@@ -18,9 +18,6 @@ pub const CLOCK_JUMP_MS_MAX: u64 = 14_610 * 24 * 60 * 60 * 1_000;
 pub const WALL_MS_MAX: u64 = 1 << 46;
 /// Times before 2020 come from clocks that were never set, and are not a reference for other clocks.
 const SET_WALL_MS_MIN: u64 = 1_577_836_800_000;
-/// The latest wall-clock time that earlier versions trusted: 2031-12-21.
-#[deprecated = "clocks are no longer trusted only up to a fixed date: see `HybridClock::believes`"]
-pub const WALL_MS_BELIEVED_MAX: u64 = 1_955_577_600_000;
 /// The difference between two wall clocks above which a warning is warranted: one minute.
 pub const CLOCKS_APART_MS_MAX: u64 = 60_000;
 

@@ -19,7 +19,6 @@
 mod dot;
 mod error;
 mod hybrid;
-mod present;
 mod retry_delay;
 mod stamp;
 mod time;
@@ -27,14 +26,10 @@ mod version_vector;
 
 pub use dot::Dot;
 pub use error::{ClockError, ClockErrorKind, ParseStampError};
-#[expect(deprecated, reason = "programs may use it")]
-pub use hybrid::WALL_MS_BELIEVED_MAX;
 pub use hybrid::{
     CLOCK_JUMP_MS_MAX, CLOCKS_APART_MS_MAX, DRIFT_MS_MAX, HOLD_MS_MAX, HybridClock,
     STAMP_AHEAD_MS_MAX, WALL_MS_MAX,
 };
-#[expect(deprecated, reason = "programs may use them")]
-pub use present::{CLOCK_READINGS_MAX, CLOCK_READINGS_MIN, ClockWarning, Present, SavedClock};
 #[doc(hidden)]
 pub use retry_delay::RetryDelay;
 pub use stamp::{STAMP_WALL_MS_MAX, Stamp};

@@ -104,8 +104,5 @@ pub use sync::anti_entropy::AntiEntropy;
 pub use sync::lag::PeerLag;
 #[doc(hidden)]
 pub use sync::peer::{ACKNOWLEDGE_MS, RETRY_MS, RETRY_MS_MAX};
-/// The former name of [`FeedLinkId`].
-#[doc(hidden)]
-pub use sync::port::FeedLinkId as LinkId;
 #[doc(hidden)]
 pub use sync::port::{FeedInput, FeedOutput};

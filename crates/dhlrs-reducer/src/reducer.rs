@@ -584,13 +584,6 @@ impl Reducer {
         deps.any(|dep| matches!(self.head.reach(&self.control, dep), Err(Waits::For(_))))
     }
 
-    /// The former name of [`Reducer::is_on_lost_branch`].
-    #[deprecated = "use `is_on_lost_branch`"]
-    #[must_use]
-    pub fn is_misled(&self, feed: &FeedId) -> bool {
-        self.is_on_lost_branch(feed)
-    }
-
     /// Returns the highest sequence number ever applied for each feed. Events up to these numbers are never again
     /// delayed by a future timestamp, so persist the vector across restarts.
     #[must_use]

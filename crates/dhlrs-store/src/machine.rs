@@ -244,11 +244,6 @@ impl Store {
         &mut self.serving.triggers
     }
 
-    /// Returns the store's resolvers, so that more resolvers can be registered.
-    pub fn resolvers_mut(&mut self) -> &mut Resolvers {
-        &mut self.serving.resolvers
-    }
-
     /// Returns the tree that readers see. `O(1)`.
     #[must_use]
     pub fn published(&self) -> &Snapshot {

@@ -43,13 +43,6 @@ impl Store {
         self.serving.forwards.echo_filter()
     }
 
-    /// Stops queueing revisions for the topic of a publication, until a restart.
-    pub fn stop_publishing(&mut self, publication: usize) {
-        if let Some(own) = self.serving.forwards.publishing.get_mut(publication) {
-            own.forget_queue(self.state.published.revision);
-        }
-    }
-
     /// Returns the number of revisions that the topic of a publication lacks. If the queue was discarded, this counts
     /// all revisions after the last revision in the topic.
     #[must_use]

@@ -194,7 +194,7 @@ impl Publishing {
     }
 
     /// Stops keeping revisions from `revision` onwards, until the driver has fetched the whole tree.
-    pub(crate) fn forget_queue(&mut self, revision: u64) {
+    fn forget_queue(&mut self, revision: u64) {
         self.recent = Recent::default();
         self.outlet.backlog.forget_upto(revision);
         self.is_given_up = true;
