@@ -27,6 +27,7 @@ mod client;
 pub mod command;
 mod error;
 mod maintenance;
+mod migrate;
 mod node_admin;
 mod output;
 mod process;

@@ -38,6 +38,7 @@ mod layout;
 mod lock;
 mod map;
 mod member;
+mod migrate;
 mod mutex;
 mod process;
 mod queue;

@@ -42,6 +42,7 @@ mod export;
 mod history;
 mod import;
 mod manifest;
+mod migrate;
 mod note;
 mod past;
 mod progress;

@@ -9,8 +9,9 @@ use dhlrs_storage::file_names::LOCK;
 use dhlrs_storage::{DataDir, OsVfs};
 
 use crate::error::FileError;
+use crate::migrate;
 
-const MANIFEST: &str = "backup-manifest";
+pub(crate) const MANIFEST: &str = "backup-manifest";
 /// The last line of the manifest. A manifest without this line is truncated.
 const END: &str = "end\n";
 /// The extension of the marker file that a node creates beside each log that the node writes to.
@@ -40,7 +41,7 @@ pub(crate) fn write_manifest(dir: &Path) -> Result<(), FileError> {
 /// directory.
 pub(crate) fn incomplete_files(dir: &Path) -> Result<Vec<IncompleteFile>, FileError> {
     let manifest = dir.join(MANIFEST);
-    if !manifest.exists() || dir.join(LOCK).exists() {
+    if migrate::lacks_manifest(dir) || dir.join(LOCK).exists() {
         return Ok(Vec::new());
     }
     let present = files_in(dir).map_err(|cause| FileError::unreadable(dir, cause))?;

@@ -18,6 +18,7 @@ use crate::log::control::{Control, MarkPoint, Opened};
 use crate::log::packed::Packed;
 use crate::log::recents::{Recent, Recents};
 use crate::log::tail::{Branch, Tail};
+use crate::migrate::{self, FORMAT_WITHOUT_VIEWS};
 use crate::records::overruled::Overruled;
 use crate::tree::Remove;
 use crate::tree::kept_conflicts::KeptConflicts;
@@ -36,8 +37,6 @@ const PART_BYTES_MAX: usize = 1 << 30;
 /// cannot overflow.
 const NUMBER_MAX: u64 = 1 << 62;
 const FORMAT: u16 = 3;
-/// The format of earlier versions, which is still read. Each bag node is a [`Part::Node`] there.
-const FORMAT_WITHOUT_VIEWS: u16 = 2;
 
 const WAITS: u8 = 0;
 const COUNTS: u8 = 1;
@@ -403,9 +402,10 @@ impl ReducerReader {
                 let others = world?.causality.feeds.entry(feed).or_default();
                 others.entry(other).or_default().push(step);
             }
+            Part::Node(node) if !self.has_views => migrate::load_node_without_view(world?, *node),
             Part::Node(mut node) => {
                 let nodes = &mut world?.tree.nodes;
-                if self.has_views && (nodes.len() > 0 || node.parent().is_some()) {
+                if nodes.len() > 0 || node.parent().is_some() {
                     return Err(UNEXPECTED);
                 }
                 nodes.share_home(&mut node);
@@ -503,11 +503,12 @@ impl ReducerReader {
             .ok_or(CheckpointError::image("one of its two trees is missing"))?;
         for world in [&mut base, &mut head] {
             world.date_removes();
-            let restored = match self.has_views {
-                true => world.tree.loaded(&world.causality),
-                false => world.tree.restore(&world.causality),
-            };
-            restored.ok_or(CheckpointError::tree())?;
+            if self.has_views {
+                let loaded = world.tree.loaded(&world.causality);
+                loaded.ok_or(CheckpointError::tree())?;
+            } else {
+                migrate::derive_views(world)?;
+            }
             world.find_heads();
         }
         if is_rooted {

@@ -39,6 +39,7 @@ mod hashing;
 mod image;
 mod kinds;
 mod log;
+mod migrate;
 mod records;
 mod reducer;
 mod small_list;

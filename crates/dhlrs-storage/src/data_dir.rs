@@ -162,13 +162,12 @@ impl<V: Vfs> DataDir<V> {
         }
     }
 
-    /// Returns whether a store's log comes from a backup, and has not synced a batch since. If an earlier version has
-    /// opened the log, that version's marker exists alongside the backup marker.
+    /// Returns whether a store's log comes from a backup, and has not synced a batch since.
     #[doc(hidden)]
     pub fn is_backup(&self, name: &str) -> Result<bool, StorageError> {
         match list(&self.vfs, &self.store_dir(name)?) {
             Err(error) if error.kind() == StorageErrorKind::Missing => Ok(false),
-            listing => Ok(matches!(listing?.markers[..], [only] if only.is_backup())),
+            listing => Ok(crate::migrate::is_unused_backup(&listing?.markers)),
         }
     }
 

@@ -45,6 +45,7 @@ mod loose_tail;
 mod memory_disk;
 mod memory_file;
 mod memory_vfs;
+mod migrate;
 mod newest;
 mod os_vfs;
 mod position;

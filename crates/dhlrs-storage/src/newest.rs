@@ -8,11 +8,12 @@
 //! ```
 //!
 //! A marker is an empty file, so it needs no space on a full disk. It may lag behind the segments: a loss of power can
-//! undo its last rename, and earlier versions do not update it. The marker is never ahead of the segments.
+//! undo its last rename. The marker is never ahead of the segments.
 
 use std::path::{Path, PathBuf};
 
 use crate::error::{StorageError, StorageErrorKind};
+use crate::migrate;
 use crate::segment::{Listing, number, numbered, remove, segment_path, sync_dir};
 use crate::vfs::Vfs;
 
@@ -81,11 +82,7 @@ impl Newest {
         listing: &Listing,
     ) -> Result<Self, StorageError> {
         let lost = lost(listing);
-        let kept = lost.or(listing
-            .markers
-            .iter()
-            .copied()
-            .max_by_key(|marker| !marker.is_backup()));
+        let kept = lost.or(migrate::current_marker(&listing.markers));
         for marker in listing.markers.iter().filter(|own| Some(**own) != kept) {
             remove(vfs, &marker.path(dir))?;
         }

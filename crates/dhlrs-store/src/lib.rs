@@ -44,6 +44,7 @@ mod durable;
 mod error;
 mod kinds;
 mod machine;
+mod migrate;
 mod planted;
 #[doc(hidden)]
 pub mod port;

@@ -8,7 +8,7 @@ use std::{
 
 use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
-use crate::output::notes::remark;
+use crate::migrate;
 
 /// Replaces a leading `~` or `$HOME` with the home directory in every path option.
 pub(crate) fn expand(args: &mut ServeArgs, json: bool) -> Result<(), Failure> {
@@ -81,15 +81,8 @@ fn expand_one(path: &mut PathBuf, json: bool) -> Result<(), Failure> {
     let Some(rest) = below_home(path) else {
         return Ok(());
     };
-    // Earlier versions created a directory with this literal name, and stored the data in it.
-    if path.exists() {
-        let shown = path.display();
-        let message = format!(
-            "{shown} is interpreted as ./{shown}, which exists, and not as a path in the home directory"
-        );
-        let hint = format!("move it to the home directory, or write ./{shown}");
-        remark("tilde", &message, &hint, json);
-        *path = PathBuf::from(".").join(&path);
+    if let Some(literal) = migrate::unexpanded_home_path(path, json) {
+        *path = literal;
         return Ok(());
     }
     let home = directory().ok_or_else(|| {

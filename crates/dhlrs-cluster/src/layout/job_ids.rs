@@ -1,23 +1,18 @@
 //! The ids that callers give to jobs.
 //!
 //! A job stores its id in an attribute. The bag `job_ids` of its queue has an entry for each id, with the label of the
-//! job. Members of earlier releases move and remove jobs without updating that bag. So an entry is valid only if its
-//! job still exists.
-
-use std::collections::BTreeSet;
+//! job. An entry is valid only if its job still exists: see [`stale_job_ids`](crate::migrate::stale_job_ids).
 
 use dhlrs_bag::{BagNode, Edit, GuardedEdit, Precondition};
 use dhlrs_path::Path;
 use dhlrs_store::cluster_layout::{DEAD, DELAYED, READY, TAKEN};
 
-use crate::layout::{is_random_label, only_if};
+use crate::layout::only_if;
 
 /// The label of the bag that contains a queue's id entries.
 pub(crate) const JOB_IDS: &str = "job_ids";
 /// The job attribute that contains the label of the job's id entry.
 pub(crate) const JOB_ID: &str = "job_id";
-/// The maximum number of stale entries of a queue that one round of housekeeping removes.
-const ROUND_ENTRIES_MAX: usize = 4_096;
 
 /// Returns the job that an entry refers to, or `None` if the job is gone.
 pub(crate) fn job_of(entry: BagNode<'_>) -> Option<BagNode<'_>> {
@@ -44,32 +39,7 @@ pub(crate) fn removing(path: Path<'static>, job: Option<BagNode<'_>>) -> Vec<Gua
     edits
 }
 
-/// Returns the entries whose jobs are gone. The search reads all jobs, so it runs only when most entries are certain to
-/// be stale.
-pub(crate) fn stale_entries(queue: BagNode<'_>) -> Vec<BagNode<'_>> {
-    let jobs = || bags(queue).map(|bag| bag.len()).sum::<u64>();
-    let Some(entries) = queue
-        .child(JOB_IDS)
-        .filter(|entries| entries.len() > 2 * jobs())
-    else {
-        return Vec::new();
-    };
-    let used: BTreeSet<&str> = bags(queue)
-        .flat_map(|bag| bag.children())
-        .filter_map(id_of)
-        .collect();
-    let is_stale = |entry: &BagNode<'_>| {
-        let label = entry.value().and_then(|value| value.as_text());
-        label.is_some_and(is_random_label) && !used.contains(entry.label().as_str())
-    };
-    entries
-        .children()
-        .filter(is_stale)
-        .take(ROUND_ENTRIES_MAX)
-        .collect()
-}
-
-fn id_of(job: BagNode<'_>) -> Option<&str> {
+pub(crate) fn id_of(job: BagNode<'_>) -> Option<&str> {
     job.attribute(JOB_ID)?.as_text()
 }
 
@@ -78,7 +48,7 @@ fn entry_of(job: BagNode<'_>) -> Option<BagNode<'_>> {
 }
 
 /// `taken` comes first, because entries do not record the labels of taken jobs.
-fn bags(queue: BagNode<'_>) -> impl Iterator<Item = BagNode<'_>> {
+pub(crate) fn bags(queue: BagNode<'_>) -> impl Iterator<Item = BagNode<'_>> {
     [TAKEN, READY, DELAYED, DEAD]
         .into_iter()
         .filter_map(move |bag| queue.child(bag))

@@ -26,16 +26,10 @@ pub(crate) fn is_claim(child: BagNode<'_>) -> bool {
         && matches!(child.stored_value(), Some(Value::Null))
 }
 
-/// The edit that housekeeping makes to a child of `locks`. `None`: the child is a lock in use, or other data.
+/// Returns the edit that removes an unused lock. `None`: this child of `locks` is a lock in use, or other data.
 pub(crate) fn tidying(lock: BagNode<'_>) -> Option<Edit> {
-    match (lock.attribute(DLOCK).is_some(), lock.is_empty()) {
-        (true, true) if lock.is_bag() && lock.attributes().len() == 1 => {
-            Some(Edit::Remove { path: lock.path() })
-        }
-        // Members of the release a7a8b6a write no tag.
-        (false, false) if lock.children().all(is_claim) => tagging(lock.path()).ok(),
-        _ => None,
-    }
+    let has_only_tag = lock.attribute(DLOCK).is_some() && lock.attributes().len() == 1;
+    (has_only_tag && lock.is_bag() && lock.is_empty()).then(|| Edit::Remove { path: lock.path() })
 }
 
 pub(crate) fn tagging(path: Path<'static>) -> Result<Edit, ClusterError> {

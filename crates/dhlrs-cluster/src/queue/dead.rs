@@ -27,8 +27,7 @@ pub struct DeadJob<T> {
     pub job: Option<T>,
     /// The number of failed attempts.
     pub tries: u32,
-    /// The error of the last attempt. `None`: the job was returned by a member of release a7a8b6a, which records no
-    /// error.
+    /// The error of the last attempt. `None`: no error was stored with the job.
     pub error: Option<String>,
 }
 

@@ -8,10 +8,10 @@ use dhlrs_bag::{BagNode, Edit, Precondition, Snapshot};
 use dhlrs_wire::{Problem, ProblemKind};
 use tokio::time::sleep;
 
-use crate::layout::job_ids::stale_entries;
 use crate::layout::jobs::{DEAD, taken_jobs};
 use crate::layout::locks::{is_claim, session_of, tidying};
 use crate::layout::{LOCKS, QUEUES, SESSIONS, children, is_random_label, only_if};
+use crate::migrate::{stale_job_ids, tagging_of_untagged};
 use crate::process::Process;
 use crate::process::claims::releasing;
 use crate::process::cleanup::{Chore, do_all};
@@ -32,8 +32,11 @@ pub(crate) async fn keep_house(process: Arc<Process>) {
         let mut chores = Vec::new();
         if leads {
             let locks = children(&tree, LOCKS);
-            chores.extend(locks.filter_map(|lock| Some(unless_changed(lock, tidying(lock)?))));
-            let ids = children(&tree, QUEUES).flat_map(stale_entries);
+            chores.extend(locks.filter_map(|lock| {
+                let edit = tidying(lock).or_else(|| tagging_of_untagged(lock))?;
+                Some(unless_changed(lock, edit))
+            }));
+            let ids = children(&tree, QUEUES).flat_map(stale_job_ids);
             chores.extend(ids.map(|id| unless_changed(id, Edit::Remove { path: id.path() })));
         }
         // Releasing a claim modifies the lock, so the release must come after the edit that tags the lock.

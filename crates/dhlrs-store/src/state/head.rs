@@ -11,6 +11,7 @@ use crate::durable::cursor::{Cursors, ForwardCursor, ForwardId, NO_SESSION, Topi
 use crate::durable::image::{Image, KindImage};
 use crate::durable::record::{Record, SessionAnswer};
 use crate::error::{StoreError, StoreErrorKind};
+use crate::migrate;
 use crate::state::deadlines::Deadlines;
 use crate::state::keys::Keys;
 use crate::state::session::Sessions;
@@ -121,11 +122,7 @@ impl Head {
                 answered_ahead,
                 refused,
             } => {
-                // The first release of strong stores leaves cursors out of its checkpoints.
-                let cursor = self
-                    .forwards
-                    .entry(forward)
-                    .or_insert_with(|| ForwardCursor::new(revision));
+                let cursor = migrate::answered_cursor(&mut self.forwards, forward, revision);
                 cursor.counter = counter;
                 cursor.revision = revision;
                 cursor.sent_of_next = sent_of_next;

@@ -13,22 +13,19 @@ use crate::durable::record::Merged;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::migrate;
 use crate::port::Outputs;
 
 impl Replicated {
     /// Reports, in one revision, the values that an earlier version or other merge functions had computed differently.
     pub(crate) fn show_shares_again(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
-        let is_stale = match &self.replica.merged_by {
-            Some(names) => *names != self.replica.function_names(),
-            None => self.replica.reducer.has_shares(),
-        };
-        if is_stale && self.replica.merged_by.is_none() {
-            // A release without policies produced different messages for the last revisions. If its sessions continued,
-            // the targets would mistake the next messages for duplicates.
-            let cursors = cx.state.head.forwards.values_mut();
-            cursors.for_each(|cursor| cursor.session = None);
+        let lacks_policies = migrate::has_shares_without_policies(&self.replica);
+        if lacks_policies {
+            migrate::end_sessions_without_policies(&mut cx.state.head.forwards);
         }
-        if is_stale {
+        let merged_by = self.replica.merged_by.as_ref();
+        if lacks_policies || merged_by.is_some_and(|names| *names != self.replica.function_names())
+        {
             let names = self.replica.function_names();
             let incoming = Incoming {
                 stale_under: Some(names.clone()),
@@ -39,8 +36,7 @@ impl Replicated {
         }
     }
 
-    /// Logs the merge functions in the commit group of the first share. Until then, the log contains no record that an
-    /// older release cannot read.
+    /// Logs the merge functions in the commit group of the first share.
     pub(crate) fn note_first_share(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         if self.replica.merged_by.is_none() && self.replica.reducer.has_shares() {
             self.log_functions(cx, now, false);

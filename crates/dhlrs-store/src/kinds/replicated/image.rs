@@ -172,11 +172,7 @@ impl ReplicaReader {
         }
         replica.named = self.named;
         replica.written = self.written;
-        if let Some(own) = &replica.own {
-            // Older versions did not keep this number.
-            let (feed, end) = (*own.writer.feed(), own.writer.head());
-            replica.written.entry(feed).or_insert(end.seq);
-        }
+        crate::migrate::count_written_events(&mut replica);
         replica.left = head.left;
         replica.last_ask = head.last_ask;
         replica.promised = self.promised;

@@ -441,9 +441,7 @@ impl Replica {
             Merged::Draft { id, draft } => {
                 self.drafts.insert(id, *draft);
             }
-            // In a store without a root key, only older versions wrote this part. In such a store, neighbours may have
-            // heard of every run on disk.
-            Merged::Unheard(first) => self.unheard = first.filter(|_| set.control().is_some()),
+            Merged::Unheard(first) => self.unheard = crate::migrate::unheard_if_rooted(first, set),
             Merged::Control { bytes, is_own } => {
                 let record = SignedRecord::decode(&bytes).map_err(control)?;
                 incoming.take(set.restore_record(&record, is_own).map_err(control)?);

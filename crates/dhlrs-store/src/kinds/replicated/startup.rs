@@ -5,11 +5,12 @@ use dhlrs_clock::Time;
 use dhlrs_feed::{AntiEntropy, Event, EventId, FeedId, FeedInput, FeedSet, Run};
 use dhlrs_wire::DraftCause;
 
-use crate::durable::record::{Left, Merged};
+use crate::durable::record::Merged;
 use crate::kinds::replicated::drafts::saved::is_saved;
 use crate::kinds::replicated::feed_closures::Ends;
 use crate::kinds::replicated::replica::{Feeds, Replica};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::migrate;
 use crate::port::{Output, Outputs};
 
 impl Replicated {
@@ -72,8 +73,7 @@ impl Replicated {
         }
         self.replica.begin_gossip();
         if is_rooted {
-            // An older version may have left unsigned events.
-            self.seal(cx, now);
+            migrate::sign_unsigned_events(self, cx, now);
         }
         let links = cx.neighbours.iter();
         let links: Vec<_> = links.map(|(link, met)| (*link, met.options)).collect();
@@ -88,21 +88,10 @@ impl Replicated {
     }
 
     /// Abandons the feed recorded in the log. A process never writes to a feed that it found on disk: a copy of the
-    /// disk may be in use elsewhere, or be newer. An older version may have left unsigned events in that feed. No other
-    /// replica has them, so they are reapplied in a new feed.
+    /// disk may be in use elsewhere, or be newer.
     fn leave_last_feed(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
-        let replica = &mut self.replica;
-        replica.own.take_if(|own| own.records.is_empty());
-        if let Some(own) = &replica.own {
-            let feed = *own.writer.feed();
-            let left = Left {
-                feed,
-                why: DraftCause::Restored,
-                void_from: own.signed.0.seq + 1,
-            };
-            self.merge(cx, now, vec![Merged::Left(left)], left.into());
-            self.copy_withdrawn(cx, now, feed, false);
-        }
+        self.replica.own.take_if(|own| own.records.is_empty());
+        migrate::reapply_unsigned_events(self, cx, now);
     }
 
     /// Abandons this replica's feed if the log has signed event batches that exceed the grant. Such batches are not

@@ -18,6 +18,7 @@ use crate::kinds::ruled::progress::text_hash;
 use crate::kinds::ruled::{
     FILE_ATTRIBUTE, ID_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, own_facts,
 };
+use crate::migrate;
 use crate::port::{Output, Outputs};
 use crate::serving::forward::named;
 use crate::serving::readers::Readers;
@@ -77,10 +78,9 @@ impl Ruled {
             .and_then(|ruling| ruling.text.as_deref());
         if let Some(file) = file {
             let hash = blake3::hash(file.as_bytes()).to_hex().to_string();
-            // Earlier releases hashed a file with its byte order mark.
-            let marked = blake3::hash(format!("\u{feff}{file}").as_bytes()).to_hex();
-            if known(FILE_ATTRIBUTE).is_none_or(|known| known != hash && known != marked.as_str())
-                && self.admits_file(file, &tree, &mut concluded)
+            if known(FILE_ATTRIBUTE).is_none_or(|known| {
+                known != hash && !migrate::is_hash_with_byte_order_mark(known, file)
+            }) && self.admits_file(file, &tree, &mut concluded)
             {
                 note(FILE_ATTRIBUTE, hash);
                 if let Ok(path) = Path::parse(RULES_NODE) {

@@ -9,8 +9,9 @@ use crate::kinds::Concluded;
 use crate::kinds::ruled::nodes::{self, Difference};
 use crate::kinds::ruled::sources::{Advance, Cut, Seen};
 use crate::kinds::ruled::{Happened, RuleContext, Ruled, facts, own_facts, restores};
+use crate::migrate::rule_id_with_role;
 use crate::port::{Output, Outputs};
-use crate::serving::forward::cause::{answer_id, mark_answered};
+use crate::serving::forward::cause::mark_answered;
 use crate::state::State;
 
 impl Ruled {
@@ -370,8 +371,7 @@ impl Ruled {
     /// Returns the name under which rules see a cause: the rule's name, or the formatted id if the subscriber is not
     /// one of these rules.
     fn name_of(&self, cause: &SubscriberId) -> Text {
-        // An earlier release did not encode a role in a rule's id.
-        let rule = self.rules.get(&answer_id(*cause)).cloned();
+        let rule = self.rules.get(&rule_id_with_role(*cause)).cloned();
         rule.unwrap_or_else(|| Text::from(cause.to_string()))
     }
 }

@@ -231,7 +231,7 @@ impl Backlog {
             .min(self.disk_bytes_max.max(self.inherited_bytes))
     }
 
-    /// Exempts the current entries from the disk limit. An earlier release kept them in its log.
+    /// Exempts the entries found at start-up from the disk limit, because they already fit on the disk.
     pub(crate) fn note_inherited(&mut self) {
         self.inherited_bytes = self.bytes();
     }
