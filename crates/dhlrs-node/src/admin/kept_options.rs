@@ -57,7 +57,11 @@ impl KeptOptions {
                 let message = format!("the file {STORE_OPTIONS} cannot be read: {error}");
                 NodeError::caused_by(NodeErrorKind::Storage, message, error)
             })?;
-        let saved = BTreeMap::from_iter(text.unwrap_or_default().lines().filter_map(parse));
+        let saved = BTreeMap::from_iter(text_file::parse_lines(
+            STORE_OPTIONS,
+            &text.unwrap_or_default(),
+            parse,
+        ));
         let mut in_force = BTreeMap::new();
         for options in stores {
             let name = options.name.clone()?;

@@ -17,7 +17,7 @@ pub(crate) async fn follow_keys(node: NodeHandle, dir: PathBuf, urls: Vec<Transp
     let (path, mut neighbours) = (dir.join(KNOWN_KEYS), node.shared.neighbours.clone());
     let text = text_file::read(&path).inspect_err(|error| warn!("{}: {error}", path.display()));
     let text = text.unwrap_or_default().unwrap_or_default();
-    let mut known: BTreeMap<String, PublicKey> = text.lines().filter_map(parse).collect();
+    let mut known = BTreeMap::from_iter(text_file::parse_lines(KNOWN_KEYS, &text, parse));
     let mut answers = BTreeMap::new();
     loop {
         let Ok(newer) = neighbours

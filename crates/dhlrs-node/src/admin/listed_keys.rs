@@ -39,7 +39,7 @@ impl ListedKeys {
         Ok(Self {
             path,
             former: Vec::new(),
-            present: saved.lines().filter_map(parse).collect(),
+            present: text_file::parse_lines(LISTED_KEYS, &saved, parse),
             saved,
         })
     }

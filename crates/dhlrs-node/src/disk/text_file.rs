@@ -30,6 +30,19 @@ pub(crate) fn read(path: &Path) -> io::Result<Option<String>> {
     check_size(&text).map(|()| Some(text))
 }
 
+/// Parses each line of the file `name` that is not blank. Logs a warning for each line for which `parse` returns `None`.
+pub(crate) fn parse_lines<T>(name: &str, text: &str, parse: impl Fn(&str) -> Option<T>) -> Vec<T> {
+    let mut parsed = Vec::new();
+    for (number, line) in (1_u64..).zip(text.lines()) {
+        match parse(line) {
+            Some(item) => parsed.push(item),
+            None if line.trim().is_empty() => {}
+            None => tracing::warn!("line {number} of the file {name} is invalid, and is ignored"),
+        }
+    }
+    parsed
+}
+
 /// Replaces a file atomically, preserving its mode and any symbolic link to it.
 pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     check_size(text)?;

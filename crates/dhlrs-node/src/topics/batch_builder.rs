@@ -51,7 +51,12 @@ impl Maker {
         let mut batch = Batch::default();
         let (mut upto, mut records_of_next) = from;
         for pending in revisions {
-            let Some(payload) = pending.payload(&self.recorded) else {
+            let payload = pending.payload(&self.recorded).unwrap_or_else(|error| {
+                let (source, revision) = (&self.source, pending.number());
+                tracing::error!(%source, revision, %error, "a change in the backlog cannot be decoded, so the topic lacks it");
+                None
+            });
+            let Some(payload) = payload else {
                 upto = pending.number();
                 continue;
             };

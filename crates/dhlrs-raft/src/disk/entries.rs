@@ -44,7 +44,12 @@ impl Entries {
         let old = self
             .blocks
             .range(index..)
-            .flat_map(|(_, block)| decompress(block).unwrap_or_default())
+            .flat_map(|(last, block)| {
+                decompress(block).unwrap_or_else(|error| {
+                    tracing::error!(last, %error, "a block of log entries in memory cannot be decoded: restart this member");
+                    Vec::new()
+                })
+            })
             .map(Entry::from);
         old.filter(move |entry| entry.log_id.index >= index)
             .chain(self.plain.range(index..).map(|(_, entry)| entry.clone()))
@@ -115,8 +120,9 @@ pub(crate) fn compress(entries: Vec<PlainEntry>) -> Box<[u8]> {
         .into()
 }
 
-fn decompress(block: &[u8]) -> Option<Vec<PlainEntry>> {
-    decode(&decompress_to_vec(block).ok()?)
+fn decompress(block: &[u8]) -> Result<Vec<PlainEntry>, String> {
+    let bytes = decompress_to_vec(block).map_err(|error| error.to_string())?;
+    decode(&bytes).map_err(|error| error.to_string())
 }
 
 /// The nodes of a B-tree that grows at its end are half full.

@@ -1,5 +1,6 @@
 //! The files of one member's log, on any file system. Every call blocks.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::disk::floor::Floor;
 use crate::disk::history::member_log_source;
-use crate::error::RaftError;
+use crate::error::{RaftError, RaftErrorKind};
 use crate::mutex::lock;
 use crate::protocol::format::{Record, decode};
 use crate::protocol::raft_config::MemberId;
@@ -137,7 +138,7 @@ impl<V: Vfs> Files for OpenFiles<V> {
         let mut chunks = CheckpointChunks::open(&self.vfs, &dir, &id, covers)?;
         chunks.next().transpose()?;
         for chunk in &mut chunks {
-            if matches!(decode(&chunk?), Some(Record::Applied(_))) {
+            if matches!(decode_record(&dir, &chunk?)?, Record::Applied(_)) {
                 break;
             }
         }
@@ -202,6 +203,17 @@ pub(crate) async fn blocking<T: Send + 'static>(
 ) -> Result<T, RaftError> {
     let done = tokio::task::spawn_blocking(call).await;
     done.unwrap_or_else(|_| Err(RaftError::closed()))
+}
+
+/// Decodes a record of the log or of a checkpoint in `dir`. Its checksum has been verified.
+pub(crate) fn decode_record(dir: &Path, bytes: &[u8]) -> Result<Record, RaftError> {
+    decode(bytes).map_err(|error| {
+        let message = format!(
+            "{} has a record written by a later version: upgrade dhlrs ({error})",
+            dir.display()
+        );
+        RaftError::new(RaftErrorKind::Unreadable, message)
+    })
 }
 
 #[cfg(test)]

@@ -10,10 +10,10 @@ use dhlrs_store::{RAFT_LOG_MARK, StrongFault};
 use openraft::EntryPayload;
 
 use crate::disk::entries::Entries;
-use crate::disk::files::{Files, OpenFiles};
+use crate::disk::files::{Files, OpenFiles, decode_record};
 use crate::disk::floor::Floor;
 use crate::error::{RaftError, RaftErrorKind};
-use crate::protocol::format::{MemberRecord, Record, decode, encode};
+use crate::protocol::format::{MemberRecord, Record, encode};
 use crate::protocol::raft_config::{Entry, LogId, MemberId, SnapshotMeta, Vote, random};
 
 /// The open log of one strong store of a member, with its entire content.
@@ -276,13 +276,7 @@ impl MemberReading {
     }
 
     fn take(&mut self, dir: &Path, covers: LogPosition, record: &[u8]) -> Result<(), RaftError> {
-        let record = decode(record).ok_or_else(|| {
-            let message = format!(
-                "{} has a record written by a later version: upgrade dhlrs",
-                dir.display()
-            );
-            RaftError::new(RaftErrorKind::Unreadable, message)
-        })?;
+        let record = decode_record(dir, record)?;
         let content = &mut self.content;
         match record {
             Record::Member(member) => self.member = Some(member),

@@ -125,11 +125,11 @@ pub(crate) fn encode(value: &impl HasEntries) -> Vec<u8> {
     encode_plain(&(value, Vec::from_iter(attributions)))
 }
 
-/// `None`: the bytes are not a valid `T`. Bytes after the attributions are ignored, so that a later version can add fields.
-pub(crate) fn decode<T: HasEntries>(bytes: &[u8]) -> Option<T> {
-    let (mut value, rest): (T, _) = postcard::take_from_bytes(bytes).ok()?;
+/// Decodes the result of [`encode`]. Bytes after the attributions are ignored, so that a later version can add fields.
+pub(crate) fn decode<T: HasEntries>(bytes: &[u8]) -> postcard::Result<T> {
+    let (mut value, rest): (T, _) = postcard::take_from_bytes(bytes)?;
     add_attributions(value.entries_mut(), rest);
-    Some(value)
+    Ok(value)
 }
 
 /// Encoding cannot fail, because the types of this crate contain no sequence of unknown length.
@@ -145,7 +145,14 @@ fn add_attributions(entries: &mut [PlainEntry], rest: &[u8]) {
             Payload::Ticket(ticket) => Some(ticket),
             _ => None,
         });
-    let all: Vec<Bytes> = postcard::from_bytes(rest).unwrap_or_default();
+    if rest.is_empty() {
+        return;
+    }
+    // The entries are valid without their attributions.
+    let all: Vec<Bytes> = postcard::from_bytes(rest).unwrap_or_else(|error| {
+        tracing::warn!(%error, "the principals of a log entry cannot be decoded, so the history lacks them");
+        Vec::new()
+    });
     for (ticket, attributions) in tickets.zip(all) {
         ticket.attributions = attributions;
     }

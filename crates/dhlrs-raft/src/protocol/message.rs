@@ -286,7 +286,7 @@ mod tests {
         let plain: &[u8] = &[2, 2, 3, 1, 9, 2, 7, 8];
         let attributed: &[u8] = &[2, 2, 3, 1, 9, 2, 7, 8, 1, 1, 4];
         for (record, attributions) in [(plain, &[][..]), (attributed, &[4])] {
-            let Some(Record::Entry(stored)) = decode(record) else {
+            let Ok(Record::Entry(stored)) = decode(record) else {
                 panic!("{record:?} is not an entry");
             };
             let bytes = encode_plain(&SentEntry::from(&Entry::from(stored)));

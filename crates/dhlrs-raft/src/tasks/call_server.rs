@@ -329,5 +329,5 @@ fn arrived(shared: &Shared, link: u64, transfer: u64, count: u64) -> Option<Vec<
 }
 
 fn warn_undecodable(error: &postcard::Error) {
-    tracing::warn!(%error, "a message from another member cannot be decoded: upgrade this member");
+    tracing::warn!(%error, "a message from another member cannot be decoded");
 }

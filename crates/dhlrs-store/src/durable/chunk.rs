@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::{GuardedEdit, SubscriberId};
 use dhlrs_clock::Stamp;
+use dhlrs_codec::DecodeError;
 use dhlrs_wire::Incarnation;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -73,8 +74,12 @@ impl Entry {
         !self.payload.is_empty()
     }
 
-    pub(crate) fn decode<T: DeserializeOwned>(&self) -> Option<T> {
-        dhlrs_codec::decode(&self.payload, PAYLOAD_BYTES_MAX).ok()
+    /// Decodes the payload. `Ok(None)`: the entry only marks its revision.
+    pub(crate) fn decode<T: DeserializeOwned>(&self) -> Result<Option<T>, DecodeError> {
+        if !self.is_change() {
+            return Ok(None);
+        }
+        dhlrs_codec::decode(&self.payload, PAYLOAD_BYTES_MAX).map(Some)
     }
 }
 
@@ -168,4 +173,17 @@ pub(crate) fn decode(span: &Span, mut file: &[u8]) -> Option<Arc<[Entry]>> {
         file = rest;
     }
     (entries.last()?.revision == span.upto).then(|| entries.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_marker_has_no_payload_and_another_payload_is_an_error() {
+        assert!(Entry::marker(1).decode::<TopicPayload>().unwrap().is_none());
+        let entry = Entry::new(1, 0, &7_u8).unwrap();
+        assert_eq!(entry.decode::<u8>().unwrap(), Some(7));
+        assert!(entry.decode::<TopicPayload>().is_err());
+    }
 }

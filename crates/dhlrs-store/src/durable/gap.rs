@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::durable::cursor::TopicCursor;
+use crate::error::{StoreError, StoreErrorKind};
 
 const ENCODED_BYTES_MAX: usize = 1_024;
 
@@ -92,8 +93,38 @@ pub(crate) fn to_cursor(gaps: &impl Serialize) -> TopicCursor {
     }
 }
 
-pub(crate) fn from_cursor<T: DeserializeOwned>(cursor: &TopicCursor) -> Option<T> {
-    let characters = cursor.position.as_ref()?.chars();
+/// Decodes the result of [`to_cursor`].
+///
+/// # Errors
+///
+/// [`Corrupt`](StoreErrorKind::Corrupt): the cursor contains no `T`.
+pub(crate) fn from_cursor<T: DeserializeOwned>(cursor: &TopicCursor) -> Result<T, StoreError> {
+    const WHAT: &str = "the record of a gap";
+    let characters = cursor.position.as_deref().unwrap_or_default().chars();
     let bytes: Result<Vec<u8>, _> = characters.map(u8::try_from).collect();
-    dhlrs_codec::decode(&bytes.ok()?, ENCODED_BYTES_MAX).ok()
+    let bytes =
+        bytes.map_err(|error| StoreError::with_source(StoreErrorKind::Corrupt, WHAT, error))?;
+    dhlrs_codec::decode(&bytes, ENCODED_BYTES_MAX)
+        .map_err(|error| StoreError::with_source(StoreErrorKind::Corrupt, WHAT, error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cursor_without_gaps_is_an_error() {
+        let gaps = Gaps {
+            given_up: 200,
+            open: Some(GapCause::Overflow),
+            ..Gaps::default()
+        };
+        let mut cursor = to_cursor(&gaps);
+        assert_eq!(from_cursor::<Gaps>(&cursor).unwrap(), gaps);
+        for position in [None, Some("\u{1}"), Some("\u{100}")] {
+            cursor.position = position.map(str::to_owned);
+            let error = from_cursor::<Gaps>(&cursor).unwrap_err();
+            assert_eq!(error.kind(), StoreErrorKind::Corrupt);
+        }
+    }
 }

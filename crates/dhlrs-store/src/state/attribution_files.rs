@@ -16,7 +16,7 @@ use dhlrs_wire::{
 
 use crate::config::Keys;
 use crate::port::attribution::{AttributedSpan, AttributionSource};
-use crate::state::attributions::{decoded, hash_of};
+use crate::state::attributions::{decoded, hash_of, undecodable};
 
 /// The maximum size in bytes of an encoded [`SignedAttribution`] without its attribution.
 const SIGNED_HEAD_BYTES_MAX: usize = 132;
@@ -138,11 +138,10 @@ impl ReplicaAttributions {
             let mut reader = SpanReader::new(&*self.source, other);
             for (at, event) in group {
                 found[*at] = match reader.note(hash_of(&event.dot.feed), event.stamp.to_bits())? {
-                    Some(note) if other.is_none() => decoded(note),
-                    Some(note) if let Some(signed) = signed_of(note) => {
-                        decoded(&signed.span.attribution)
-                    }
-                    _ => continue,
+                    Some(note) if other.is_none() => decoded(note)?,
+                    // Another author may have signed any bytes, which must not hide the rest of the history.
+                    Some(note) => decoded(&signed_of(note)?.span.attribution).unwrap_or_default(),
+                    None => continue,
                 };
             }
         }
@@ -168,7 +167,10 @@ impl ReplicaAttributions {
                 spans.sort_by_key(|span| *span.stamps.end());
                 next = next.filter(|_| spans.is_empty());
                 match other {
-                    Some(_) => page.extend(spans.iter().filter_map(|span| signed_of(&span.note))),
+                    Some(_) => {
+                        let signed = spans.iter().map(|span| signed_of(&span.note));
+                        page.extend(signed.collect::<Result<Vec<_>, _>>()?.into_iter());
+                    }
                     None => page.sign(spans.iter()),
                 }
             }
@@ -227,8 +229,8 @@ impl<'a> SignedPage<'a> {
     }
 }
 
-fn signed_of(note: &[u8]) -> Option<SignedAttribution> {
-    codec::decode(note, SIGNED_HEAD_BYTES_MAX + ATTRIBUTION_BYTES_MAX).ok()
+fn signed_of(note: &[u8]) -> Result<SignedAttribution, Refusal> {
+    codec::decode(note, SIGNED_HEAD_BYTES_MAX + ATTRIBUTION_BYTES_MAX).map_err(undecodable)
 }
 
 fn unreadable(why: String) -> Refusal {

@@ -4,11 +4,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use dhlrs_codec as codec;
+use dhlrs_codec::{self as codec, DecodeError};
 use dhlrs_feed::{EventDot, FeedId};
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::access::Principal;
-use dhlrs_wire::{ATTRIBUTION_BYTES_MAX, Attribution, HistoryCursor, Revision};
+use dhlrs_wire::{
+    ATTRIBUTION_BYTES_MAX, Attribution, HistoryCursor, Refusal, RefusalKind, Revision,
+};
 
 use crate::durable::entry::{push_piece, split_piece};
 use crate::port::attribution::{AttributedSpan, AttributionSource};
@@ -128,7 +130,10 @@ impl Attributions {
         packed.into()
     }
 
-    pub(crate) fn find_in_memory(&self, events: &[HistoryCursor]) -> Vec<Attribution> {
+    pub(crate) fn find_in_memory(
+        &self,
+        events: &[HistoryCursor],
+    ) -> Result<Vec<Attribution>, Refusal> {
         let find = |event: &HistoryCursor| {
             let stamp = event.stamp.to_bits();
             let span = self.after(stamp.checked_sub(1)?).next()?;
@@ -137,7 +142,7 @@ impl Attributions {
         };
         events
             .iter()
-            .map(|event| find(event).unwrap_or_default())
+            .map(|event| find(event).unwrap_or(Ok(Attribution::default())))
             .collect()
     }
 
@@ -163,17 +168,46 @@ pub(crate) fn packed_note<'a>(packed: &mut &'a [u8], revision: u64) -> Option<&'
     }
 }
 
-/// Decodes the note of a revision: its time in ms since 1970, and its principal.
-pub(crate) fn decoded_revision(note: &[u8]) -> Option<(u64, Option<String>)> {
-    codec::decode(note, ATTRIBUTION_BYTES_MAX).ok()
+/// Decodes the note of a revision: its time in ms since 1970, and its principal. `Ok(None)`: the note is empty.
+pub(crate) fn decoded_revision(note: &[u8]) -> Result<Option<(u64, Option<String>)>, DecodeError> {
+    if note.is_empty() {
+        return Ok(None);
+    }
+    codec::decode(note, ATTRIBUTION_BYTES_MAX).map(Some)
 }
 
-/// Decodes the note of events.
-pub(crate) fn decoded(note: &[u8]) -> Attribution {
-    codec::decode(note, ATTRIBUTION_BYTES_MAX).unwrap_or_default()
+/// Decodes the note of events. An empty note is an empty attribution.
+pub(crate) fn decoded(note: &[u8]) -> Result<Attribution, Refusal> {
+    if note.is_empty() {
+        return Ok(Attribution::default());
+    }
+    codec::decode(note, ATTRIBUTION_BYTES_MAX).map_err(undecodable)
+}
+
+pub(crate) fn undecodable(error: DecodeError) -> Refusal {
+    let message = format!("a stored attribution cannot be decoded: {error}");
+    Refusal::new(RefusalKind::Unavailable, message)
 }
 
 pub(crate) fn hash_of(feed: &FeedId) -> u64 {
     let hash = blake3::hash(&codec::encode(feed, ATTRIBUTION_BYTES_MAX).unwrap_or_default());
     u64::from_le_bytes(*hash.as_bytes().first_chunk().unwrap_or(&[0; 8]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_note_has_no_principal_and_a_truncated_one_is_an_error() {
+        assert_eq!(decoded(&[]).unwrap(), Attribution::default());
+        assert_eq!(decoded_revision(&[]).unwrap(), None);
+
+        let note = codec::encode(&(7_u64, Some("anna")), ATTRIBUTION_BYTES_MAX).unwrap();
+        let whole = decoded_revision(&note).unwrap();
+        assert_eq!(whole, Some((7, Some("anna".to_owned()))));
+        assert!(decoded_revision(&note[..3]).is_err());
+        let refusal = decoded(&note[1..3]).unwrap_err();
+        assert_eq!(refusal.kind(), RefusalKind::Unavailable);
+    }
 }

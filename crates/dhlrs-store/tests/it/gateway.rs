@@ -419,6 +419,7 @@ impl Gateway {
         for pending in lacking.revisions.iter().take(revisions) {
             let nodes = pending
                 .payload(&recorded)
+                .unwrap()
                 .into_iter()
                 .flat_map(|payload| payload.nodes);
             for body in nodes

@@ -235,9 +235,8 @@ impl<'a> Pass<'a> {
             None => packed_note(packed, head.revision),
         };
         let written_ms = changes.meta.stamp.map_or(0, |(wall_ms, _)| wall_ms);
-        let (wall_ms, principal) = note
-            .and_then(decoded_revision)
-            .unwrap_or((written_ms, None));
+        let noted = decoded_revision(note.unwrap_or_default()).map_err(unreadable)?;
+        let (wall_ms, principal) = noted.unwrap_or((written_ms, None));
         self.found.last_page.begins_ms.get_or_insert(wall_ms);
         self.latest_ms = self.latest_ms.max(Some(wall_ms));
         let (since_ms, until_ms) = self.request.times_ms;

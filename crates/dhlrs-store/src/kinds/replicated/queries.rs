@@ -175,9 +175,10 @@ impl Replicated {
             }
             KindRequest::Drafts(request) => self.asked_of_drafts(cx, now, caller, request),
             KindRequest::History(request) => Ok(self.siblings_page(cx.state, &request)),
-            KindRequest::Attributions(events) => Ok(AnyReply::Attributions(
-                cx.state.attributions.find_in_memory(&events),
-            )),
+            KindRequest::Attributions(events) => {
+                let found = cx.state.attributions.find_in_memory(&events);
+                found.map(AnyReply::Attributions)
+            }
             KindRequest::SignedAttributions(wanted) => Ok(self
                 .replica
                 .signed_in_memory(&cx.state.attributions, &wanted)),

@@ -180,7 +180,17 @@ impl Running {
                 }
                 rest => return rest,
             };
-            let payload = entry.decode::<ForwardPayload>();
+            let payload = entry.decode::<ForwardPayload>().unwrap_or_else(|error| {
+                let Outlet {
+                    pattern, target, ..
+                } = &self.outlet;
+                let warning = format!(
+                    "{pattern} -> {target}: revision {} of the backlog cannot be decoded: {error}",
+                    entry.revision
+                );
+                self.outlet.warnings.push(warning);
+                None
+            });
             let Some(payload) = payload.filter(|payload| !payload.messages.is_empty()) else {
                 return Next::Hole(entry.revision);
             };

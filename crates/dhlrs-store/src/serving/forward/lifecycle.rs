@@ -27,6 +27,7 @@ impl Forwarding<'_> {
         self.forwards.has_history = true;
         self.begin_publications(first_time);
         self.end_forwards(out);
+        out.extend(super::reported_gaps::decoding_warnings(&self.state.head).map(Output::Warning));
         if self.forwards.spooling.spares_orphans {
             let warning = "the spool has the backlog of a forward or publication that is no longer configured. To keep the \
                            backlog, restart with that option now: the next checkpoint drops it";

@@ -11,6 +11,7 @@ use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardId;
 use crate::durable::gap::{Foreign, GapCause, Gaps, Goal, from_cursor, to_cursor};
 use crate::durable::record::Record;
+use crate::error::StoreError;
 use crate::serving::forward::backlog::Backlog;
 use crate::serving::forward::echo::Sender;
 use crate::serving::forward::named;
@@ -76,15 +77,26 @@ impl Outlet {
         of_forward.or_else(|| Some(head.topics.get(&self.id)?.revision))
     }
 
+    /// Returns the logged gaps. An undecodable record counts as no gap, and [`take_up`](Self::take_up) warns of it.
     pub(super) fn gaps_in(&self, head: &Head) -> Gaps {
+        self.decode_gaps(head).unwrap_or_default()
+    }
+
+    fn decode_gaps(&self, head: &Head) -> Result<Gaps, StoreError> {
         let cursor = head.topics.get(&self.gaps_id);
-        cursor.and_then(from_cursor).unwrap_or_default()
+        cursor.map_or(Ok(Gaps::default()), from_cursor)
     }
 
     /// Continues from a fully durable head. After a failed sync, the gaps in memory are newer, and are kept.
     pub(super) fn take_up(&mut self, head: &Head, first_time: bool) {
         self.unsynced.clear();
-        self.logged_gaps = self.gaps_in(head);
+        self.logged_gaps = self.decode_gaps(head).unwrap_or_else(|error| {
+            self.warnings.push(format!(
+                "{} -> {}: the target may lack changes that the status does not report: {error}",
+                self.pattern, self.target
+            ));
+            Gaps::default()
+        });
         self.follow(head);
         if first_time {
             self.gaps = self.logged_gaps;

@@ -404,9 +404,10 @@ impl Forwarding<'_> {
                 .outlets()
                 .any(|outlet| outlet.id == *id || outlet.gaps_id == *id)
         };
+        // The cursor of a real topic does not decode as gaps.
         let is_of_forward = |cursor: &TopicCursor| {
             cursor.revision == 0
-                && from_cursor::<Gaps>(cursor).is_some_and(|gaps| gaps.source.is_some())
+                && from_cursor::<Gaps>(cursor).is_ok_and(|gaps| gaps.source.is_some())
         };
         let ended = self.state.head.topics.iter().filter(|(id, cursor)| {
             !is_configured(id)

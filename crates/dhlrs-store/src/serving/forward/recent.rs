@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use dhlrs_codec::DecodeError;
 use dhlrs_trigger::change_bytes;
 use dhlrs_wire::Incarnation;
 
@@ -125,11 +126,14 @@ impl PendingRevision {
     }
 
     /// Returns the records of the revision. `None`: the entry only marks a checkpoint.
-    #[must_use]
-    pub fn payload(&self, recorded: &Recorded) -> Option<TopicPayload> {
+    ///
+    /// # Errors
+    ///
+    /// The entry of the spool cannot be decoded.
+    pub fn payload(&self, recorded: &Recorded) -> Result<Option<TopicPayload>, DecodeError> {
         match &self.0 {
             Pending::Entry(entry) => entry.decode(),
-            Pending::Recent(revision) => Some(revision.payload(recorded)),
+            Pending::Recent(revision) => Ok(Some(revision.payload(recorded))),
         }
     }
 }

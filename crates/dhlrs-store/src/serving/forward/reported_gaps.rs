@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::durable::cursor::ForwardId;
 use crate::durable::gap::{from_cursor, to_cursor};
 use crate::durable::record::Record;
+use crate::error::StoreError;
 use crate::serving::forward::named;
 use crate::state::State;
 use crate::state::head::Head;
@@ -39,9 +40,22 @@ pub(super) fn is_incoming(id: &ForwardId) -> bool {
     id.starts_with(&TAG)
 }
 
-fn all(head: &Head) -> impl Iterator<Item = (ForwardId, IncomingGap)> {
+fn decoded(head: &Head) -> impl Iterator<Item = Result<(ForwardId, IncomingGap), StoreError>> {
     let cursors = head.topics.iter().filter(|(id, _)| is_incoming(id));
-    cursors.filter_map(|(id, cursor)| Some((*id, from_cursor(cursor)?)))
+    cursors.map(|(id, cursor)| Ok((*id, from_cursor(cursor)?)))
+}
+
+/// Returns a warning for each gap that cannot be decoded. The store gives these warnings when it opens.
+pub(super) fn decoding_warnings(head: &Head) -> impl Iterator<Item = String> {
+    let errors = decoded(head).filter_map(Result::err);
+    errors.map(|error| {
+        format!("a gap that a forward has reported to this store is not listed: {error}")
+    })
+}
+
+/// Returns all gaps, except those of the [`decoding_warnings`].
+fn all(head: &Head) -> impl Iterator<Item = (ForwardId, IncomingGap)> {
+    decoded(head).flatten()
 }
 
 /// Returns the gaps that are not dismissed.
@@ -60,7 +74,9 @@ pub(crate) fn take_notice(
         format!("{}\n{}", notice.source, notice.path),
     );
     id[..TAG.len()].copy_from_slice(&TAG);
-    let known: Option<IncomingGap> = state.head.topics.get(&id).and_then(from_cursor);
+    // A gap that cannot be decoded has had its warning, and this notice replaces it.
+    let stored = state.head.topics.get(&id);
+    let known: Option<IncomingGap> = stored.and_then(|cursor| from_cursor(cursor).ok());
     let Some(cause) = notice.cause.as_deref().map(short) else {
         if known.is_some() {
             state.log_and_replay(Record::TopicEnded { publication: id });
