@@ -47,5 +47,5 @@ def update(store, path, name, times):
 
 if __name__ == "__main__":
     _, url, job, *arguments = sys.argv
-    with dhlrs.Client(url) as client:
+    with dhlrs.connect(url) as client:
         {"write": write, "copy": copy, "update": update}[job](client.store("main"), *arguments)

@@ -145,7 +145,11 @@ class Tokens(Case):
             token(aud="mail", client_id="notes", token_use="access"),
             token(aud=7),
             token(events={"http://schemas.openid.net/event/backchannel-logout": {}}),
-            jwt.encode(jwt.decode(token(), SECRET, ["HS256"], audience="notes"), SECRET, headers={"typ": "logout+jwt"}),
+            jwt.encode(
+                jwt.decode(token(), SECRET, ["HS256"], audience="notes"),
+                SECRET,
+                headers={"typ": "logout+jwt"},
+            ),
         ]:
             self.assertEqual(self.send(other).status_code, 401)
         self.assertEqual(self.places(email="a@b", xms_edov=False), ["users.ada"])
@@ -349,24 +353,20 @@ class PresentUser(Case):
     def supply(self):
         return self.user and token(sub=self.user, **{"https://example.org/teams": "red"})
 
-    def stores(self, supply=None, present_user=True):
-        """A store of each blocking client, each for the user `ada`."""
-        for make in (dhlrs.connect, dhlrs.Client):
-            self.user = "ada"
-            client = make(self.node.url, token=supply or self.supply, present_user=present_user)
-            yield self.keep(client).store("main")
+    def present_store(self, supply=None, present_user=True):
+        return self.store(supply or self.supply, present_user=present_user)
 
     def refuses(self, kind, call, *arguments):
         self.assertRaisesRegex(dhlrs.Error, f"^{kind}", call, *arguments)
 
     def test_each_request_is_sent_as_the_present_user(self):
-        for store in self.stores():
-            self.assertEqual(store.get("users.ada.pin"), 1)
-            self.user = None
-            self.refuses("no_token", store.set, "users.ada.pin", 0)
-            self.user = "bo"
-            self.refuses("denied", store.get, "users.ada.pin")
-            self.assertEqual(store.get("users.bo.pin"), 2)
+        store = self.present_store()
+        self.assertEqual(store.get("users.ada.pin"), 1)
+        self.user = None
+        self.refuses("no_token", store.set, "users.ada.pin", 0)
+        self.user = "bo"
+        self.refuses("denied", store.get, "users.ada.pin")
+        self.assertEqual(store.get("users.bo.pin"), 2)
         self.assertRaises(TypeError, self.store, OPERATOR, present_user=True)
 
     def test_the_function_learns_that_a_node_has_refused_its_cached_token(self):
@@ -374,36 +374,36 @@ class PresentUser(Case):
             self.cached = token() if refused == self.cached else self.cached
             return self.cached
 
-        for store in self.stores(supply):
-            self.cached = token(SECRET.upper())
-            self.assertEqual(store.get("users.ada.pin"), 1)
+        store = self.present_store(supply)
+        self.cached = token(SECRET.upper())
+        self.assertEqual(store.get("users.ada.pin"), 1)
 
     def test_an_update_and_a_lock_stay_with_their_user(self):
         def change(_):
             self.user = "bo"
             return "open"
 
-        for store in self.stores():
-            self.refuses("user_changed", store.update, "lobby.door", change)
+        store = self.present_store()
+        self.refuses("user_changed", store.update, "lobby.door", change)
         self.user = "ada"
-        with self.assertLogs("dhlrs"), self.store(self.supply, present_user=True).lock("lobby.key"):
+        with self.assertLogs("dhlrs"), store.lock("lobby.key"):
             self.user = "bo"
         self.assertEqual(self.operator.get("lobby.door"), "shut")
         self.assertIsNotNone(self.operator.get("lobby.key"))
 
     def test_no_waiting_write_is_sent_as_the_next_user(self):
-        async def write(make):
-            self.user = "ada"
-            async with make(self.node.url, token=self.supply, present_user=True) as client:
-                store = client.store("main")
+        async def write():
+            async with dhlrs.connect_async(
+                self.node.url, token=self.supply, present_user=True
+            ) as own:
+                store = own.store("main")
                 former = [store.set("lobby.a", 1), store.set("lobby.a", 2), store.add("lobby.b", 1)]
                 self.user = "bo"
                 writes = [*former, store.set("lobby.c", 1), store.set("lobby.d", 1)]
                 return await asyncio.gather(*writes, return_exceptions=True)
 
-        for make in (dhlrs.connect_async, dhlrs.AsyncClient):
-            kinds = [getattr(outcome, "kind", None) for outcome in asyncio.run(write(make))]
-            self.assertEqual(kinds, 3 * ["user_changed"] + 2 * [None])
+        kinds = [getattr(outcome, "kind", None) for outcome in asyncio.run(write())]
+        self.assertEqual(kinds, 3 * ["user_changed"] + 2 * [None])
         self.assertEqual(self.operator.get("lobby"), {"door": "shut", "c": 1, "d": 1})
 
     def test_an_async_function_does_not_give_a_write_to_the_next_user(self):
@@ -419,21 +419,13 @@ class PresentUser(Case):
 
         self.refuses("user_changed", asyncio.run, write())
 
-    def test_a_watch_drops_the_rest_of_a_state_for_the_next_user(self):
-        self.operator.set("users.ada.note", "private")
-        with dhlrs.Client(self.node.url, token=self.supply, present_user=True) as client:
-            watch = client.store("main").watch("users.ada")
-            next(watch)
-            self.user = "bo"
-            self.refuses("denied", next, watch)
-
     def test_a_watch_shows_the_next_user_no_event_of_the_former(self):
-        for store in self.stores():
-            watch = store.watch("users.ada.pin")
-            next(watch)
-            self.operator.add("users.ada.pin", 1)
-            self.user = "bo"
-            self.refuses("denied", next, watch)
+        store = self.present_store()
+        watch = store.watch("users.ada.pin")
+        next(watch)
+        self.operator.add("users.ada.pin", 1)
+        self.user = "bo"
+        self.refuses("denied", next, watch)
 
     def test_a_quiet_watch_reopens_for_the_next_user_and_ends_without_one(self):
         async def supply():
@@ -452,12 +444,12 @@ class PresentUser(Case):
 
     def test_a_watch_waits_for_the_renewal_of_an_expired_token(self):
         for present_user in (True, False):
-            for store in self.stores(lambda: token(life_s=next(self.lives, 600)), present_user):
-                self.lives = iter(7 * [-5])
-                with self.assertLogs("dhlrs"):
-                    self.assertEqual(next(store.watch("users.ada.pin")).value, 1)
-            for store in self.stores(lambda: token(SECRET.upper()), present_user):
-                self.refuses("no_token", next, store.watch("users.ada.pin"))
+            store = self.present_store(lambda: token(life_s=next(self.lives, 600)), present_user)
+            self.lives = iter(7 * [-5])
+            with self.assertLogs("dhlrs"):
+                self.assertEqual(next(store.watch("users.ada.pin")).value, 1)
+            store = self.present_store(lambda: token(SECRET.upper()), present_user)
+            self.refuses("no_token", next, store.watch("users.ada.pin"))
 
 
 if __name__ == "__main__":

@@ -47,7 +47,7 @@ class Case(unittest.TestCase):
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def answer(self):
-                self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 requests.append(self)
                 if (answer := answers[len(requests) - 1]) is not None:
                     self.send_response_only(answer[0])
@@ -73,10 +73,10 @@ class NodeCase(Case):
     def setUpClass(cls):
         cls.node = Node("--name", "shop/main", "--store", "main", "--store", "field=replicated")
         cls.addClassCleanup(cls.node.close)
-        cls.client = dhlrs.Client(cls.node.url)
-        cls.addClassCleanup(cls.client.close)
-        cls.store = cls.client.store("main")
+        cls.connection = dhlrs.connect(cls.node.url)
+        cls.addClassCleanup(cls.connection.close)
+        cls.store = cls.connection.store("main")
 
     def setUp(self):
         super().setUp()
-        self.store.set("", {}, attrs={})
+        self.store.set("", {})

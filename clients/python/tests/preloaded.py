@@ -6,14 +6,12 @@ import os
 import dhlrs
 
 URL = os.environ["NODE_URL"]
-blocking = [opener(URL).store("main") for opener in (dhlrs.connect, dhlrs.Client)]
-awaited = [opener(URL).store("main") for opener in (dhlrs.connect_async, dhlrs.AsyncClient)]
+blocking = dhlrs.connect(URL).store("main")
+awaited = dhlrs.connect_async(URL).store("main")
 
 
 def read(path):
-    values = [store.get(path) for store in blocking]
-    values += [asyncio.run(store.get(path)) for store in awaited]
-    return [*values, next(blocking[0].follow(path))]
+    return [blocking.get(path), asyncio.run(awaited.get(path)), next(blocking.follow(path))]
 
 
 read("seats")

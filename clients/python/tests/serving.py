@@ -16,9 +16,9 @@ _POLL_S = 0.02
 class Node:
     """Runs `dhlrs serve` with these arguments, in a temporary folder that has these files."""
 
-    def __init__(self, *arguments, files=None, listen="ws://127.0.0.1:0", program=None):
+    def __init__(self, *arguments, files=None, listen="ws://127.0.0.1:0"):
         self._listen = listen
-        self._program = str(Path(program or os.environ["DHLRS"]).resolve())
+        self._program = str(Path(os.environ["DHLRS"]).resolve())
         self._arguments = arguments
         self._folder = tempfile.TemporaryDirectory()
         self.folder = Path(self._folder.name)
@@ -91,13 +91,13 @@ def wait_until(is_true, what):
         time.sleep(_POLL_S)
 
 
-def cluster(stack, *more, programs=(None,) * 3):
+def cluster(stack, *more):
     """Three members that `stack` closes. They hold the store `main`."""
     urls = [f"ws://127.0.0.1:{free_port()}" for _ in range(3)]
     arguments = ["--cluster", "main", "--data", "data", *more, *(f"--peer={url}" for url in urls)]
 
-    def start(url, program):
-        return stack.enter_context(Node(*arguments, listen=url, program=program))
+    def start(url):
+        return stack.enter_context(Node(*arguments, listen=url))
 
     with ThreadPoolExecutor(len(urls)) as pool:
-        return list(pool.map(start, urls, programs))
+        return list(pool.map(start, urls))

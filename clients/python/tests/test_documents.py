@@ -226,8 +226,11 @@ class Lists(Case):
                 "first": [tea],
             },
         )
-        with dhlrs.Client(nodes[0].url) as old:
-            old.store("main").set("numbered", [tea, salt])
+        # A bag with the labels 0 and 1, and without the mark of a list.
+        items = [{"$bag": list(item.items())} for item in (tea, salt)]
+        numbered = {"$bag": [[str(at), item] for at, item in enumerate(items)]}
+        (nodes[0].folder / "numbered.json").write_text(json.dumps(numbered))
+        nodes[0].run("import", "//main/numbered", "numbered.json", "--typed")
         meet()
         for store, item in ((a, milk), (b, rice)):
             store.update("numbered", lambda cart, item=item: [item, *cart])

@@ -14,10 +14,10 @@ TOKEN = "a-token-for-the-tests"
 
 class Failures(Case):
     def store(self, url, **options):
-        return self.closing(dhlrs.Client(url, **options)).store("main")
+        return self.closing(dhlrs.connect(url, retry_s=0, **options)).store("main")
 
     def test_a_lost_answer_to_a_write_is_an_unknown_outcome_and_is_not_repeated(self):
-        url, requests = self.mock((200, "application/json", '{"$value":1,"attrs":{}}'), None)
+        url, requests = self.mock((200, "application/json", "1"), None)
         with self.fails("outcome_unknown", None):
             self.store(url).update("n", lambda n: n + 1)
         sent = [(request.command, request.headers["If-Match"]) for request in requests]
@@ -27,12 +27,19 @@ class Failures(Case):
         url, requests = self.mock(None)
 
         async def add():
-            async with dhlrs.AsyncClient(url) as client:
+            async with dhlrs.connect_async(url, retry_s=0) as client:
                 await client.store("main").add("n", 1)
 
         with self.fails("outcome_unknown", None):
             asyncio.run(add())
         self.assertEqual(len(requests), 1)
+
+    def test_a_write_that_is_refused_as_unsupported_is_not_sent_again(self):
+        refusal = '{"error":{"kind":"unsupported","message":"no","hint":null}}'
+        url, requests = self.mock((409, "application/json", refusal))
+        with self.fails("unsupported", 409):
+            self.closing(dhlrs.connect(url)).store("main").add("n", 1)
+        self.assertEqual(["Idempotency-Key" in request.headers for request in requests], [True])
 
     def test_a_lost_answer_to_a_read_has_changed_nothing(self):
         with self.fails("unreachable", None):
@@ -43,8 +50,6 @@ class Failures(Case):
         node.kill()
         with self.fails("unreachable", None):
             self.store(node.url).set("n", 1)
-        with self.fails("unreachable", None):
-            next(self.store(node.url).watch())
 
     def test_the_page_of_a_gateway_leaves_a_write_unknown_and_is_no_missing_value(self):
         pages = [(status, "text/html", "<p>no</p>") for status in (502, 404, 200)]
@@ -70,7 +75,7 @@ class Failures(Case):
         store = self.store(node.url, token=TOKEN)
         store.set("orders", 1)
         self.assertEqual(next(self.closing(store.watch("orders"))).value, 1)
-        with self.fails("denied", 403):
+        with self.fails("denied", None):
             next(store.watch("prices"))
         with self.assertRaises(dhlrs.Error) as caught:
             self.store(node.url).get("orders")
@@ -78,5 +83,5 @@ class Failures(Case):
 
     def test_a_token_with_a_line_end_is_refused_and_not_printed(self):
         with self.assertRaises(ValueError) as caught:
-            dhlrs.Client("http://127.0.0.1:1", token=f"{TOKEN}\n")
+            dhlrs.connect("http://127.0.0.1:1", token=f"{TOKEN}\n")
         self.assertNotIn(TOKEN, str(caught.exception))

@@ -8,7 +8,7 @@ import httpx
 
 import dhlrs
 
-STATUS = {"precondition_failed": 412, "unavailable": 503, "usage": 400, "missing": 404}
+STATUS = {"precondition_failed": 412, "unavailable": 503}
 
 
 class LockRequests(unittest.TestCase):
@@ -27,7 +27,7 @@ class LockRequests(unittest.TestCase):
             if isinstance(kind, BaseException):
                 raise kind
             error = {"kind": kind, "message": kind, "hint": None}
-            body = {"revision": 7, "ttl_ms": 900, "error": error}
+            body = {"revision": 7, "error": error}
             return httpx.Response(STATUS.get(kind, 200), json=body)
 
         self.enterContext(mock.patch.object(httpx.HTTPTransport, "handle_request", answer))
@@ -52,12 +52,6 @@ class LockRequests(unittest.TestCase):
         with store.lock("pier", ttl_s=16):
             self.assertTrue(self.has_ended.wait(60))
         self.assertEqual(self.calls[1:5], ["1 POST", "2 POST"] * 2)
-
-    def test_a_node_without_queues_is_polled(self):
-        with self.scripted("usage", "precondition_failed", "ok", "missing", "usage").lock("pier"):
-            pass
-        methods = ["ask", "PUT", "GET", "GET", "ask", "PUT", "DELETE"]
-        self.assertEqual(self.calls, [f"1 {method}" for method in methods])
 
     def test_a_limit_replaces_the_time_for_retries(self):
         with self.scripted(*["unavailable"] * 3).lock("pier", wait_s=60):

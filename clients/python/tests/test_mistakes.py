@@ -2,7 +2,6 @@
 
 import asyncio
 import io
-import json
 from pathlib import Path
 
 from cases import NodeCase
@@ -12,36 +11,27 @@ import dhlrs
 PARCELS = 2_050
 
 
-class DocumentCase(NodeCase):
+class CutResults(NodeCase):
     def setUp(self):
         super().setUp()
-        self.documents = self.connect(self.node.url)
-
-    def connect(self, url):
-        return self.closing(dhlrs.connect(url)).store("main")
-
-
-class CutResults(DocumentCase):
-    def setUp(self):
-        super().setUp()
-        self.documents.set("parcels", {f"p{number}": number for number in range(PARCELS)})
+        self.store.set("parcels", {f"p{number}": number for number in range(PARCELS)})
 
     def test_only_a_cut_by_the_default_limit_warns(self):
         with self.assertLogs("dhlrs") as logs:
-            first = self.documents.query("parcels.*")
+            first = self.store.query("parcels.*")
         self.assertRegex(logs.output[0], "after 1000 records.*query_all")
         self.assertTrue(first.more)
         with self.assertNoLogs("dhlrs"):
-            self.assertTrue(self.documents.query("parcels.*", limit=1_000).more)
-            self.assertTrue(self.documents.query("parcels.*", after=first.after).more)
-            self.assertFalse(self.documents.query("parcels.*", where="$value < 1000").more)
+            self.assertTrue(self.store.query("parcels.*", limit=1_000).more)
+            self.assertTrue(self.store.query("parcels.*", after=first.after).more)
+            self.assertFalse(self.store.query("parcels.*", where="$value < 1000").more)
 
     def test_a_live_result_says_whether_more_exist_and_warns_once(self):
-        results = self.documents.follow("parcels.*", where="$value <= 1001")
+        results = self.store.follow("parcels.*", where="$value <= 1001")
         with self.assertLogs("dhlrs") as logs:
             for label in ("p0", "p1001"):
                 self.assertTrue(next(results).more)
-                self.documents.remove(["parcels", label])
+                self.store.remove(["parcels", label])
             self.assertFalse(next(results).more)
         self.assertEqual(len(logs.output), 1)
 
@@ -52,60 +42,52 @@ class CutResults(DocumentCase):
                 return [row.value async for row in rows]
 
         with self.assertNoLogs("dhlrs"):
-            upwards = [row.value for row in self.documents.query_all("parcels.*")]
+            upwards = [row.value for row in self.store.query_all("parcels.*")]
             self.assertEqual(upwards, list(range(PARCELS)))
             self.assertEqual(asyncio.run(downwards()), upwards[::-1])
 
-    def test_the_cursor_of_an_earlier_node_stands_for_more(self):
-        for after, more in (("c0", True), (None, False)):
-            page = json.dumps({"rows": [], "count": None, "after": after, "notes": []})
-            url, _ = self.mock((200, "application/json", page))
-            self.assertIs(self.connect(url).query("*", limit=1).more, more)
 
-
-class Mistakes(DocumentCase):
+class Mistakes(NodeCase):
     def test_a_slash_in_a_path_gets_the_hint_of_dots(self):
-        for store in (self.store, self.documents):
-            for mistake in (
-                lambda store: store.set("rooms/r1", 1),
-                lambda store: store.query("rooms/*"),
-                lambda store: next(store.watch("rooms/r1")),
-                lambda store: store.transaction([dhlrs.Step.remove("rooms/r1")]),
-            ):
-                with self.assertRaisesRegex(dhlrs.Error, "dots separate the steps"):
-                    mistake(store)
-            store.set(["rooms/r1"], 1)
+        for mistake in (
+            lambda: self.store.set("rooms/r1", 1),
+            lambda: self.store.query("rooms/*"),
+            lambda: next(self.store.watch("rooms/r1")),
+            lambda: self.store.transaction([dhlrs.Step.remove("rooms/r1")]),
+        ):
+            with self.assertRaisesRegex(dhlrs.Error, "dots separate the steps"):
+                mistake()
+        self.store.set(["rooms/r1"], 1)
 
     def test_a_file_as_a_value_gets_the_hint_of_attach(self):
-        for store in (self.store, self.documents):
-            for file in (io.BytesIO(), Path("plan.pdf")):
-                with self.assertRaisesRegex(TypeError, "use `attach"):
-                    store.set("room", {"plan": file})
+        for file in (io.BytesIO(), Path("plan.pdf")):
+            with self.assertRaisesRegex(TypeError, "use `attach"):
+                self.store.set("room", {"plan": file})
 
     def test_arguments_of_a_wrong_type_get_their_remedy(self):
         for content in ("plan.pdf", Path("plan.pdf"), io.StringIO("plan")):
             with self.assertRaisesRegex(TypeError, "binary file"):
-                self.documents.attach("room", content)
+                self.store.attach("room", content)
         with self.assertRaisesRegex(TypeError, "a label is a str, not 7"):
-            self.documents.get(["rooms", 7])
+            self.store.get(["rooms", 7])
         unawaited = asyncio.sleep(0)
         self.addCleanup(unawaited.close)
         with self.assertRaisesRegex(TypeError, "cannot be `async`"):
-            self.documents.update("room", lambda _: unawaited)
+            self.store.update("room", lambda _: unawaited)
 
     def test_a_mistyped_removal_without_matches_warns(self):
-        self.documents.set("rooms", {"r1": {"floor": 3}})
+        self.store.set("rooms", {"r1": {"floor": 3}})
         with self.assertLogs("dhlrs") as logs:
-            self.assertEqual(self.documents.remove_where("rooms.*", 'floor == "3"').removed, 0)
+            self.assertEqual(self.store.remove_where("rooms.*", 'floor == "3"').removed, 0)
         self.assertIn("`floor`", logs.output[0])
 
     def test_a_sort_as_in_sql_gets_its_remedy(self):
         with self.assertRaisesRegex(dhlrs.Error, "-floor"):
-            self.documents.query("rooms.*", sort="floor desc")
+            self.store.query("rooms.*", sort="floor desc")
 
     def test_the_limits_of_a_proxy_are_named(self):
         for status, words in ((413, "body.*too large.*send less"), (414, "too long.*shorten")):
             url, _ = self.mock((status, "text/html", "<p>no</p>"))
             with self.fails("bad_answer", status) as caught:
-                self.connect(url).set("room", 1)
+                self.closing(dhlrs.connect(url)).store("main").set("room", 1)
             self.assertRegex(str(caught.exception), words)

@@ -109,18 +109,17 @@ class Order(unittest.IsolatedAsyncioTestCase):
             self.assertEqual([request.content for request in await answers], [b"0", b"1", b"2"])
 
     async def test_closing_waits_for_writes_except_after_an_exception(self):
-        for connect in (dhlrs.connect_async, dhlrs.AsyncClient):
-            answers = asyncio.gather(self.answer(), self.answer())
-            async with connect("http://127.0.0.1:1") as node:
-                writes = asyncio.gather(*(node.store("main").set("a", n) for n in range(2)))
-            await writes
-            await answers
-            with self.assertRaises(KeyError):
-                async with connect("http://127.0.0.1:1") as node:
-                    write = asyncio.create_task(node.store("main").set("a", 2))
-                    await self.sent.get()
-                    raise KeyError
-            self.assertTrue(write.cancel())
+        answers = asyncio.gather(self.answer(), self.answer())
+        async with dhlrs.connect_async("http://127.0.0.1:1") as node:
+            writes = asyncio.gather(*(node.store("main").set("a", n) for n in range(2)))
+        await writes
+        await answers
+        with self.assertRaises(KeyError):
+            async with dhlrs.connect_async("http://127.0.0.1:1") as node:
+                write = asyncio.create_task(node.store("main").set("a", 2))
+                await self.sent.get()
+                raise KeyError
+        self.assertTrue(write.cancel())
 
     @mock.patch("dhlrs._async_driver.LINGER_S_MAX", 60, create=True)
     async def test_a_cancellation_lets_the_requests_of_a_lock_end(self):

@@ -140,17 +140,17 @@ class Queries(Case):
                 list(rest),
             )
 
-    def test_a_count_keeps_more_current_beyond_a_limit(self):
+    def test_more_stays_current_beyond_a_limit(self):
         store = self.store(self.node())
         store.set("seats.s1", 1)
-        results = store.follow("seats.*", limit=1, count=True)
+        results = store.follow("seats.*", limit=1)
         self.assertFalse(next(results).more)
         store.set("seats.s2", 2)
         self.assertTrue(next(results).more)
 
     def test_a_followed_result_comes_only_when_it_differs(self):
         store = self.store(self.node())
-        store.set("orders.o1", {"total": 5, "note": "x"})
+        store.set("orders", {"o0": {"total": 0}, "o1": {"total": 5, "note": "x"}})
         results = store.follow("orders.*", sort="total", desc=True, limit=1, fields=["total"])
         self.assertEqual(next(results).rows[0].value, {"total": 5})
         store.patch("orders", {"o1": {"note": "y"}, "o2": {"total": 1}})

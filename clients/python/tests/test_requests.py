@@ -25,7 +25,7 @@ class Requests(NodeCase):
         self.assertEqual(self.store.get("a", 5), 5)
         self.assertIsNone(self.store.read("a"))
         with self.fails("no_store", 404) as caught:
-            self.client.store("other").get("a")
+            self.connection.store("other").get("a")
         self.assertIn("other", caught.exception.message)
         self.assertIn("/stores", caught.exception.hint)
 
@@ -38,7 +38,7 @@ class Requests(NodeCase):
     def test_each_write_honours_its_condition(self):
         stale = self.store.set("a", {"n": 1}, only_if="missing")
         fresh = self.store.set("a.n", 2, only_if=stale)
-        self.assertEqual(self.store.read("a"), dhlrs.Reading({"n": 2}, {}, fresh))
+        self.assertEqual(self.store.read("a"), dhlrs.Document({"n": 2}, fresh))
         writes = [(self.store.set, 0), (self.store.patch, {}), (self.store.append, 0)]
         for write, *values in [*writes, (self.store.add, 1), (self.store.remove,)]:
             for path, only_if in [("a.n", stale), ("a.n", "missing"), ("b", "present")]:
@@ -46,7 +46,9 @@ class Requests(NodeCase):
                     write(path, *values, only_if=only_if)
 
     def test_children_come_in_pages_in_the_order_of_their_appends(self):
-        added = [self.store.append("log", n, attrs={"n": n}) for n in range(3)]
+        added = [self.store.append("log", n, keyed=True) for n in range(3)]
+        for n, own in enumerate(added):
+            self.store.set(f"{own.path}?n", n)
         first = self.store.children("log", limit=2)
         last = self.store.children("log", after=first.after)
         self.assertEqual(
@@ -55,10 +57,10 @@ class Requests(NodeCase):
         )
         self.assertEqual((len(first.rows), last.after), (2, None))
 
-    def test_a_query_has_values_and_marks_bags(self):
+    def test_matches_have_values_and_mark_bags(self):
         self.store.set("o1", {"total": Decimal("1.50"), "items": {"tea": 2}})
         self.assert_same(
-            [(row.path, row.value, row.children) for row in self.store.query("*.*")],
+            [(row.path, row.value, row.children) for row in self.store.matches("*.*")],
             [("o1.total", Decimal("1.50"), 0), ("o1.items", dhlrs.BAG, 1)],
         )
 
@@ -77,7 +79,7 @@ class Requests(NodeCase):
         self.assert_same(self.store.get("sum"), Decimal("1.10"))
 
     def test_history_lists_typed_values_the_newest_first(self):
-        field = self.client.store("field")
+        field = self.connection.store("field")
         for value in (Decimal("1.0"), b"2"):
             field.set("level", value)
         newest, oldest, creation = field.history("level")
@@ -111,7 +113,7 @@ class Requests(NodeCase):
 
     def test_a_store_of_another_node_is_reached_by_its_address(self):
         other = self.closing(Node("--name", "van/main", "--connect", self.node.ws_url))
-        client = self.closing(dhlrs.Client(other.url))
+        client = self.closing(dhlrs.connect(other.url))
         wait_until(lambda: len(client.stores()["stores"]) == 3, "route")
         client.store("shop/main/main").set("a", 1)
         client.store("shop/main/main").transaction([Step.add("a", 1)])
@@ -123,7 +125,7 @@ class Requests(NodeCase):
             return [name for name in vars(kind) if not name.startswith("_")]
 
         async def use():
-            async with dhlrs.AsyncClient(self.node.url) as client:
+            async with dhlrs.connect_async(self.node.url) as client:
                 store = client.store("main")
                 adds = [store.update("n", lambda n: n + 1, default=0) for _ in range(10)]
                 self.assertEqual(sorted(await asyncio.gather(*adds)), list(range(1, 11)))
@@ -133,7 +135,7 @@ class Requests(NodeCase):
                 with self.fails("precondition_failed", 412):
                     await store.remove("n", only_if="missing")
 
-        self.assertEqual(public(dhlrs.AsyncStore), public(dhlrs.Store))
+        self.assertEqual(public(dhlrs.AsyncDocumentStore), public(dhlrs.DocumentStore))
         asyncio.run(use())
 
     def test_the_code_of_the_readme_prints_its_comments(self):
@@ -151,13 +153,13 @@ class Requests(NodeCase):
 
 class Updates(NodeCase):
     def test_an_update_keeps_the_types_and_attributes_of_the_rest(self):
-        self.store.set("o1", {"n": 1, "f": 1.0, "in": {"$dec": "x"}, "gone": 0}, attrs={"a": b"1"})
+        self.store.set("o1", {"n": 1, "f": 1.0, "in": {"$dec": "x"}, "gone": 0})
+        self.store.set("o1?a", b"1")
         self.node.run("set", "//main/o1.at", "2026-01-31T12:00:00.123456789Z", "--type=timestamp")
-        for path in ("o1.n?b", "o1.in?c", "o1.in.$dec?d"):
+        for path in ("o1.n?b", "o1.in?c", "o1.in.#0?d"):
             self.store.set(path, Decimal("1.0"))
         before = self.node.run("export", "--typed", "//main")
 
-        # A patch can write 2, but not null.
         for new, text in ((2, "2"), (None, "null")):
 
             def change(order, new=new):
@@ -181,9 +183,16 @@ class Updates(NodeCase):
                 return dice.choice([rest, dict(reversed(value.items()))])
             return {**value, label: change(value.get(label))}
 
+        def stored(new, old):
+            """An int that replaces a float is stored as a float."""
+            if isinstance(new, dict) and isinstance(old, dict):
+                return {label: stored(child, old.get(label)) for label, child in new.items()}
+            return float(new) if type(new) is int and type(old) is float else new
+
         for _ in range(300):
+            before = self.store.get("a")
             result = self.store.update("a", lambda old: 0 if (new := change(old)) is None else new)
-            self.assert_same(self.store.get("a"), result)
+            self.assert_same(self.store.get("a"), stored(result, before))
         self.store.set("a", {})
         wide = self.store.update("a", lambda _: {str(n): n for n in range(5_000)})
         self.assertEqual(self.store.get("a"), wide)
@@ -195,7 +204,7 @@ class Updates(NodeCase):
         self.assertEqual(self.store.get("m"), {"a": 1})
 
     def test_an_update_of_a_replicated_store_writes_only_the_difference(self):
-        field = self.client.store("field")
+        field = self.connection.store("field")
         field.set("well", {"place": {"at": datetime.now(timezone.utc)}, "level": 1})
         before = field.history("well")
         field.update("well", lambda well: {**well, "level": 2})
@@ -219,7 +228,7 @@ class Updates(NodeCase):
 
     def test_an_update_gives_up_after_its_time(self):
         with self.fails("precondition_failed", 412):
-            self.store.update("n", lambda _: self.store.add("n", 1).number * -1, timeout_s=0.1)
+            self.store.update("n", lambda _: -self.store.add("n", 1), timeout_s=0.1)
         self.assertGreater(self.store.get("n"), 0)
 
     def test_an_error_of_the_function_reaches_the_caller_and_writes_nothing(self):

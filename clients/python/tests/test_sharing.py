@@ -23,10 +23,7 @@ SEATS = 120
 class Sharing(NodeCase):
     def setUp(self):
         super().setUp()
-        self.connection = self.closing(dhlrs.connect(self.node.url))
-        self.documents = self.connection.store("main")
-        for store in (self.store, self.documents):
-            store.set("seats", {f"s{seat}": seat for seat in range(SEATS)})
+        self.store.set("seats", {f"s{seat}": seat for seat in range(SEATS)})
 
     def in_children(self, work, count=1):
         fork = multiprocessing.get_context("fork")
@@ -56,33 +53,31 @@ class Sharing(NodeCase):
         http.headers["Connection"] = "close"
         with ThreadPoolExecutor(8) as pool:
             answers = list(pool.map(lambda seat: http.get(f"{url}/s{seat}").text, range(SEATS)))
-        self.assertEqual(answers, [repr([seat] * 5) for seat in range(SEATS)])
+        self.assertEqual(answers, [repr([seat] * 3) for seat in range(SEATS)])
 
     def test_forked_children_get_their_own_answers(self):
         def work(seat):
-            for store in [self.store, self.documents] * 20:
-                self.assertEqual(store.get(f"seats.s{seat}"), seat)
+            for _ in range(40):
+                self.assertEqual(self.store.get(f"seats.s{seat}"), seat)
 
         self.in_children(work, 5)
         work(9)
 
     def test_a_child_has_its_own_watches_and_leaves_those_of_its_parent(self):
-        watches = [self.closing(store.watch("seats.s1")) for store in (self.store, self.documents)]
-        self.assertEqual([next(watch).value for watch in watches], [1, 1])
-        unbegun = self.documents.follow("seats.s2")
+        watch = self.closing(self.store.watch("seats.s1"))
+        self.assertEqual(next(watch).value, 1)
+        unbegun = self.store.follow("seats.s2")
 
         def work(_):
-            for watch in watches:
-                with self.assertRaisesRegex(RuntimeError, "parent process"):
-                    next(watch)
+            with self.assertRaisesRegex(RuntimeError, "parent process"):
+                next(watch)
             self.assertEqual(next(unbegun), 2)
             self.connection.close()
-            self.client.close()
 
         with self.assertNoLogs("dhlrs"):
             self.in_children(work)
-            self.documents.set("seats.s1", "taken")
-            self.assertEqual([next(watch).value for watch in watches], ["taken"] * 2)
+            self.store.set("seats.s1", "taken")
+            self.assertEqual(next(watch).value, "taken")
 
     def test_a_child_of_an_event_loop_leaves_the_watch_of_its_parent(self):
         async def child(connection, watch):
@@ -102,8 +97,7 @@ class Sharing(NodeCase):
                 self.assertEqual((await anext(watch)).value, before + 1)
 
         with self.assertNoLogs("dhlrs"):
-            for opener in (dhlrs.connect_async, dhlrs.AsyncClient):
-                asyncio.run(parent(opener(self.node.url)))
+            asyncio.run(parent(dhlrs.connect_async(self.node.url)))
 
     def test_a_child_neither_holds_nor_releases_the_lock_of_its_parent(self):
         def work(_):
@@ -111,20 +105,19 @@ class Sharing(NodeCase):
             block.close()
 
         with contextlib.ExitStack() as block:
-            lock = block.enter_context(self.documents.lock("door"))
+            lock = block.enter_context(self.store.lock("door"))
             self.in_children(work)
-            self.documents.set("seats.s0", "taken", only_if=lock)
+            self.store.set("seats.s0", "taken", only_if=lock)
 
     def test_more_threads_than_sockets_lose_no_write(self):
         def work(seat):
-            for store in (self.store, self.documents):
-                store.add("sold", 1)
-                store.update(f"seats.s{seat}", lambda number: number + 1)
+            self.store.add("sold", 1)
+            self.store.update(f"seats.s{seat}", lambda number: number + 1)
 
         with ThreadPoolExecutor(SEATS) as pool:
             list(pool.map(work, range(SEATS)))
-        seats = {f"s{seat}": seat + 2 for seat in range(SEATS)}
-        self.assertEqual(self.store.get(), {"seats": seats, "sold": 2 * SEATS})
+        seats = {f"s{seat}": seat + 1 for seat in range(SEATS)}
+        self.assertEqual(self.store.get(), {"seats": seats, "sold": SEATS})
 
     def test_gathered_writes_all_arrive_and_the_newest_stays(self):
         async def write(connection):
@@ -134,6 +127,5 @@ class Sharing(NodeCase):
                 await asyncio.gather(*(store.set(f"rows.r{n // 3}", n) for n in range(1_200)))
                 return await store.get("rows")
 
-        for opener in (dhlrs.connect_async, dhlrs.AsyncClient):
-            rows = asyncio.run(write(opener(self.node.url)))
-            self.assertEqual(rows, {f"r{n // 3}": n for n in range(1_200)})
+        rows = asyncio.run(write(dhlrs.connect_async(self.node.url)))
+        self.assertEqual(rows, {f"r{n // 3}": n for n in range(1_200)})

@@ -75,58 +75,54 @@ class Values(NodeCase):
 
     def test_labels_that_look_like_types_stay_labels(self):
         for label in ("$dec", "$dt", "$b64", "$f", "$bag", "$value", "$branch", "attrs"):
-            self.store.set("a", {label: "1.5"}, attrs={label: "2.5"})
+            self.store.set("", {"a": {label: "1.5"}})
+            self.store.set(f"a?{label}", "2.5")
             self.assertEqual(self.store.get(), {"a": {label: "1.5"}})
-            self.assertEqual(self.store.get("a?"), {label: "2.5"})
-            self.assertEqual(self.store.query("*?")[0].value, {label: "2.5"})
+            self.assertEqual(self.store.get(f"a?{label}"), "2.5")
+            self.assertEqual(self.store.matches("*?")[0].value, {label: "2.5"})
+            self.store.remove("a")
 
-    def test_patches_and_steps_refuse_values_that_the_node_would_misread(self):
-        for value in ({"a": {"$dec": "1.5"}}, {"a": [Decimal(1)]}):
-            self.assertRaises(ValueError, self.store.patch, "a", value)
-            self.assertRaises(ValueError, dhlrs.Step.set, "a", value)
-
-    def test_a_list_of_records_becomes_a_numbered_bag(self):
-        self.store.set("a", [{"n": 1}, [2], 3])
-        self.assertEqual(self.store.get("a"), {"0": {"n": 1}, "1": [2], "2": 3})
+    def test_patches_and_steps_keep_values_that_look_like_types(self):
+        for value in ({"a": {"$dec": "1.5"}}, {"a": {"$$dec": 1}}, {"a": [Decimal(1)]}):
+            self.store.set("", {})
+            self.store.patch("patched", value)
+            self.store.transaction([dhlrs.Step.set("set", value)])
+            self.assert_same(self.store.get(), {"patched": value, "set": value})
 
     def test_uuids_and_dates_become_text_and_dataclasses_records(self):
-        documents = self.closing(dhlrs.connect(self.node.url)).store("main")
         stay = Stay(UUID(GUEST), [Night(date(987, 6, 5), Decimal("80.00"))])
-        for store in (self.store, documents):
-            store.set("", {"set": stay})
-            store.patch("patched", {UUID(GUEST): stay})
-            store.transaction([dhlrs.Step.set("step", stay)])
-            store.update("updated", lambda _: stay)
-            for path in ("set", ["patched", UUID(GUEST)], "step", "updated"):
-                self.assertEqual(store.get(path)["guest"], GUEST)
-                night = store.get(path)["nights"][0 if store is documents else "0"]
-                self.assert_same(night, {"day": "0987-06-05", "price": Decimal("80.00")})
+        self.store.set("", {"set": stay})
+        self.store.patch("patched", {UUID(GUEST): stay})
+        self.store.transaction([dhlrs.Step.set("step", stay)])
+        self.store.update("updated", lambda _: stay)
+        night = {"day": "0987-06-05", "price": Decimal("80.00")}
+        for path in ("set", ["patched", UUID(GUEST)], "step", "updated"):
+            self.assert_same(self.store.get(path), {"guest": GUEST, "nights": [night]})
 
     def test_a_query_takes_uuids_and_dates(self):
-        store = self.closing(dhlrs.connect(self.node.url)).store("main")
-        store.set("", {f"n{n}": {"day": date(2026, n, 1), "by": UUID(GUEST)} for n in (9, 10)})
+        self.store.set("", {f"n{n}": {"day": date(2026, n, 1), "by": UUID(GUEST)} for n in (9, 10)})
         args = {"day": date(2026, 9, 30), "by": UUID(GUEST)}
-        found = store.query("*", where="day > $day and by == $by", args=args)
+        found = self.store.query("*", where="day > $day and by == $by", args=args)
         self.assertEqual([row.label for row in found.rows], ["n10"])
 
     def test_rows_in_a_dataclass_keep_their_files_through_an_update(self):
-        store = self.closing(dhlrs.connect(self.node.url)).store("main")
-        store.set("stay", {"nights": [{"n": 1}, {"n": 2}]})
+        self.store.set("stay", {"nights": [{"n": 1}, {"n": 2}]})
         for index, content in enumerate([b"first", b"second"]):
-            store.attach(f"stay.nights.#{index}.bill", content)
-        stay = store.update("stay", lambda old: Stay(UUID(GUEST), [{**old["nights"][1], "n": 1}]))
+            self.store.attach(f"stay.nights.#{index}.bill", content)
+        stay = self.store.update(
+            "stay", lambda old: Stay(UUID(GUEST), [{**old["nights"][1], "n": 1}])
+        )
         self.assertEqual(stay, Stay(UUID(GUEST), [{"n": 1, "bill": None}]))
-        self.assertEqual(store.fetch("stay.nights.#0.bill"), b"second")
+        self.assertEqual(self.store.fetch("stay.nights.#0.bill"), b"second")
 
 
 class Paths(NodeCase):
     def test_path_of_makes_a_pattern_below_any_label(self):
-        store = self.closing(dhlrs.connect(self.node.url)).store("main")
         users = ["oidc|li.wei@example.com", "*", "#0", "a/b?c&d=e\\", UUID(GUEST)]
         for user in users:
-            store.set(["carts", user, "c1"], str(user))
+            self.store.set(["carts", user, "c1"], str(user))
         for user in users:
-            rows = store.query(dhlrs.path_of(["carts", user]) + ".*").rows
+            rows = self.store.query(dhlrs.path_of(["carts", user]) + ".*").rows
             self.assertEqual([row.value for row in rows], [str(user)])
         self.assertRaisesRegex(TypeError, "list of labels", dhlrs.path_of, "*")
 
@@ -136,11 +132,13 @@ class Paths(NodeCase):
             self.store.set([label, label], label)
             self.assertEqual(self.store.get([label, label]), label)
         self.assertEqual(self.store.get(), {label: {label: label} for label in labels})
-        rows = self.store.children(["."]).rows + self.store.query("*.*")
+        rows = self.store.children(["."]).rows + self.store.matches("*.*")
         self.assertEqual([self.store.get(row.path) for row in rows], [".", *labels])
 
     def test_a_text_has_the_syntax_of_the_command_line(self):
-        self.store.set(r"users.ana@example\.org", 1, attrs={"a": 2, "b": 3, "c": 4})
+        self.store.set(r"users.ana@example\.org", 1)
+        for name, value in {"a": 2, "b": 3, "c": 4}.items():
+            self.store.set(rf"users.ana@example\.org?{name}", value)
         self.assertEqual(self.store.get("users.#0"), 1)
         self.assertEqual(self.store.get("users.#a=2?b"), 3)
         self.assertEqual(self.store.get("users.#0?a&c"), {"a": 2, "c": 4})
@@ -155,8 +153,8 @@ class Paths(NodeCase):
 
     def test_a_pattern_is_no_path_and_a_path_no_pattern(self):
         self.assertRaisesRegex(ValueError, "query", self.store.get, "a.*")
-        self.assertRaisesRegex(ValueError, "get", self.store.query, r"a.\*")
+        self.assertRaisesRegex(ValueError, "get", self.store.matches, r"a.\*")
 
     def test_an_address_has_one_part_or_three(self):
         for address in ("", "a/b", "//main", "a/b/c/d"):
-            self.assertRaises(ValueError, self.client.store, address)
+            self.assertRaises(ValueError, self.connection.store, address)

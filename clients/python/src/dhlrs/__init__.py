@@ -3,12 +3,10 @@
     with dhlrs.connect("http://127.0.0.1:7480") as node:
         node.store("main").set("orders.o1.status", "paid")
 
-It keeps no cache. `Client` and `AsyncClient` speak the first form of the API.
+It keeps no cache.
 """
 
-from ._async import AsyncClient, AsyncStore
 from ._async_connection import AsyncConnection, AsyncDocumentStore, connect_async
-from ._blocking import Client, Store
 from ._connection import Connection, DocumentStore, connect
 from ._errors import Error
 from ._notes import Note
@@ -16,7 +14,6 @@ from ._paths import Path, path_of
 from ._records import (
     Appended,
     Attached,
-    Change,
     Condition,
     Document,
     Event,
@@ -26,7 +23,6 @@ from ._records import (
     Lock,
     Page,
     Patched,
-    Reading,
     Record,
     Removed,
     Revision,
@@ -38,13 +34,9 @@ from ._values import BAG, Timestamp
 __all__ = [
     "BAG",
     "Appended",
-    "AsyncClient",
     "AsyncConnection",
     "AsyncDocumentStore",
-    "AsyncStore",
     "Attached",
-    "Change",
-    "Client",
     "Condition",
     "Connection",
     "Document",
@@ -59,13 +51,11 @@ __all__ = [
     "Page",
     "Patched",
     "Path",
-    "Reading",
     "Record",
     "Removed",
     "Revision",
     "Row",
     "Step",
-    "Store",
     "Timestamp",
     "connect",
     "connect_async",

@@ -2,23 +2,31 @@
 
 import asyncio
 import contextlib
+import functools
+import inspect
+import itertools
 import ssl
-from collections.abc import AsyncGenerator, Sequence
-from typing import Any, final
+import sys
+from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
+from typing import Any, Concatenate, ParamSpec, TypeVar, final
 
-from . import _document_plans, _following, _plans
+from . import _following, _reads, _writes
 from ._async_driver import LINGER_S_MAX, AsyncDriver
-from ._async_methods import DrivenStore, reading, writing
 from ._bearer import AsyncToken
 from ._errors import Error
 from ._local import PerLoop
 from ._locks import TTL_S, Claim
 from ._nodes import RETRY_S, Nodes
 from ._paths import Address, Path
-from ._present_user import PresentUser
-from ._protocol import TIMEOUT_S
+from ._present_user import Caller, PresentUser
+from ._protocol import TIMEOUT_S, Plan
 from ._records import Event, Lock, Record
 from ._streams import Streams
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+_calls = itertools.count()
 
 
 def connect_async(
@@ -43,18 +51,18 @@ class AsyncConnection:
     """A `Connection` for asyncio, with the same methods."""
 
     def __init__(self, nodes: Nodes) -> None:
-        self._driver = PerLoop(lambda: AsyncDriver(nodes.settings, nodes.repeat))
+        self._driver = PerLoop(lambda: AsyncDriver(nodes))
         self._streams = PerLoop(lambda: Streams(nodes))
         self._user = PresentUser.of(nodes.settings)
 
     def store(self, address: str) -> "AsyncDocumentStore":
-        return AsyncDocumentStore(self, Address(address, "/v2"))
+        return AsyncDocumentStore(self, Address(address))
 
     async def stores(self) -> dict[str, Any]:
-        return await self._driver.get().run(_plans.document("/v2/stores"))
+        return await self._driver.get().run(_reads.document("/v2/stores"))
 
     async def status(self) -> dict[str, Any]:
-        return await self._driver.get().run(_plans.document("/v2/status"))
+        return await self._driver.get().run(_reads.document("/v2/status"))
 
     async def aclose(self) -> None:
         """Stops the watches, waits for the writes that have begun, and closes the sockets."""
@@ -68,42 +76,86 @@ class AsyncConnection:
         await self._driver.get().aclose(finishes_writes=raised is None)
 
 
-class AsyncDocumentStore(DrivenStore):
+def _reading(
+    plan: Callable[Concatenate[Address, P], Plan[T]],
+) -> Callable[Concatenate["AsyncDocumentStore", P], Coroutine[Any, Any, T]]:
+    @functools.wraps(plan)
+    async def method(self: "AsyncDocumentStore", /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await self._driver.get().run(plan(self._address, *args, **kwargs))
+
+    return method
+
+
+def _writing(
+    plan: Callable[Concatenate[Address, P], Plan[T]],
+) -> Callable[Concatenate["AsyncDocumentStore", P], Coroutine[Any, Any, T]]:
+    """The method numbers its calls and notes their user. An `async def` would do so too late."""
+
+    @functools.wraps(plan)
+    async def write(
+        self: "AsyncDocumentStore",
+        call: int,
+        caller: Caller | None,
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> T:
+        steps = plan(self._address, *args, **kwargs)
+        return await self._driver.get().write(call, self._address, steps, caller)
+
+    @functools.wraps(plan)
+    def method(
+        self: "AsyncDocumentStore", /, *args: P.args, **kwargs: P.kwargs
+    ) -> Coroutine[Any, Any, T]:
+        caller = self._user.caller_soon() if self._user else None
+        return write(self, next(_calls), caller, *args, **kwargs)
+
+    # Mocks and frameworks ask whether they must await a method.
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(method)
+    else:
+        vars(method)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return method
+
+
+class AsyncDocumentStore:
     """A `DocumentStore` for asyncio, with the same methods."""
 
     def __init__(self, connection: AsyncConnection, address: Address) -> None:
-        super().__init__(connection._driver, address, connection._user)
+        self._address = address
+        self._driver = connection._driver
+        self._user = connection._user
         self._streams = connection._streams
 
-    get = reading(_document_plans.get)
-    read = reading(_document_plans.read)
-    query = reading(_document_plans.query)
-    conflicts = reading(_document_plans.conflicts)
-    why = reading(_document_plans.why)
-    token = reading(_document_plans.token)
-    patch = writing(_document_plans.patch)
-    append = writing(_document_plans.append)
-    insert = writing(_document_plans.insert)
-    move = writing(_document_plans.move)
-    restore_record = writing(_document_plans.restore_record)
-    dismiss_records = writing(_document_plans.dismiss_records)
-    add = writing(_document_plans.add)
-    update = writing(_document_plans.update)
-    transaction = writing(_document_plans.transaction)
-    remove_where = writing(_document_plans.remove_where)
-    expire = writing(_document_plans.expire)
-    time_to_live = reading(_document_plans.time_to_live)
-    set = writing(_document_plans.replace)
-    matches = reading(_plans.query)
-    children = reading(_plans.children)
-    history = reading(_plans.history)
-    remove = writing(_plans.remove)
-    attach = writing(_plans.attach)
-    fetch = reading(_plans.fetch)
-    fetch_into = reading(_plans.fetch_into)
+    get = _reading(_reads.get)
+    read = _reading(_reads.read)
+    query = _reading(_reads.query)
+    conflicts = _reading(_reads.conflicts)
+    why = _reading(_reads.why)
+    token = _reading(_reads.token)
+    patch = _writing(_writes.patch)
+    append = _writing(_writes.append)
+    insert = _writing(_writes.insert)
+    move = _writing(_writes.move)
+    restore_record = _writing(_writes.restore_record)
+    dismiss_records = _writing(_writes.dismiss_records)
+    add = _writing(_writes.add)
+    update = _writing(_writes.update)
+    transaction = _writing(_writes.transaction)
+    remove_where = _writing(_writes.remove_where)
+    expire = _writing(_writes.expire)
+    time_to_live = _reading(_reads.time_to_live)
+    set = _writing(_writes.replace)
+    matches = _reading(_reads.matches)
+    children = _reading(_reads.children)
+    history = _reading(_reads.history)
+    remove = _writing(_writes.remove)
+    attach = _writing(_writes.attach)
+    fetch = _reading(_reads.fetch)
+    fetch_into = _reading(_reads.fetch_into)
 
     async def query_all(self, pattern: str, **query: Any) -> AsyncGenerator[Record, None]:
-        page: dict[str, Any] | None = _document_plans.first_page(query)
+        page: dict[str, Any] | None = _reads.first_page(query)
         while page is not None:
             found = await self.query(pattern, **page)
             for row in found.rows:

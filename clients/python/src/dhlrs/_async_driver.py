@@ -10,14 +10,14 @@ import httpx
 from . import _protocol
 from ._async_sockets import AsyncSockets
 from ._batches import Batches
-from ._bearer import Renewal
 from ._direct import Direct
 from ._errors import Error
+from ._nodes import Nodes
 from ._order import Order, Turn, let_tasks_start
 from ._paths import Address
 from ._pool import REQUESTS_MAX, Pool
 from ._present_user import Caller, PresentUser
-from ._protocol import LANES, Answer, Attempts, Pause, Plan, Request
+from ._protocol import LANES, Answer, Pause, Plan, Request
 from ._scopes import scope_of
 
 T = TypeVar("T")
@@ -29,13 +29,13 @@ LINGER_S_MAX = 0.5
 class AsyncDriver:
     """Runs the plans of one event loop."""
 
-    def __init__(self, settings: dict[str, Any], attempts: Attempts = _protocol.once) -> None:
-        self.pool = Pool(httpx.AsyncClient, settings)
-        self._direct = Direct(settings, self.pool)
+    def __init__(self, nodes: Nodes) -> None:
+        settings = nodes.settings
+        self._pool = Pool(httpx.AsyncClient, settings)
+        self._direct = Direct(settings, self._pool)
         self._sockets = AsyncSockets()
         self._batches = Batches(self._send, settings["timeout"].read)
-        self._attempts = attempts
-        self.renewal: Renewal | None = settings.get("auth")
+        self._nodes = nodes
         self._user = PresentUser.of(settings)
         self._slots = {lane: asyncio.Semaphore(REQUESTS_MAX) for lane in LANES}
         self._order = Order()
@@ -85,7 +85,7 @@ class AsyncDriver:
             if finishes_writes:
                 await self.finish_writes()
         finally:
-            for http in self.pool.retire():
+            for http in self._pool.retire():
                 await http.aclose()
             await self._sockets.aclose()
 
@@ -102,7 +102,7 @@ class AsyncDriver:
         request.callers = callers
         # A request keeps its slot between attempts: its key could expire in the queue.
         async with self._slots[request.lane]:
-            return await _drive(self._attempts(request), self._batches.execute)
+            return await _drive(self._nodes.repeat(request), self._batches.execute)
 
     async def _send(self, request: Request) -> Answer:
         exchange = self._direct.prepare(request)
@@ -110,7 +110,7 @@ class AsyncDriver:
             answer := self._direct.answer(exchange, await self._sockets.send(exchange))
         ):
             return answer
-        with self.pool.lend() as http:
+        with self._pool.lend() as http:
             return await _execute(http, request, was_refused=exchange is not None)
 
 

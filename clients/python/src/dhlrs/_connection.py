@@ -7,7 +7,7 @@ import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Sequence
 from typing import Any, Concatenate, ParamSpec, TypeVar, final
 
-from . import _document_plans, _following, _plans
+from . import _following, _reads, _writes
 from ._background import Background
 from ._bearer import Token
 from ._driver import Driver
@@ -48,21 +48,21 @@ class Connection:
     """Returned by `connect`. Threads can share it, and a forked process opens its own sockets."""
 
     def __init__(self, nodes: Nodes) -> None:
-        self._driver = PerProcess(lambda: Driver(nodes.settings, nodes.repeat))
+        self._driver = PerProcess(lambda: Driver(nodes))
         self._streams = streams = PerLoop(lambda: Streams(nodes))
         self._background = PerProcess(lambda: Background(streams))
 
     def store(self, address: str) -> "DocumentStore":
         """The store `STORE` of this node, or `MACHINE/PROCESS/STORE`."""
-        return DocumentStore(self, Address(address, "/v2"))
+        return DocumentStore(self, Address(address))
 
     def stores(self) -> dict[str, Any]:
         """The stores that the node reaches: `node`, `stores`, and the `unanswered` nodes."""
-        return self._run(_plans.document("/v2/stores"))
+        return self._run(_reads.document("/v2/stores"))
 
     def status(self) -> dict[str, Any]:
         """The status of the node, with its stores and peers."""
-        return self._run(_plans.document("/v2/status"))
+        return self._run(_reads.document("/v2/status"))
 
     def close(self) -> None:
         """Closes this process's watches and sockets."""
@@ -99,32 +99,32 @@ class DocumentStore:
         self._connection = connection
         self._address = address
 
-    get = _method(_document_plans.get)
-    read = _method(_document_plans.read)
-    query = _method(_document_plans.query)
-    conflicts = _method(_document_plans.conflicts)
-    why = _method(_document_plans.why)
-    token = _method(_document_plans.token)
-    patch = _method(_document_plans.patch)
-    append = _method(_document_plans.append)
-    insert = _method(_document_plans.insert)
-    move = _method(_document_plans.move)
-    restore_record = _method(_document_plans.restore_record)
-    dismiss_records = _method(_document_plans.dismiss_records)
-    add = _method(_document_plans.add)
-    update = _method(_document_plans.update)
-    transaction = _method(_document_plans.transaction)
-    remove_where = _method(_document_plans.remove_where)
-    expire = _method(_document_plans.expire)
-    time_to_live = _method(_document_plans.time_to_live)
-    set = _method(_document_plans.replace)
-    matches = _method(_plans.query)
-    children = _method(_plans.children)
-    history = _method(_plans.history)
-    remove = _method(_plans.remove)
-    attach = _method(_plans.attach)
-    fetch = _method(_plans.fetch)
-    fetch_into = _method(_plans.fetch_into)
+    get = _method(_reads.get)
+    read = _method(_reads.read)
+    query = _method(_reads.query)
+    conflicts = _method(_reads.conflicts)
+    why = _method(_reads.why)
+    token = _method(_reads.token)
+    patch = _method(_writes.patch)
+    append = _method(_writes.append)
+    insert = _method(_writes.insert)
+    move = _method(_writes.move)
+    restore_record = _method(_writes.restore_record)
+    dismiss_records = _method(_writes.dismiss_records)
+    add = _method(_writes.add)
+    update = _method(_writes.update)
+    transaction = _method(_writes.transaction)
+    remove_where = _method(_writes.remove_where)
+    expire = _method(_writes.expire)
+    time_to_live = _method(_reads.time_to_live)
+    set = _method(_writes.replace)
+    matches = _method(_reads.matches)
+    children = _method(_reads.children)
+    history = _method(_reads.history)
+    remove = _method(_writes.remove)
+    attach = _method(_writes.attach)
+    fetch = _method(_reads.fetch)
+    fetch_into = _method(_reads.fetch_into)
 
     def query_all(self, pattern: str, **query: Any) -> Generator[Record, None, None]:
         """Yields all records of a query. It takes the options of `query`; `limit` is the page size.
@@ -132,7 +132,7 @@ class DocumentStore:
         Each page is read at its own revision, so a record whose sort value changes meanwhile can
         be missed or returned twice.
         """
-        page: dict[str, Any] | None = _document_plans.first_page(query)
+        page: dict[str, Any] | None = _reads.first_page(query)
         while page is not None:
             found = self.query(pattern, **page)
             yield from found.rows

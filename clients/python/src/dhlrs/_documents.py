@@ -1,4 +1,4 @@
-"""JSON below `/v2`, which comes back as it was written."""
+"""Documents as JSON, which comes back as it was written."""
 
 import contextlib
 import re

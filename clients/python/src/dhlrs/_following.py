@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import AsyncGenerator
 from typing import Any, cast
 
-from . import _document_plans, _documents, _paths, _values
+from . import _documents, _paths, _reads, _values
 from ._local import PerLoop
 from ._paths import Address, Path
 from ._protocol import Request
@@ -19,7 +19,7 @@ async def follow(
     last = None
     should_warn = query.get("limit") is None and query.get("after") is None
     if is_query := _paths.is_pattern(path) or bool(query.keys() - {"files"}):
-        request = cast(Request, next(_document_plans.query(store, _paths.text_of(path), **query)))
+        request = cast(Request, next(_reads.query(store, _paths.text_of(path), **query)))
         options = request.target().partition("?")[2]
     async with contextlib.aclosing(streams.get().events(f"{store.url(path)}?{options}")) as events:
         async for event in events:
@@ -28,10 +28,10 @@ async def follow(
             last = event.data
             if is_query:
                 revision = Revision.parse(event.id)
-                found = _document_plans.found_of(_paths.text_of(path), event.json(), revision)
+                found = _reads.found_of(_paths.text_of(path), event.json(), revision)
                 if found.more and should_warn:
                     should_warn = False
-                    _document_plans.warn_of_cut(_paths.text_of(path), found)
+                    _reads.warn_of_cut(_paths.text_of(path), found)
                 yield found
             else:
                 yield _documents.decode(event.json())

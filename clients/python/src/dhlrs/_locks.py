@@ -11,13 +11,12 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ._document_plans import time_to_live
 from ._errors import Error
 from ._local import process
 from ._paths import Address, Path, names_attributes, text_of
-from ._plans import duration_of, write
 from ._protocol import Pause, Plan, Request
 from ._records import Lock
+from ._writes import duration_of, write
 
 TTL_S = 15.0
 """The default time for which a lock outlives a holder that has died."""
@@ -77,10 +76,6 @@ class Claim:
                     yield from self._renew()
                 return Lock(token, self._holder, self._renewed_s + _HELD_SHARE * self._ttl_s)
             except Error as error:
-                if self._is_limited and error.kind == "no_url":
-                    # The usual retries pass over a member without `/v2`.
-                    self._is_limited = False
-                    continue
                 # An outage from the start may be a wrong address, so it must have an end.
                 self._has_reached_store |= error.status == 412 or error.kind == "overloaded"
                 is_patient = self._has_reached_store or self._is_limited
@@ -140,39 +135,9 @@ class Claim:
         if self._is_limited:
             request = replace(request, is_retried=False)
             timeout_s = min(timeout_s, left_s + _HOLD_S)
-        try:
-            answer = yield replace(request, timeout_s=timeout_s)
-        except Error as error:
-            last = error.__cause__ if isinstance(error.__cause__, Error) else error
-            if last.kind not in ("usage", "unsupported"):
-                raise
-        else:
-            self._has_reached_store = True
-            return int(answer.json["revision"])
-        return (yield from self._poll(until_s))
-
-    def _poll(self, until_s: float) -> Plan[int]:
-        """Asks a node of 47a1107, which has no queue. If the lock is held, fails once it is free."""
-        try:
-            answer = yield write("PUT", self._url, "held", self._body, "missing", None, self._ttl_s)
-            return int(answer.json["revision"])
-        except Error as error:
-            if error.status != 412:
-                raise
+        answer = yield replace(request, timeout_s=timeout_s)
         self._has_reached_store = True
-        pauses = _pauses()
-        try:
-            while (yield from time_to_live(self._store, self._path)) is not None:
-                if time.monotonic() >= until_s:
-                    break
-                yield next(pauses)
-            else:
-                hint = "a lock needs a path of its own"
-                raise Error("exists", f"{self._path} is not a lock: it has no TTL", hint, 409)
-        except Error as error:
-            if error.kind != "missing":
-                raise
-        raise Error("precondition_failed", f"another holder has the lock {self._path}", None, 412)
+        return int(answer.json["revision"])
 
     def _renew(self) -> Plan[None]:
         began_s = time.monotonic()

@@ -38,7 +38,7 @@ class Nodes:
         timeout_s: float,
         retry_s: float,
         tls: ssl.SSLContext | None,
-        present_user: bool = False,
+        present_user: bool,
     ) -> None:
         given = [urls] if isinstance(urls, str) else urls
         self._urls = list(dict.fromkeys(url.rstrip("/") for url in given))
@@ -118,16 +118,8 @@ class Nodes:
                     return (yield from self._read(keyed))
                 return (yield from self._send(keyed))
             except Error as error:
-                if error.kind == "unsupported" and key and not is_in_doubt:
-                    return (
-                        yield from self._send(
-                            request.attempt(node, request.headers, request.timeout_s)
-                        )
-                    )
-                if error.kind == "no_url":
-                    error.hint = "check the URL; a node of an earlier version needs `Client(url)`"
                 is_in_doubt |= error.kind == "outcome_unknown"
-                if self.may_pass(error):
+                if may_pass(error):
                     self.leave(node)
                     yield Pause(random.uniform(pause_s / 4, pause_s))
                     pause_s = min(2 * pause_s, _PAUSE_S_MAX)
@@ -161,7 +153,7 @@ class Nodes:
         try:
             answer = yield request
         except Error as error:
-            if not self.may_pass(error):
+            if not may_pass(error):
                 self._answered_s = time.time()
             raise
         self._answered_s = time.time()
@@ -169,11 +161,10 @@ class Nodes:
             self._leaders.rule_out(request.url, request.node, answer.leader)
         return answer
 
-    def may_pass(self, error: Error) -> bool:
-        if error.kind == "no_url":
-            # During an upgrade, another member may have `/v2`.
-            return len(self._urls) > 1
-        return error.status in (None, 502, 503, 504) and error.kind not in ("resolver", "no_blob")
+
+def may_pass(error: Error) -> bool:
+    """Whether a later attempt, or another member, may succeed."""
+    return error.status in (None, 502, 503, 504) and error.kind not in ("resolver", "no_blob")
 
 
 def _is_alive(node: str) -> Plan[bool]:

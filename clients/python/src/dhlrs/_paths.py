@@ -46,11 +46,6 @@ def names_attributes(path: Path) -> bool:
     return "?" in _unescaped(path)
 
 
-def names_several_attributes(path: Path) -> bool:
-    _, mark, names = _unescaped(path).partition("?")
-    return bool(mark) and (not names or "&" in names)
-
-
 def has_stray_slash(path: str) -> bool:
     return "/" in _UPWARDS.sub("", _unescaped(path))
 
@@ -78,11 +73,11 @@ def _unescaped(path: Path) -> str:
 class Address:
     """A store of the client's node, `STORE`, or of another one, `MACHINE/PROCESS/STORE`."""
 
-    def __init__(self, text: str, prefix: str = "") -> None:
+    def __init__(self, text: str) -> None:
         *node, self._store = parts = [_segment(part) for part in text.split("/")]
         if len(parts) not in (1, 3) or "" in parts:
             raise ValueError(f"{text!r} is neither STORE nor MACHINE/PROCESS/STORE")
-        self._node = "/".join([prefix, "nodes", *node]) if node else prefix
+        self._node = "/".join(["/v2/nodes", *node]) if node else "/v2"
         self.root_url = f"{self._node}/stores/{self._store}"
 
     def url(self, path: Path) -> str:

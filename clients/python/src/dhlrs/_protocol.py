@@ -8,7 +8,7 @@ import ipaddress
 import json
 import ssl
 import time
-from collections.abc import Callable, Generator, Mapping, Sequence
+from collections.abc import Generator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import IO, Any, Literal, TypeAlias, TypeVar
 from urllib.parse import unquote, urlencode
@@ -167,12 +167,6 @@ class Answer:
 
 T = TypeVar("T")
 Plan: TypeAlias = Generator[Request | Pause, Answer, T]
-Attempts: TypeAlias = Callable[[Request], Plan[Answer]]
-"""Plans the attempts of one request."""
-
-
-def once(request: Request) -> Plan[Answer]:
-    return (yield request)
 
 
 def settings(
@@ -180,7 +174,7 @@ def settings(
     token: AsyncToken,
     timeout_s: float,
     tls: ssl.SSLContext | None,
-    present_user: bool = False,
+    present_user: bool,
 ) -> dict[str, Any]:
     """The arguments of an httpx client."""
     bases = [httpx.URL(url) for url in urls]

@@ -13,7 +13,7 @@ class _Outcome:
     """The further facts in the revision that a write returns. They are no fields of it."""
 
     changed: bool | None = None
-    """Whether the write changed anything. `None` for a retry, and with a node of 0.1.2."""
+    """Whether the write changed anything. `None` for a retry."""
     replaced: tuple[str, ...] = ()
     """The paths of the first bags that a value has replaced."""
     notes: tuple[Note, ...] = ()
@@ -88,15 +88,6 @@ Condition: TypeAlias = Literal["missing", "present"] | Revision | Lock
 
 
 @dataclass(frozen=True)
-class Reading:
-    """A value or a branch, the attributes of its top bag node, and the revision of the read."""
-
-    value: Any
-    attrs: dict[str, Any]
-    revision: Revision
-
-
-@dataclass(frozen=True)
 class Row:
     """A child of a bag, or a match of a pattern."""
 
@@ -141,23 +132,6 @@ class Attached:
     """The hash of the content."""
     size_bytes: int
     revision: Revision
-
-
-@dataclass(frozen=True)
-class Change:
-    """The new state of one bag node."""
-
-    path: str
-    """From the root of the store, with escapes."""
-    value: Any
-    """`BAG` for a bag, whose children have their own changes. `None` if `removed`."""
-    attrs: dict[str, Any]
-    """All its attributes."""
-    removed: bool
-    reason: str | None
-    revision: Revision
-    from_state: bool
-    """Whether it comes from a read of the present state, and not from one write."""
 
 
 @dataclass(frozen=True)

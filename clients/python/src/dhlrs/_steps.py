@@ -7,7 +7,6 @@ from typing import Any
 from ._documents import encode
 from ._paths import Path, text_of
 from ._records import Condition, Lock
-from ._values import encode_plain
 
 
 @dataclass(frozen=True)
@@ -19,7 +18,7 @@ class Step:
     @staticmethod
     def set(path: Path, value: Any, *, only_if: Condition | None = None) -> "Step":
         """Replaces a value or a branch."""
-        return _step("set", path, only_if, value=encode_plain(value))
+        return _step("set", path, only_if, value=encode(value))
 
     @staticmethod
     def remove(path: Path, *, only_if: Condition | None = None) -> "Step":
@@ -29,7 +28,7 @@ class Step:
     @staticmethod
     def add(path: Path, amount: float | Decimal, *, only_if: Condition | None = None) -> "Step":
         """Adds to a counter, after all other steps."""
-        return _step("add", path, only_if, value=encode_plain(amount))
+        return _step("add", path, only_if, value=encode(amount))
 
     @staticmethod
     def insert(
@@ -41,7 +40,7 @@ class Step:
         after: str | None = None,
         only_if: Condition | None = None,
     ) -> "Step":
-        """Adds an item to a list, as `DocumentStore.insert` does. It needs a store of `connect`."""
+        """Adds an item to a list, as `DocumentStore.insert` does."""
         position = _given(at=at, before=before, after=after)
         return _step("insert", path, only_if, value=encode(value), **position)
 
@@ -55,7 +54,7 @@ class Step:
         after: str | None = None,
         only_if: Condition | None = None,
     ) -> "Step":
-        """Moves an item, as `DocumentStore.move` does. It needs a store of `connect`."""
+        """Moves an item, as `DocumentStore.move` does."""
         target = None if to is None else text_of(to)
         return _step("move", path, only_if, **_given(to=target, at=at, before=before, after=after))
 

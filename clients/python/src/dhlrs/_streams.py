@@ -16,14 +16,16 @@ from ._async_driver import opened
 from ._bearer import Renewal
 from ._errors import Error
 from ._local import check_watcher, process
-from ._nodes import Nodes
+from ._nodes import Nodes, may_pass
 from ._present_user import PresentUser
-from ._watch import TIMEOUT
 
 _SUBSCRIPTIONS_MAX = 1_024
 """The most URLs that a node follows on one stream."""
 _WAITING_EVENTS_MAX = 256
 """A reader with so many waiting events leaves the stream, and resumes when it has taken them."""
+_SILENCE_S_MAX = 40.0
+"""A node sends a comment every 15 s, so a stream that is silent for this long is broken."""
+_TIMEOUT = httpx.Timeout(_SILENCE_S_MAX, connect=_protocol.CONNECT_S_MAX)
 _PAUSE_S_MIN = 0.1
 _PAUSE_S_MAX = 2.0
 _POLL_S = 1.0
@@ -159,7 +161,7 @@ class Streams:
     def _may_pass(self, error: Error) -> bool:
         if self._renewal and self._renewal.retries_stream(error):
             return True
-        return self._nodes.may_pass(error)
+        return may_pass(error)
 
     async def _listen(self, http: httpx.AsyncClient, node: str, each: list[_Subscription]) -> None:
         user = (await self._user.ask_in_loop()).user if self._user else None
@@ -174,7 +176,7 @@ class Streams:
         extensions = request.extensions(False)
         async with contextlib.AsyncExitStack() as stack:
             response = await stack.enter_async_context(
-                opened(http, request, content=body, timeout=TIMEOUT, extensions=extensions)
+                opened(http, request, content=body, timeout=_TIMEOUT, extensions=extensions)
             )
             if not _protocol.is_stream(response):
                 await response.aread()

@@ -1,4 +1,4 @@
-"""Python values to and from the two JSON forms of the API."""
+"""Python values to and from typed JSON."""
 
 import base64
 import dataclasses
@@ -76,8 +76,6 @@ def decode(typed: Any) -> Any:
         return typed
     if "$bag" in typed:
         return {label: decode(value) for label, value, *_ in typed["$bag"]}
-    if "$value" in typed:
-        return decode(typed["$value"])
     if "$branch" in typed:
         return BAG
     ((tag, text),) = typed.items()
@@ -86,67 +84,6 @@ def decode(typed: Any) -> Any:
 
 def decode_attributes(typed: dict[str, Any]) -> dict[str, Any]:
     return {name: decode(value) for name, value in typed.items()}
-
-
-def encode_document(
-    value: Any, attributes: Mapping[str, Any] | None = None, before: Any = None
-) -> dict[str, Any]:
-    """The body of a `?typed` write. Children keep the attributes that they have in `before`."""
-    typed = _encode_typed(value, before)
-    document = typed if is_bag(typed) else {"$value": typed}
-    if attributes is not None:
-        document["attrs"] = {
-            checked_label(name): _encode_typed(own, None) for name, own in attributes.items()
-        }
-    return dict(document)
-
-
-def _encode_typed(value: Any, before: Any) -> Any:
-    children = _children(value)
-    if children is None:
-        is_list = isinstance(value, list | tuple)
-        return [encode_scalar(item) for item in value] if is_list else encode_scalar(value)
-    known = {row[0]: row[1:] for row in before["$bag"]} if is_bag(before) else {}
-    rows = []
-    for label, child in children.items():
-        # A resolver is part of `rest`. The node refuses it, which is better than to drop it.
-        old, *rest = known.get(label, (None,))
-        rows.append([label, _encode_typed(child, old), *rest])
-    return {"$bag": rows}
-
-
-def encode_plain(value: Any) -> Any:
-    """The JSON of a patch or a step. Refuses a value that the node would read as another one."""
-    if (members := members_of(value)) is not None:
-        plain = {checked_label(label): encode_plain(child) for label, child in members.items()}
-        for label, child in plain.items():
-            if label in TAGS and isinstance(child, str):
-                raise ValueError(f"only `set`, `append` and `update` can write a str at {label!r}")
-        return plain
-    if not isinstance(value, list | tuple):
-        return encode_scalar(value)
-    items = [encode_plain(item) for item in value]
-    if _children(value) is None and any(isinstance(item, dict) for item in items):
-        raise ValueError(
-            "only `set`, `append` and `update` can write a list of decimals, times, bytes "
-            "or non-finite floats"
-        )
-    return items
-
-
-def is_bag(typed: Any) -> bool:
-    return isinstance(typed, dict) and "$bag" in typed
-
-
-def _children(value: Any) -> dict[str, Any] | None:
-    """The children of a value that becomes a bag, else `None`."""
-    if (members := members_of(value)) is not None:
-        return {checked_label(label): child for label, child in members.items()}
-    if isinstance(value, list | tuple) and any(
-        isinstance(item, list | tuple) or members_of(item) is not None for item in value
-    ):
-        return {str(index): item for index, item in enumerate(value)}
-    return None
 
 
 def members_of(value: object) -> Mapping[Any, Any] | None:
